@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from charts_py.charts.manifests import ManifestError, Manifests, RenderError, render
+from charts_py.charts.manifests import ManifestError, Manifests, RenderError, render, render_app
 from charts_py.contract.manifest import Manifest
 
 
@@ -68,6 +68,20 @@ def test_keys_that_look_like_integers_keep_their_place() -> None:
         data={"http": "a", "8080": "b", "80": 'c","7":', "0": {"10": 1, "9": [{"b": 1, "1": 2}]}}
     )
     assert keys(rendered(given)) == keys([given])
+
+
+@pytest.mark.parametrize("key", ["\n", "\v", '"', "é", "%5C"])
+def test_a_key_is_not_taken_for_an_earlier_one_that_is_spelt_like_its_beginning(key: str) -> None:
+    given = [config_map("first", data={"a": "1", "\\": "2"}), config_map("second", data={"a": "1", key: "3"})]
+    assert rendered(*given) == given
+    render_app({"chart": {"part": given}})
+
+
+@pytest.mark.parametrize("key", ["constructor", "__proto__", "toJSON", "resolve", "hasOwnProperty", "length"])
+def test_a_key_of_the_tree_may_be_called_as_what_every_object_of_javascript_has(key: str) -> None:
+    given = config_map(data={key: "1"})
+    given["metadata"]["labels"] = {key: "1"}
+    render_app({"chart": {"part": [given]}})
 
 
 json_values = st.recursive(

@@ -14,7 +14,7 @@ export class Manifests extends Construct {
    */
   public static renderApp(json: string): string {
     const app = new App();
-    const charts = Object.entries<Record<string, any[]>>(JSON.parse(json)).map(([id, components]) => {
+    const charts = Object.entries<Record<string, any[]>>(parse(json)).map(([id, components]) => {
       const chart = new Chart(app, id, { disableResourceNameHashes: true });
       for (const [component, manifests] of Object.entries(components)) {
         addObjects(new Construct(chart, component), manifests, 0);
@@ -47,8 +47,25 @@ export class Manifests extends Construct {
    */
   constructor(scope: Construct, id: string, json: string, list: number) {
     super(scope, id);
-    addObjects(this, JSON.parse(json), list);
+    addObjects(this, parse(json), list);
   }
+}
+
+const ESCAPED_KEY = /\\.[^"\\]*":/;
+const STRING = /("[^"\\]*(?:\\.[^"\\]*)*")(:?)/g;
+
+/**
+ * `JSON.parse` of compact JSON. That of Node 24 holds a key's spelling against keys that it has seen before,
+ * and takes `"\n"` for `"\\"`. So it is shown no key with an escape.
+ */
+function parse(json: string): any {
+  if (!ESCAPED_KEY.test(json)) {
+    return JSON.parse(json);
+  }
+  const plain = json.replace(STRING, (_, text, colon) => colon ? `"${encodeURIComponent(text)}":` : text);
+  return JSON.parse(plain, (_, value) => isMapping(value)
+    ? Object.fromEntries(Object.entries(value).map(([key, item]) => [JSON.parse(decodeURIComponent(key)), item]))
+    : value);
 }
 
 /** Makes an ApiObject of each manifest, below `scope`. */
