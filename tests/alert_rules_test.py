@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from charts_py.contract.processes.drill import Drill
+from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.settings.databases import Postgresql, Redis
 from charts_py.contract.settings.platform import Backup, Bucket, Monitoring
 from charts_py.resources.monitoring import monitoring
@@ -29,7 +29,7 @@ REGION = lab(
     postgresql=Postgresql(),
     redis=Redis(),
     backup=Backup(enabled=True, bucket=Bucket(name="backups", region="us-east-1")),
-    drill=Drill(),
+    drill=BackupDrill(),
 )
 POD = 'namespace="novacron", pod="novacron-api-0", container="api"'
 API = 'job="novacron-api"'

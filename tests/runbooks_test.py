@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from charts_py.contract.processes.drill import Drill
+from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.settings.platform import Access, Backup, Bucket, Monitoring
 from charts_py.resources.access import access
 from charts_py.resources.monitoring import first_look
@@ -21,7 +21,7 @@ OPERATORS = "operators"
 REGION = lab(
     access=Access(operators=(OPERATORS,)),
     backup=Backup(enabled=True, bucket=Bucket(name="backups", region="us-east-1")),
-    drill=Drill(),
+    drill=BackupDrill(),
     monitoring=Monitoring(prometheus=True),
 )
 

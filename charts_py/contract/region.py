@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Final
 
 from charts_py.contract import names
 from charts_py.contract.clouds import CLOUDS, S3, Cloud
-from charts_py.contract.processes.drill import Drill
+from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, REGION_NAME, SEMVER
 from charts_py.contract.schema.setting import Rule, optional, setting
 from charts_py.contract.settings.add_ons import AddOns
@@ -145,7 +145,7 @@ class FleetSettings(Additions, RegionSettings):
     federation: Federation | None = optional(
         "One API over several regions.", "none: each region scales its own"
     )
-    drill: Drill | None = optional("Recovery drills.", "none")
+    drill: BackupDrill | None = optional("Recovery drills.", "none")
     access: Access = setting("Roles of people.", default_factory=Access)
     image_policy: ImagePolicy | None = optional("Which images may run in our namespaces.", "none: any image")
 

@@ -91,7 +91,7 @@ def _add_replications(routes: Routes, store: Store, orders: ReplicationStore) ->
         kept = None if once is None else await orders.repeated(once, digest(body, replaces))
         if kept is None:
             path = below(http_paths.DWCP_TRANSFERS, "check")
-            await store.ask("PUT", path, NoneType, query={"check": ""}, order=for_the_store(body, replaces))
+            await store.ask("PUT", path, NoneType, query={"check": ""}, sent=for_the_store(body, replaces))
             now = await orders.now()
             if body.until is not None and body.until <= now:
                 words = f"until: this time is over, here it is {now:%Y-%m-%dT%H:%M:%SZ}"
@@ -154,7 +154,7 @@ def _add_schedules(routes: Routes, store: Store, orders: ReplicationStore) -> No
         by = request[CALLER].name
         path = below(http_paths.DWCP_TRANSFERS, "check")
         first = for_the_store(schedules.order(body, body.keep - 1))
-        await store.ask("PUT", path, NoneType, query={"check": ""}, order=first)
+        await store.ask("PUT", path, NoneType, query={"check": ""}, sent=first)
         id = schedule_id(body.region, body.name or body.image)
         kept = KeptSchedule(id=id, wish=body, by=by, next=await orders.now())
         await orders.add_schedule(kept)

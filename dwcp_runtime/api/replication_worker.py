@@ -178,7 +178,7 @@ class ReplicationWorker:
                 case Step.START:
                     order = for_the_store(kept.order, kept.replaces)
                     with traces.span("order", parent=kept.trace):
-                        _, newest = await self._store.ask("PUT", path, Replication, order=order)
+                        _, newest = await self._store.ask("PUT", path, Replication, sent=order)
                 case Step.CANCEL:
                     _, newest = await self._store.ask("DELETE", path, Replication)
         except HttpError as error:

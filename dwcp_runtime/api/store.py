@@ -80,7 +80,7 @@ class Store:
         of: type[_T],
         *,
         query: Mapping[str, str] | None = None,
-        order: Mapping[str, Any] | None = None,
+        sent: Mapping[str, Any] | None = None,
     ) -> tuple[int, _T]:
         """Status and content of its answer; no content is null."""
         async with (
@@ -89,7 +89,7 @@ class Store:
             self._session.request(
                 method,
                 _url(place, path).with_query(query),
-                json=order,
+                json=sent,
                 headers=headers,
                 allow_redirects=False,
                 middlewares=() if method == "GET" else (_once,),

@@ -137,7 +137,7 @@ async def test_something_else_that_answers_there_is_told_from_a_store():
 
 async def test_a_store_that_ends_tells_when_to_come_back():
     def ending():
-        told = {"error": "this agent is draining", "allowed": "the same order later"}
+        told = {"error": "this agent is draining", "allowed": "the same request later"}
         return web.json_response(told, status=503, headers={"Retry-After": "5"})
 
     async with served(answering(ending)) as number, opened(number) as place:

@@ -70,8 +70,8 @@ def add(routes: Routes, store: Store, region: str) -> None:
         nothing. Said again, it changes nothing."""
         by = request[CALLER].name
         copy_right.check_point(request[CALLER], body.point)
-        order = {"by": by, **structs.asdict(body)}
-        _, taken = await store.ask("POST", f"{_stored_as(name)}/takeover", Takeover, order=order)
+        told = {"by": by, **structs.asdict(body)}
+        _, taken = await store.ask("POST", f"{_stored_as(name)}/takeover", Takeover, sent=told)
         logs.event(_log, "vm-taken-over", name=name, by=by, point=taken.point)
         return as_json(taken)
 
@@ -134,9 +134,9 @@ def add(routes: Routes, store: Store, region: str) -> None:
     @routes.add("POST", f"{http_paths.API_RECOVERY}/drill", Answer(of=Drill), body=DrillEnded)
     async def drill_ended(request: web.BaseRequest, body: DrillEnded) -> web.Response:
         """Say how a drill of all machines ended. The region tells of the last one."""
-        order = {"by": request[CALLER].name, **structs.asdict(body)}
-        _, found = await store.ask("POST", f"{http_paths.DWCP_RECOVERY}/drill", Drill, order=order)
-        logs.event(_log, "drill-of-all-machines", **order)
+        told = {"by": request[CALLER].name, **structs.asdict(body)}
+        _, found = await store.ask("POST", f"{http_paths.DWCP_RECOVERY}/drill", Drill, sent=told)
+        logs.event(_log, "drill-of-all-machines", **told)
         return as_json(found)
 
 

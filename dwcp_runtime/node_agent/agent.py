@@ -42,7 +42,7 @@ from dwcp_runtime.transport.connection.listen import Listener
 
 TICK_SECONDS: Final = 1.0
 
-ORDERS_SECONDS: Final = 60.0
+KEPT_SECONDS: Final = 60.0
 
 PATHS_SECONDS: Final = 60.0
 
@@ -112,8 +112,8 @@ class Agent:
         self.engine = make_engine(config, options.data, self._contexts)
         if options.hosts is not None:
             self.engine.incoming.on_renewal = HostCertificates(options.hosts).serve
-        self._orders = RequestStore(options.data)
-        self.transfers = Transfers(self.engine, self._orders)
+        self._kept = RequestStore(options.data)
+        self.transfers = Transfers(self.engine, self._kept)
         self.copies = CopyWatch(options.data)
         self.ledger = Ledger(regions=_regions(self.peers))
         self.dwcp_port: Listener | None = None
@@ -163,7 +163,7 @@ class Agent:
                 (RELOAD_SECONDS, self.reload),
                 (PATHS_SECONDS, self.probe_paths),
                 (PEERS_SECONDS, self.probe_peers),
-                (ORDERS_SECONDS, self.take_up_orders),
+                (KEPT_SECONDS, self.take_up_requests),
                 (LOOK_SECONDS, self.copies.refresh),
             ):
                 self._background(_again_and_again(every, work))
@@ -266,24 +266,24 @@ class Agent:
         )
         self.reached = dict(zip(peers.by_region, found, strict=True))
 
-    async def take_up_orders(self) -> None:
+    async def take_up_requests(self) -> None:
         """Go on with the transfers that an agent with this data folder has left."""
         if self.admin.phase is not Phase.SERVING:
             return
-        for key, body in (await asyncio.to_thread(self._orders.take_up)).items():
-            if await asyncio.to_thread(self._orders.outcome, key) is not None:
-                self._orders.drop(key)
+        for key, body in (await asyncio.to_thread(self._kept.take_up)).items():
+            if await asyncio.to_thread(self._kept.outcome, key) is not None:
+                self._kept.drop(key)
                 continue
             try:
-                order = await asyncio.to_thread(
+                wanted = await asyncio.to_thread(
                     DataFolder(root=self.options.data).placed, parse_request(body, self.peers)
                 )
-                self.transfers.start(order, key=key)
+                self.transfers.start(wanted, key=key)
             except AlreadySentError:
-                self._orders.drop(key)
+                self._kept.drop(key)
             except (HttpError, NotTakenError) as error:
                 # The next look may find the file, the peer or room.
-                self._orders.leave(key)
+                self._kept.leave(key)
                 logs.event(_log, "transfer-waits", level=logging.WARNING, id=key, error=str(error))
 
     def _observe(self) -> None:

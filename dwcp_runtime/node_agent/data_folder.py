@@ -57,16 +57,16 @@ class DataFolder:
 
     root: Path
 
-    def placed(self, order: TransferRequest) -> TransferRequest:
-        """The order with real paths in place of what was written. Relative ones begin at the folder.
+    def placed(self, wanted: TransferRequest) -> TransferRequest:
+        """The request with real paths in place of what was written. Relative ones begin at the folder.
 
         Raises HttpError for what is no regular file in it, and for the receiver's own files. Symbolic
         links are followed first and judged by where they lead, so that a link cannot lead out. Whoever may
         write to the folder while a transfer starts could still exchange a file: the folder's own permissions
         are the limit of that.
         """
-        baseline = self._file("baseline", order.baseline) if order.baseline is not None else None
-        return replace(order, path=self._file("path", order.path), baseline=baseline)
+        baseline = self._file("baseline", wanted.baseline) if wanted.baseline is not None else None
+        return replace(wanted, path=self._file("path", wanted.path), baseline=baseline)
 
     def files(self, after: str, prefix: str = "") -> list[StoredFile]:
         """The first of the whole files whose names come after this one and begin with `prefix`, by name.

@@ -111,7 +111,7 @@ class PointRoutes:
             web.get(one + "/{point}", self._show_point),
             web.get(disk, self._disk),
             web.get(disk + "/sha256", self._sha256),
-            web.get(http_paths.DWCP_RECOVERY, self._show_order),
+            web.get(http_paths.DWCP_RECOVERY, self._show_recovery),
             web.post(f"{http_paths.DWCP_RECOVERY}/drill", self._drill_held),
         ]
 
@@ -264,13 +264,13 @@ class PointRoutes:
         known, done = (None, found.done) if isinstance(found, Reading) else (found, size)
         return web.json_response({"disk": disk.name, "size": size, "done": done, "sha256": known})
 
-    async def _show_order(self, request: web.Request) -> web.Response:
+    async def _show_recovery(self, request: web.Request) -> web.Response:
         """In which order [all machines](vms.md#all-machines-of-a-region) are started from their copies."""
         # The mark of a start is for nobody who may only look.
         self._admit(request)
-        return web.json_response(await asyncio.to_thread(self._order))
+        return web.json_response(await asyncio.to_thread(self._recovery))
 
-    def _order(self) -> dict[str, Any]:
+    def _recovery(self) -> dict[str, Any]:
         now, wanted = datetime.now(UTC), self._wanted()
         told = [told_copies.in_order(each, wanted, now) for each in self._all()]
         machines = sorted(told, key=lambda each: (each["group"], each["name"]))

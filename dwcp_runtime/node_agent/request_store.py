@@ -1,9 +1,9 @@
-"""Orders of transfers on disk, below one data folder.
+"""Requests of transfers on disk, below one data folder.
 
 Those of transfers that run: the next agent that has the folder goes on with them. Each is a file, locked for
 as long as its transfer runs. So of agents that share a folder only one has it.
 
-And how transfers ended that somebody ordered under an id of his own: the same order again gets that outcome
+And how transfers ended that were asked for under a client's own id: the same request again gets that outcome
 and no second transfer, also from the next agent."""
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ OPEN: Final = f"{RECEIVER_FOLDER}/outgoing"
 _ENDED: Final = f"{RECEIVER_FOLDER}/ended"
 
 KEEP_SECONDS: Final = 7 * 24 * 3600.0
-"""How long an order waits for an agent, and an outcome for somebody who asks. A receiver keeps what has
+"""How long a request waits for an agent, and an outcome for somebody who asks. A receiver keeps what has
 arrived for as long."""
 
 CLIENT_ID: Final = re.compile(r"[0-9a-f]{16}-[1-9][0-9]{0,8}")
-"""An id of a client's own: an order and the number of the try. Those of agents have no `-`."""
+"""An id of a client's own: a request and the number of the try. Those of agents have no `-`."""
 
 
 class RequestStore:
@@ -38,8 +38,8 @@ class RequestStore:
         self._ended = root / _ENDED
         self._locks: dict[str, int] = {}
 
-    def keep(self, key: str, order: TransferRequest) -> None:
-        """Write an order that begins. One that was taken up is there already."""
+    def keep(self, key: str, wanted: TransferRequest) -> None:
+        """Write a request that begins. One that was taken up is there already."""
         if key in self._locks:
             return
         self._open.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -47,7 +47,7 @@ class RequestStore:
         lock = os.open(new, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            os.write(lock, _body(order))
+            os.write(lock, _body(wanted))
             os.fsync(lock)
             new.rename(self._open / key)
         except OSError:
@@ -57,7 +57,7 @@ class RequestStore:
         self._locks[key] = lock
 
     def take_up(self) -> dict[str, bytes]:
-        """Orders that no agent has, as they were given, by the id of their transfer. From now on this agent
+        """Requests that no agent has, as they were given, by the id of their transfer. From now on this agent
         has them, until `drop` or `leave`."""
         found: dict[str, bytes] = {}
         with suppress(FileNotFoundError):
@@ -106,13 +106,13 @@ def _is_old(path: Path) -> bool:
     return time.time() - path.stat().st_mtime > KEEP_SECONDS
 
 
-def _body(order: TransferRequest) -> bytes:
+def _body(wanted: TransferRequest) -> bytes:
     """As somebody would give it."""
-    target = {"endpoint": order.endpoint} if order.region is None else {"peer": order.region}
-    baseline = {} if order.baseline is None else {"baseline": str(order.baseline)}
-    # An agent of an older version takes no order with words that it doesn't know.
-    guard = {} if order.replaces == OLDER else {"replaces": order.replaces}
-    return json.dumps({"path": str(order.path), "name": order.name, **target, **baseline, **guard}).encode()
+    target = {"endpoint": wanted.endpoint} if wanted.region is None else {"peer": wanted.region}
+    baseline = {} if wanted.baseline is None else {"baseline": str(wanted.baseline)}
+    # An agent of an older version takes no request with words that it doesn't know.
+    guard = {} if wanted.replaces == OLDER else {"replaces": wanted.replaces}
+    return json.dumps({"path": str(wanted.path), "name": wanted.name, **target, **baseline, **guard}).encode()
 
 
 def _lock(path: Path) -> int | None:

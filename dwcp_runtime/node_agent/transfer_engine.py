@@ -1,4 +1,4 @@
-"""The agent's engine: orders and settings into senders, and one receiver for what others send."""
+"""The agent's engine: requests and settings into senders, and one receiver for what others send."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ Contexts = Callable[[], TlsContexts]
 
 
 class NotTakenError(Exception):
-    """A transfer that is not started now. Nothing is wrong with the order itself."""
+    """A transfer that is not started now. Nothing is wrong with the request itself."""
 
 
 class TransferEngine:
@@ -56,13 +56,13 @@ class TransferEngine:
         )
         history.tell(self._root, config.history or History())
         self._pool = StreamPool(config.amst.max_streams)
-        self._orders = count()
+        self._sends = count()
         SHARED.most = agent_memory.BASELINE_PAGES
 
-    def send(self, order: TransferRequest) -> Outgoing:
+    def send(self, wanted: TransferRequest) -> Outgoing:
         """One that is ready to run, with the settings of this moment. Raises NotTakenError when every
         stream is some transfer's only one, or each part of the agent's rate would be too small."""
-        key = f"{next(self._orders)} {order.name}"
+        key = f"{next(self._sends)} {wanted.name}"
         together = self._together()
         if together is not None and self._pool.transfers >= max(1, together // LEAST_RATE):
             raise NotTakenError(
@@ -75,22 +75,22 @@ class TransferEngine:
                 "wait for one to end, or cancel one"
             )
         request = SendRequest(
-            path=order.path,
-            name=order.name,
-            peer=order.region or order.endpoint,
+            path=wanted.path,
+            name=wanted.name,
+            peer=wanted.region or wanted.endpoint,
             streams=(1, self._config.amst.max_streams),
             level=self._config.hde.compression_level,
             rate_limit=self._config.networking.rate_limit,
-            baseline=order.baseline,
-            own_name=os.path.relpath(order.path, self._root),
-            replaces=order.replaces,
+            baseline=wanted.baseline,
+            own_name=os.path.relpath(wanted.path, self._root),
+            replaces=wanted.replaces,
             # An older receiver replaces whatever is there.
-            needs=NONE if order.replaces == OLDER else Capability.ORIGIN,
+            needs=NONE if wanted.replaces == OLDER else Capability.ORIGIN,
         )
         nodelay = self._config.networking.tcp_nodelay
 
         async def connect(plan: SocketPlan) -> Channel:
-            return await self._dial(order, replace(plan, nodelay=nodelay))
+            return await self._dial(wanted, replace(plan, nodelay=nodelay))
 
         sender = Sender(
             request,
@@ -119,10 +119,10 @@ class TransferEngine:
         self._pool.resize(config.amst.max_streams)
         history.tell(self._root, config.history or History())
 
-    async def _dial(self, order: TransferRequest, plan: SocketPlan) -> Channel:
-        host, _, port = order.endpoint.rpartition(":")
+    async def _dial(self, wanted: TransferRequest, plan: SocketPlan) -> Channel:
+        host, _, port = wanted.endpoint.rpartition(":")
         contexts = self._contexts() if self._contexts is not None else None
-        return await dial(host, int(port), contexts=contexts, expected=order.names, plan=plan)
+        return await dial(host, int(port), contexts=contexts, expected=wanted.names, plan=plan)
 
 
 class Outgoing:
@@ -158,7 +158,7 @@ class Outgoing:
         self._sender.cancel()
 
     def stop(self) -> None:
-        """End so that the same order goes on from there later."""
+        """End so that the same request goes on from there later."""
         self._stopped = True
         if self._task is not None:
             self._task.cancel()

@@ -1,4 +1,4 @@
-"""What somebody asks an agent to send: JSON in, an order or the reason against it out. No I/O."""
+"""What somebody asks an agent to send: JSON in, a request or the reason against it out. No I/O."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ KEYS: Final = {
     "baseline": "optional: a file in the data folder that the receiver has, too",
     "replaces": f"optional: {NOTHING}, {ANYTHING}, {OLDER} or the tag of a file at the receiver",
 }
-"""What an order has. `make synth` writes it into docs/dwcp-agent.md."""
+"""What a request has. `make synth` writes it into docs/dwcp-agent.md."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -57,12 +57,12 @@ class _Asked(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def parse_request(body: bytes, peers: Peers) -> TransferRequest:
-    """The order in a request's body. Raises HttpError. Paths are as written, not yet looked at."""
+    """What a request's body wants. Raises HttpError. Paths are as written, not yet looked at."""
     try:
         asked = msgspec.json.decode(body, type=_Asked)
     except (msgspec.DecodeError, RecursionError) as error:
         shape = "a JSON object with " + "; ".join(f"{key}: {words}" for key, words in KEYS.items())
-        raise bad_request(f"the body is no order: {error}", shape) from None
+        raise bad_request(f"the body asks for no transfer: {error}", shape) from None
     for key, path in (("path", asked.path), ("baseline", asked.baseline)):
         if path is not None and not (path and path.isprintable()):
             raise bad_request(f"{key}: {path!r:.80} is no path", KEYS[key])

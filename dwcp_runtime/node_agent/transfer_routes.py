@@ -75,7 +75,7 @@ class TransferRoutes:
     async def _start(self, request: web.Request) -> web.Response:
         """Starts one: 201, or 409 while one to the same name of the same peer runs."""
         self._admit(request)
-        return self._started(await self._order(await self._json(request)))
+        return self._started(await self._wanted(await self._json(request)))
 
     async def _start_once(self, request: web.Request) -> web.Response:
         """Starts one under an id of your own, such as `0123456789abcdef-1`. However often it is asked for,
@@ -84,7 +84,7 @@ class TransferRoutes:
         self._admit(request)
         body = await self._json(request)
         if "check" in request.query:
-            await self._order(body)
+            await self._wanted(body)
             return web.Response(status=HTTPStatus.NO_CONTENT)
         key = request.match_info["id"]
         if not CLIENT_ID.fullmatch(key):
@@ -93,7 +93,7 @@ class TransferRoutes:
             # First: the file may be gone by now.
             if (known := await self._transfers.known(key)) is not None:
                 return web.json_response(known)
-            return self._started(await self._order(body), key)
+            return self._started(await self._wanted(body), key)
 
     async def _json(self, request: web.Request) -> bytes:
         if request.content_type != "application/json":
@@ -102,19 +102,19 @@ class TransferRoutes:
             )
         return await self._body(request)
 
-    async def _order(self, body: bytes) -> TransferRequest:
+    async def _wanted(self, body: bytes) -> TransferRequest:
         # The disk may be slow or far away, and probes must be answered meanwhile.
         return await asyncio.to_thread(self._folder.placed, parse_request(body, self._peers()))
 
-    def _started(self, order: TransferRequest, key: str | None = None) -> web.Response:
+    def _started(self, wanted: TransferRequest, key: str | None = None) -> web.Response:
         try:
-            entry = self._transfers.start(order, key=key)
+            entry = self._transfers.start(wanted, key=key)
         except AlreadySentError as error:
             allowed = f"another name, or GET {_path_of(error.transfer)}"
             raise conflict(str(error), allowed) from None
         except NotTakenError as error:
             raise HttpError(
-                HTTPStatus.SERVICE_UNAVAILABLE, str(error), "the same order later", retry_after=5
+                HTTPStatus.SERVICE_UNAVAILABLE, str(error), "the same request later", retry_after=5
             ) from None
         headers = {"Location": _path_of(entry.id)}
         return web.json_response(entry.as_json(), status=HTTPStatus.CREATED, headers=headers)

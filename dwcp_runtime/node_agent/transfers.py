@@ -53,7 +53,7 @@ class Entry:
 
 @dataclass(eq=False, kw_only=True)
 class _Run:
-    order: TransferRequest
+    wanted: TransferRequest
     outgoing: Outgoing
     last: Progress | None = None
     cut: bool = False
@@ -68,9 +68,9 @@ class _Run:
 class Transfers:
     """Starts, lists, cancels and follows. Belongs to one event loop."""
 
-    def __init__(self, engine: TransferEngine, orders: RequestStore) -> None:
+    def __init__(self, engine: TransferEngine, kept: RequestStore) -> None:
         self._engine = engine
-        self._orders = orders
+        self._kept = kept
         self._runs: dict[str, _Run] = {}
         self._draining = False
 
@@ -95,9 +95,9 @@ class Transfers:
         return next((each for each in reversed(self._incoming()) if each.id == key), None)
 
     async def known(self, key: str) -> dict[str, Any] | None:
-        """The same as plain values, also of one that ended long ago and was ordered under this id."""
+        """The same as plain values, also of one that ended long ago and was asked for under this id."""
         entry = self.get(key)
-        return entry.as_json() if entry else await asyncio.to_thread(self._orders.outcome, key)
+        return entry.as_json() if entry else await asyncio.to_thread(self._kept.outcome, key)
 
     async def never(self, key: str) -> dict[str, Any]:
         """One with an id of a client's that doesn't run: if it has not ended, it never begins any more."""
@@ -107,32 +107,32 @@ class Transfers:
                 transfer="", name="", peer="", direction="out", state=State.CANCELLED, code="cancelled"
             )
             known = Entry(id=key, progress=cancelled).as_json()
-            await asyncio.to_thread(self._orders.note_outcome, key, known)
+            await asyncio.to_thread(self._kept.note_outcome, key, known)
         return known
 
-    def start(self, order: TransferRequest, *, key: str | None = None) -> Entry:
+    def start(self, wanted: TransferRequest, *, key: str | None = None) -> Entry:
         """Begin a transfer, or go on with the one whose id is `key`. Raises NotTakenError while draining and
         when too many run, AlreadySentError where one with the same target runs: two would only take turns."""
         if self._draining:
             raise NotTakenError("this agent is draining; ask another one, or this one when it is back")
         if self.running >= MOST_RUNNING:
             raise NotTakenError(f"{MOST_RUNNING} transfers run already; wait for one to end, or cancel one")
-        target = (order.endpoint, order.name)
+        target = (wanted.endpoint, wanted.name)
         for other, each in self._runs.items():
-            if each.last is None and (each.order.endpoint, each.order.name) == target:
+            if each.last is None and (each.wanted.endpoint, each.wanted.name) == target:
                 raise AlreadySentError(other)
-        run = _Run(order=order, outgoing=self._engine.send(order))
+        run = _Run(wanted=wanted, outgoing=self._engine.send(wanted))
         key = key or secrets.token_hex(8)
         self._runs[key] = run
         run.task = asyncio.create_task(self._to_the_end(key, run), name=f"transfer {key}")
         self._forget()
-        logs.event(_log, "transfer-started", id=key, name=order.name, peer=order.region or order.endpoint)
+        logs.event(_log, "transfer-started", id=key, name=wanted.name, peer=wanted.region or wanted.endpoint)
         return Entry(id=key, progress=run.progress())
 
     def sending(self, path: Path) -> str | None:
         """The id of a running transfer that reads this file, by its real path; None if none does."""
         for key, run in self._runs.items():
-            if run.last is None and path in (run.order.path, run.order.baseline):
+            if run.last is None and path in (run.wanted.path, run.wanted.baseline):
                 return key
         return None
 
@@ -191,7 +191,7 @@ class Transfers:
 
     async def _to_the_end(self, key: str, run: _Run) -> None:
         try:
-            await self._keep(key, run.order)
+            await self._keep(key, run.wanted)
             run.last = await run.outgoing.run()
         except asyncio.CancelledError:
             run.last = _closed(run.outgoing.progress(), State.CANCELLED, "cut short", "cancelled")
@@ -208,25 +208,25 @@ class Transfers:
             run.ended.set()
             log_ended(key, run.progress())
 
-    async def _keep(self, key: str, order: TransferRequest) -> None:
+    async def _keep(self, key: str, wanted: TransferRequest) -> None:
         try:
-            await asyncio.to_thread(self._orders.keep, key, order)
+            await asyncio.to_thread(self._kept.keep, key, wanted)
         except OSError as error:
             # It is sent all the same, and only a restart would lose it.
-            logs.event(_log, "order-not-kept", level=logging.WARNING, id=key, error=str(error))
+            logs.event(_log, "request-not-kept", level=logging.WARNING, id=key, error=str(error))
 
     def _let_go(self, key: str, run: _Run) -> None:
         if run.last is not None and run.last.code == "shutdown":
             # For the next agent.
-            self._orders.leave(key)
+            self._kept.leave(key)
             return
         if CLIENT_ID.fullmatch(key):
             try:
                 # First: one that is neither open nor ended would be sent a second time.
-                self._orders.note_outcome(key, Entry(id=key, progress=run.progress()).as_json())
+                self._kept.note_outcome(key, Entry(id=key, progress=run.progress()).as_json())
             except OSError as error:
                 logs.event(_log, "outcome-not-kept", level=logging.WARNING, id=key, error=str(error))
-        self._orders.drop(key)
+        self._kept.drop(key)
 
     def _forget(self) -> None:
         ended = [key for key, run in self._runs.items() if run.last is not None]

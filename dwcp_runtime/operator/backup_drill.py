@@ -12,7 +12,7 @@ from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.processes import metrics as contract
-from charts_py.contract.processes.drill import DrillResult, parse
+from charts_py.contract.processes.backup_drill import BackupDrillResult, parse
 from dwcp_runtime.operator.decisions import backup_drill_plan as plan
 from dwcp_runtime.operator.decisions.backup_drill_plan import Source
 from dwcp_runtime.operator.decisions.conditions import HinderedError
@@ -30,9 +30,9 @@ async def run(
     *,
     clock: Callable[[], float] = time.time,
     look_seconds: float = 2.0,
-) -> DrillResult:
+) -> BackupDrillResult:
     """Hold one, and keep how it went for the metrics. Raises KubeError if that can't be kept."""
-    result = DrillResult(begun=clock())
+    result = BackupDrillResult(begun=clock())
     await _keep(kube, result)
     try:
         await _tidy(kube, look_seconds)
@@ -40,13 +40,13 @@ async def run(
         if source is None:
             raise HinderedError("there is no whole backup: `velero backup get` lists what there is")
         result = replace(result, backup=source.name, loss_seconds=result.begun - source.begun)
-        ordered = clock()
+        begun = clock()
         await _restore(kube, source, look_seconds)
         result = replace(
             result,
             passed=True,
             message=f"{source.name} was restored, and a group of one could read it",
-            recovery_seconds=clock() - ordered,
+            recovery_seconds=clock() - begun,
         )
     except (HinderedError, KubeError) as error:
         result = replace(result, message=str(error))
@@ -60,7 +60,7 @@ async def run(
 
 
 async def _restore(kube: Kube, source: Source, look_seconds: float) -> None:
-    ordered = await kube.create(RESTORES.path, plan.restore(source, wait_seconds=RESTORE_SECONDS))
+    created = await kube.create(RESTORES.path, plan.restore(source, wait_seconds=RESTORE_SECONDS))
     read = partial(kube.get, RESTORES.one(names.DRILL))
     try:
         async with asyncio.timeout(RESTORE_SECONDS):
@@ -69,7 +69,7 @@ async def _restore(kube: Kube, source: Source, look_seconds: float) -> None:
                 await asyncio.sleep(look_seconds)
     except TimeoutError:
         raise HinderedError(f"{source.name} was not restored within {RESTORE_SECONDS} s") from None
-    if restored["metadata"]["uid"] != ordered["metadata"]["uid"]:
+    if restored["metadata"]["uid"] != created["metadata"]["uid"]:
         raise HinderedError(f"somebody has put another Restore in the place of {names.DRILL} meanwhile")
     if (problem := plan.problem(restored)) is not None:
         raise HinderedError(problem)
@@ -105,19 +105,19 @@ async def _end_restore(kube: Kube) -> None:
     await kube.delete(RESTORES.one(names.DRILL), {"uid": found["metadata"]["uid"]})
 
 
-async def _keep(kube: Kube, result: DrillResult) -> None:
+async def _keep(kube: Kube, result: BackupDrillResult) -> None:
     marks = labels.standard(names.DRILL, component="drill")
     body = DRILL_RESULTS.made(names.DRILL, marks, data=result.data())
     await kube.apply(DRILL_RESULTS.one(names.DRILL), body)
 
 
-async def last(kube: Kube) -> DrillResult | None:
+async def last(kube: Kube) -> BackupDrillResult | None:
     """What the last one has kept; None: there was none yet."""
     found = await kube.find(DRILL_RESULTS.one(names.DRILL))
     return parse((found or {}).get("data") or {})
 
 
-def figures(result: DrillResult | None) -> Figures:
+def figures(result: BackupDrillResult | None) -> Figures:
     """For the metrics of the operator."""
     if result is None:
         return {}

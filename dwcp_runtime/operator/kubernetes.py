@@ -277,7 +277,7 @@ class Kube:
                 content = await answer.read()
                 if answer.status >= 300:
                     raise self._refusal(verb, path, answer, content)
-                # KubeVirt answers orders with nothing.
+                # KubeVirt answers a freeze with nothing.
                 found = json.loads(content or b"{}")
         except (aiohttp.ClientError, OSError, ValueError, TimeoutError) as error:
             raise _unanswered(f"{verb} {path} was not answered", error) from error

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract.processes import metrics as contract
-from charts_py.contract.processes.drill import DrillResult
+from charts_py.contract.processes.backup_drill import BackupDrillResult
 from dwcp_runtime.operator import backup_drill
 from dwcp_runtime.operator.caches import ALL_PODS, Caches
 from dwcp_runtime.operator.certificates import Certificates, StoreToken
@@ -73,7 +73,7 @@ class Region:
         self._consensus = Consensus(caches, pods)
         volumes, links = Volumes(caches), Links(caches, pods)
         statuses = Statuses(caches, self._certificates, self._consensus, volumes, links)
-        self._last_drill: DrillResult | None = None
+        self._last_drill: BackupDrillResult | None = None
         self._works: dict[str, Callable[[], Awaitable[float | None]]] = {
             CERTIFICATES: lambda: self._certificates.run(self._consensus.reports),
             CONSENSUS: self._consensus.run,

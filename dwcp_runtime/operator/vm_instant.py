@@ -86,7 +86,7 @@ async def _freeze(kube: Kube, instance: Manifest) -> str | None:
     if not _has_agent(instance):
         return _NO_AGENT
     try:
-        await kube.replace(_order(instance, "freeze"), {"unfreezeTimeout": f"{FROZEN_SECONDS}s"})
+        await kube.replace(_subresource(instance, "freeze"), {"unfreezeTimeout": f"{FROZEN_SECONDS}s"})
     except KubeError as error:
         if error.passes:
             # It may have been frozen all the same.
@@ -103,15 +103,15 @@ def _has_agent(instance: Manifest) -> bool:
 async def _thaw(kube: Kube, instance: Manifest) -> None:
     """As well as can be: KubeVirt does it by itself after `FROZEN_SECONDS`."""
     try:
-        await kube.replace(_order(instance, "unfreeze"), {})
+        await kube.replace(_subresource(instance, "unfreeze"), {})
     except KubeError:
         return
 
 
-def _order(instance: Manifest, order: str) -> str:
+def _subresource(instance: Manifest, name: str) -> str:
     metadata = instance["metadata"]
     kind = Kind("subresources.kubevirt.io/v1", "VirtualMachineInstance", metadata["namespace"])
-    return kind.one(metadata["name"], order)
+    return kind.one(metadata["name"], name)
 
 
 def _late(wanted: Take, cut: list[Manifest]) -> str:

@@ -6,7 +6,7 @@ import pytest
 
 from charts_py.contract import names
 from charts_py.contract.processes import metrics
-from charts_py.contract.processes.drill import DrillResult, parse
+from charts_py.contract.processes.backup_drill import BackupDrillResult, parse
 from dwcp_runtime.operator import backup_drill
 from dwcp_runtime.operator.kind import BACKUPS, DRILL_PODS, DRILL_RESULTS, RESTORES
 from dwcp_runtime.operator.kubernetes import Kube
@@ -104,7 +104,7 @@ async def test_a_restore_of_others_under_the_drills_name_stays_and_the_drill_say
 async def test_the_leader_has_a_figure_for_each_metric_those_of_drills_where_there_are_any(tmp_path):
     async with region(tmp_path) as played:
         await played.deliver()
-        last = DrillResult(begun=900.0, passed=True, recovery_seconds=1.0, loss_seconds=2.0)
+        last = BackupDrillResult(begun=900.0, passed=True, recovery_seconds=1.0, loss_seconds=2.0)
         await played.server.put(DRILL_RESULTS.path, {"metadata": {"name": names.DRILL}, "data": last.data()})
         async with operator(played, drills=True) as leader:
             await until(lambda: leader._figures().get(metrics.DRILL_BEGUN) == [((), 900.0)])

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from charts_py.contract import names
-from charts_py.contract.processes.drill import parse
+from charts_py.contract.processes.backup_drill import parse
 from tests import worker
 from tests.e2e import apply
 from tests.e2e.background import background

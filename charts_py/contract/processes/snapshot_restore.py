@@ -1,4 +1,4 @@
-"""Velero's order to bring one consensus snapshot back, and nothing else of a backup.
+"""Velero's Restore that brings one consensus snapshot back, and nothing else of a backup.
 
 Everything else of a region comes from Git. A restored Service, certificate or custom resource would ask DNS,
 Argo CD or the operator to act for it, so only the pod that holds the snapshot is let in.

@@ -12,7 +12,7 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands, snapshot_restore
-from charts_py.contract.processes.drill import Drill
+from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.region import Region
 from charts_py.contract.settings.compute import compute
 from charts_py.resources import pods, rbac
@@ -87,7 +87,7 @@ def _only_drills() -> list[Manifest]:
     )
 
 
-def _cron_job(region: Region, settings: Drill) -> Manifest:
+def _cron_job(region: Region, settings: BackupDrill) -> Manifest:
     spec = {
         # Between the hourly backups, and with the minute of none of them.
         "schedule": f"30 {settings.hour} {settings.day} * *",

@@ -1,7 +1,7 @@
 from dataclasses import replace
 from typing import Any
 
-from charts_py.contract.processes.drill import Drill
+from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.settings.platform import Backup, Bucket
 from charts_py.resources import namespaces
 from charts_py.resources.backup import drill
@@ -9,7 +9,8 @@ from charts_py.resources.network import policies as network_policies
 from tests.lab import lab
 
 REGION = lab(
-    backup=Backup(enabled=True, bucket=Bucket(name="backups", region="us-east-1")), drill=Drill(day=3, hour=4)
+    backup=Backup(enabled=True, bucket=Bucket(name="backups", region="us-east-1")),
+    drill=BackupDrill(day=3, hour=4),
 )
 
 

@@ -100,8 +100,8 @@ class Region:
         await self._answer("POST", f"{_path(vm)}/takeover", dict[str, Any], {"point": point, "start": start})
 
     async def drill_ended(self, *, machines: int, answered: int, seconds: float) -> None:
-        order = {"machines": machines, "answered": answered, "seconds": round(seconds, 1)}
-        await self._answer("POST", f"{http_paths.API_RECOVERY}/drill", dict[str, Any], order)
+        told = {"machines": machines, "answered": answered, "seconds": round(seconds, 1)}
+        await self._answer("POST", f"{http_paths.API_RECOVERY}/drill", dict[str, Any], told)
 
     async def record(self, vm: str, point: str) -> Record:
         found = await self._answer("GET", _path(vm, point), dict[str, Any])
@@ -194,16 +194,16 @@ class Region:
                 raise _damaged(disk.name, record)
         return disks
 
-    async def _answer(self, method: str, path: str, of: type[_T], order: object = None) -> _T:
-        text = await self._read(method, path, order)
+    async def _answer(self, method: str, path: str, of: type[_T], sent: object = None) -> _T:
+        text = await self._read(method, path, sent)
         try:
             return msgspec.json.decode(text, type=of)
         except msgspec.DecodeError as error:
             raise NotNowError(f"{self._url} answers otherwise than NovaCron's API: {error}") from None
 
-    async def _read(self, method: str, path: str, order: object = None, *, most: int = MOST_BYTES) -> bytes:
+    async def _read(self, method: str, path: str, sent: object = None, *, most: int = MOST_BYTES) -> bytes:
         try:
-            async with self._asked(method, path, json=order) as answer:
+            async with self._asked(method, path, json=sent) as answer:
                 text = await body(answer, most)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise self._away(error) from None

@@ -46,7 +46,7 @@ def newest(backups: Iterable[Manifest]) -> Source | None:
 
 
 def restore(source: Source, *, wait_seconds: int) -> Manifest:
-    """Velero's order: the snapshot comes into the drill's namespace, and a group is made of it there."""
+    """Velero's Restore: the snapshot comes into the drill's namespace, and a group is made of it there."""
     rehearsal = {
         "container": names.CONSENSUS_BACKUP_CONTAINER,
         "command": list(commands.REHEARSE_COMMAND),

@@ -10,7 +10,7 @@ from charts_py.contract.schema.setting import setting
 
 
 @dataclass(frozen=True, kw_only=True)
-class Drill:
+class BackupDrill:
     """A drill once a month: the newest backup is restored beside everything that runs, tried, and removed."""
 
     day: int = setting("Day of the month.", default=1, minimum=1, maximum=28)
@@ -21,7 +21,7 @@ NOT_ENDED: Final = "it runs, or was ended before it could tell how it went"
 
 
 @dataclass(frozen=True, kw_only=True)
-class DrillResult:
+class BackupDrillResult:
     """How a drill went, as the ConfigMap `names.DRILL` keeps it until the next one."""
 
     begun: float
@@ -48,10 +48,10 @@ class DrillResult:
         return {key: value for key, value in fields.items() if value}
 
 
-def parse(data: Mapping[str, str]) -> DrillResult | None:
+def parse(data: Mapping[str, str]) -> BackupDrillResult | None:
     """The result in a ConfigMap's `data`; None for anything else."""
     try:
-        return DrillResult(
+        return BackupDrillResult(
             begun=float(data["begun"]),
             passed=data["passed"] == "true",
             message=data.get("message", ""),
