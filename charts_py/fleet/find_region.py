@@ -28,10 +28,6 @@ class FoundRegion:
     """The last commit that has it, where the fleet has it no more."""
 
 
-class RegionNotFoundError(UserError):
-    """No region of that name, or several. The text says what to do."""
-
-
 def in_fleet(root: Path, name: str, environment: str | None) -> FoundRegion | None:
     """From the fleet files under `root`; None if they have it no more."""
     found = one(read_fleet(root / FOLDER), name, environment)
@@ -52,12 +48,12 @@ def in_file(file: Path, name: str, environment: str | None) -> FoundRegion:
     region = one([checked.environment], name, environment)
     if region is None:
         known = ", ".join(each.path for each in checked.environment.regions)
-        raise RegionNotFoundError(f"{file} has no region {_path(name, environment)}; it has {known}")
+        raise UserError(f"{file} has no region {_path(name, environment)}; it has {known}")
     return FoundRegion(region=region, source=file.as_posix())
 
 
 def in_history(root: Path, name: str, environment: str | None) -> FoundRegion:
-    """From the newest commit whose fleet files have it. Raises RegionNotFoundError, MissingToolError."""
+    """From the newest commit whose fleet files have it. Raises UserError."""
     wanted = _path(name, environment)
     unreadable = ""
     for line in _git(root, "log", "--format=%H %cs", "--", FOLDER).splitlines():
@@ -73,14 +69,14 @@ def in_history(root: Path, name: str, environment: str | None) -> FoundRegion:
         if region is not None:
             source = f"{FOLDER}/{region.environment}{SUFFIX} of commit {commit[:12]}, {day}"
             return FoundRegion(region=region, source=source, commit=commit)
-    raise RegionNotFoundError(
+    raise UserError(
         f"no region {wanted} in {FOLDER}/, nor in its history in Git{unreadable}. Correct the name, run `git "
         "fetch --unshallow` if this clone is shallow, or give the fleet file that had it: --fleet FILE"
     )
 
 
 def one(environments: Iterable[Environment], name: str, environment: str | None) -> Region | None:
-    """The region of that name. Raises RegionNotFoundError if several environments have one."""
+    """The region of that name. Raises UserError if several environments have one."""
     found = [
         region
         for each in environments
@@ -89,7 +85,7 @@ def one(environments: Iterable[Environment], name: str, environment: str | None)
     ]
     if len(found) > 1:
         where = ", ".join(region.environment for region in found)
-        raise RegionNotFoundError(f"{name} is in {where}: say which one by --environment")
+        raise UserError(f"{name} is in {where}: say which one by --environment")
     return found[0] if found else None
 
 
@@ -117,7 +113,7 @@ def _git(root: Path, *words: str, found_nothing: int = 0) -> str:
         ) from error
     if done.returncode not in (0, found_nothing):
         problem = done.stderr.decode(errors="replace").strip()
-        raise RegionNotFoundError(
+        raise UserError(
             f"the region is not in {FOLDER}/, and its history can't be read: {problem}. Give the fleet file "
             "that had it: --fleet FILE"
         )

@@ -164,7 +164,7 @@ class Builder:
         return Built(files=files, objects=objects, left_out=frozenset(without))
 
     def argocd(self, environments: Sequence[Environment], holds: argocd.Holds) -> Built:
-        """Everything under `argocd/`. Raises DeliveryError for environments that one hub can't serve."""
+        """Everything under `argocd/`. Raises UserError for environments that one hub can't serve."""
         header = provenance("fleet/")
         objects = argocd.files(environments, holds)
         files = {

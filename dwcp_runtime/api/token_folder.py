@@ -14,7 +14,8 @@ from prometheus_client.core import Metric
 from prometheus_client.registry import Collector
 
 from charts_py.contract.processes.metrics import TOKEN_END, TOKEN_WARNING_DAYS
-from dwcp_runtime.api.tokens import BadTokenLineError, Kept, check_name, end, parse
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.api.tokens import Kept, check_name, end, parse
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.file_stamp import Stamp, stamp
 from dwcp_runtime.process.metrics import family
@@ -67,7 +68,7 @@ class TokenFolder(Collector):
                 check_name(file.name)
                 with file.open("rb") as opened:
                     known[file.name] = parse(opened.read(_MOST_BYTES).decode("utf-8-sig", "replace"))
-            except (BadTokenLineError, OSError) as error:
+            except (UserError, OSError) as error:
                 logs.event(_log, "caller-left-out", level=logging.ERROR, name=file.name, error=str(error))
         self.known = MappingProxyType(known)
         self._told = None

@@ -19,6 +19,7 @@ from enum import StrEnum
 from typing import Final
 
 from charts_py.contract import names
+from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.patterns import DNS_LABEL
 
 _PREFIX: Final = names.PRODUCT
@@ -32,10 +33,6 @@ _TOKEN: Final = re.compile(rf"({_PREFIX}\.[^.]*\.)[\w-]+")
 class Role(StrEnum):
     READER = "reader"
     ADMIN = "admin"
-
-
-class BadTokenLineError(ValueError):
-    """A line or a name that can't be used. The text never holds the line."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -66,7 +63,7 @@ class Made:
 
 
 def make(name: str, role: Role, until: date | None = None) -> Made:
-    """A new token for `name`. Raises BadTokenLineError for a name that can't be a key."""
+    """A new token for `name`. Raises UserError for a name that can't be a key."""
     check_name(name)
     token = f"{_PREFIX}.{name}.{secrets.token_urlsafe(_SECRET_BYTES)}"
     end = "" if until is None else f" until {until.isoformat()}"
@@ -79,29 +76,29 @@ def end(until: date) -> datetime:
 
 
 def check_name(name: str) -> None:
-    """Raise BadTokenLineError unless a token may have this name."""
+    """Raise UserError unless a token may have this name."""
     if not _is_name(name):
-        raise BadTokenLineError(
+        raise UserError(
             f"{name[:80]!r} is no name of a token; allowed: at most 63 small letters, digits and hyphens, "
             "such as ci or ann-laptop"
         )
 
 
 def parse(line: str) -> Kept:
-    """The line of one token. Raises BadTokenLineError."""
+    """The line of one token. Raises UserError, whose text never holds the line."""
     found = _LINE.fullmatch(line.strip())
     if found is None:
-        raise BadTokenLineError(
+        raise UserError(
             "no line of a token; allowed: ROLE sha256:DIGEST, or ROLE sha256:DIGEST until YYYY-MM-DD, as "
             "`dwcp-runtime api token` says it"
         )
     role, digest, until = found.groups()
     if role not in set(Role):
-        raise BadTokenLineError(f"there is no role {role[:40]!r}; allowed: {', '.join(Role)}")
+        raise UserError(f"there is no role {role[:40]!r}; allowed: {', '.join(Role)}")
     try:
         last = None if until is None else date.fromisoformat(until)
     except ValueError:
-        raise BadTokenLineError(f"until {until}: there is no such day; allowed: YYYY-MM-DD") from None
+        raise UserError(f"until {until}: there is no such day; allowed: YYYY-MM-DD") from None
     return Kept(role=Role(role), digest=bytes.fromhex(digest), until=last)
 
 

@@ -4,17 +4,8 @@ from datetime import UTC, date, datetime
 
 import pytest
 
-from dwcp_runtime.api.tokens import (
-    BadTokenLineError,
-    Caller,
-    Role,
-    caller,
-    claimed_name,
-    end,
-    make,
-    parse,
-    without_tokens,
-)
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.api.tokens import Caller, Role, caller, claimed_name, end, make, parse, without_tokens
 
 CI = make("ci", Role.READER)
 KNOWN = {"ci": parse(CI.line)}
@@ -75,7 +66,7 @@ def test_the_line_does_not_hold_the_token():
     ],
 )
 def test_a_line_that_is_none_is_refused_without_being_shown(line):
-    with pytest.raises(BadTokenLineError) as refused:
+    with pytest.raises(UserError) as refused:
         parse(line.format(line=CI.line, digest=CI.line[-64:]))
     assert "allowed:" in str(refused.value)
     assert CI.line[-64:] not in str(refused.value)
@@ -83,7 +74,7 @@ def test_a_line_that_is_none_is_refused_without_being_shown(line):
 
 @pytest.mark.parametrize("name", ["", "A", "a.b", "-a", "a/b", "a" * 64, "a\n"])
 def test_a_name_that_can_be_no_key_of_the_secret_is_refused(name):
-    with pytest.raises(BadTokenLineError, match="allowed: at most 63 small letters"):
+    with pytest.raises(UserError, match="allowed: at most 63 small letters"):
         make(name, Role.READER)
 
 

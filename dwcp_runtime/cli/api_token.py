@@ -14,7 +14,6 @@ from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli import say
-from dwcp_runtime.cli.program import user_errors
 
 _ME: Final = f"{RUNTIME} api token"
 _ROLES: Final = ("reader", "admin")
@@ -55,13 +54,12 @@ def _days(text: str) -> int:
 
 
 def _run(arguments: argparse.Namespace) -> int:
-    from dwcp_runtime.api.tokens import BadTokenLineError, Role, make
+    from dwcp_runtime.api.tokens import Role, make
 
     until = None
     if arguments.days is not None:
         until = datetime.now(UTC).date() + timedelta(days=arguments.days)
-    with user_errors(BadTokenLineError):
-        made = make(arguments.name, Role(arguments.role), until)
+    made = make(arguments.name, Role(arguments.role), until)
     if arguments.into is not None:
         _write(Path(arguments.into), arguments.name, made.line)
     if arguments.json:

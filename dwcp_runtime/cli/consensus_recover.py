@@ -102,7 +102,7 @@ def _ask(path: Path, options: MemberOptions, *, as_json: bool) -> int:
         plan = recovery_plan.parse(path.read_bytes())
     except OSError as error:
         raise UserError(f"{path} cannot be read: {error.strerror}") from error
-    except recovery_plan.BadPlanError as error:
+    except UserError as error:
         raise UserError(f"{path}: {error}") from error
     if plan.source.kind == "data-dir" and plan.source.name != name:
         raise RefusedError(f"the plan's source is on {plan.source.name}: run it there")

@@ -56,8 +56,7 @@ def save(arguments: argparse.Namespace) -> int:
     folder = Path(arguments.to)
     if not folder.is_dir():
         raise UserError(f"--to {folder} is no folder; make it, or name another one")
-    with user_errors(peer_map.PeerMapError):
-        peers = peer_map.parse(arguments.peers) if arguments.peers else peer_map.in_namespace(namespace or "")
+    peers = peer_map.parse(arguments.peers) if arguments.peers else peer_map.in_namespace(namespace or "")
     etcdutl = find_tools(Path(arguments.tools) if arguments.tools else None).etcdutl
     private_files.make_only_private()
     client = None if arguments.insecure else tls_context.load(Path(arguments.tls)).client
@@ -85,15 +84,15 @@ def add_rehearse_arguments(parser: argparse.ArgumentParser) -> None:
 def rehearse(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.consensus.etcd.tools import find_tools
     from dwcp_runtime.consensus.member import private_files
-    from dwcp_runtime.consensus.recovery.rehearse import RehearsalError
     from dwcp_runtime.consensus.recovery.rehearse import rehearse as attempt
+    from dwcp_runtime.consensus.recovery.wanted import RecoveryError
 
     folder = Path(arguments.folder)
     if not folder.is_dir():
         raise UserError(f"--from {folder} is no folder; name the one that `consensus save` has written")
     private_files.make_only_private()
     tools = find_tools(Path(arguments.tools) if arguments.tools else None)
-    with user_errors(RehearsalError, into=RefusedError):
+    with user_errors(RecoveryError, into=RefusedError):
         found = asyncio.run(attempt(folder, tools))
     message = f"{found.snapshot}: a group of one came up at revision {found.revision} with {found.keys} keys"
     say.out(json.dumps(vars(found), indent=2) if arguments.json else message)

@@ -6,14 +6,15 @@ from collections.abc import Sequence
 from pathlib import PurePath
 
 from charts_py.contract.access import ports
-from dwcp_runtime.process.options import Address, OptionError, parse_address
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.process.options import Address, parse_address
 
 
 def address(text: str) -> Address:
-    """Of a receiver; without a port it is the one of DWCP. Raises OptionError."""
+    """Of a receiver; without a port it is the one of DWCP. Raises UserError."""
     found = parse_address(text, port=ports.DWCP_TRANSPORT.number)
     if not found.host:
-        raise OptionError(f"{text!r} names no host; allowed: HOST or HOST:PORT")
+        raise UserError(f"{text!r} names no host; allowed: HOST or HOST:PORT")
     return found
 
 

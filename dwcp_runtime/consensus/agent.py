@@ -57,8 +57,7 @@ _log = logs.logger("consensus")
 
 
 class Agent:
-    """One agent from its start to its end. Raises DataDirError, EtcdVersionError, ToolError and
-    TlsFilesError at its start."""
+    """One agent from its start to its end. Raises UserError at its start."""
 
     def __init__(self, options: MemberOptions, *, clock: Callable[[], float] = time.monotonic) -> None:
         self.own = own = OwnMember(options)

@@ -13,8 +13,9 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
 from dwcp_runtime.encoding import page_index
+from dwcp_runtime.encoding.encoded import DamagedError
 from dwcp_runtime.encoding.file_blocks import SourceChangedError, read_into
-from dwcp_runtime.encoding.page_index import IndexDamagedError, PageIndex, PageNumbers, Version
+from dwcp_runtime.encoding.page_index import PageIndex, PageNumbers, Version
 from dwcp_runtime.encoding.shared_indexes import SHARED, Key, SharedIndexes
 
 if TYPE_CHECKING:
@@ -135,7 +136,7 @@ class Baseline(BaselineFile):
     def _kept(self, folders: Iterable[Path]) -> PageIndex | None:
         path = self.path.resolve()
         for folder in folders:
-            with suppress(OSError, IndexDamagedError):
+            with suppress(OSError, DamagedError):
                 _, index = page_index.load(page_index.kept_path(folder, path))
                 if index.version == self.version:
                     return index

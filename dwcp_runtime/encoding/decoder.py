@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from dwcp_runtime.encoding import page_operations, zstd_frames
 from dwcp_runtime.encoding.block_digest import digest as digest_of
-from dwcp_runtime.encoding.encoded import Codec, ResendReason
+from dwcp_runtime.encoding.encoded import Codec, DamagedError, ResendReason
 from dwcp_runtime.encoding.file_blocks import read_ranges
-from dwcp_runtime.encoding.page_operations import BadOperationsError, Literals, Operation, PageBody
+from dwcp_runtime.encoding.page_operations import Literals, Operation, PageBody
 from dwcp_runtime.encoding.pages import PAGE
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ def decode(
             _paged(body, into, offset, baseline, resolve_known)
         else:
             raise DecodeError(ResendReason.UNDECODABLE)
-    except (zstd_frames.BadFrameError, BadOperationsError):
+    except DamagedError:
         raise DecodeError(ResendReason.UNDECODABLE) from None
     if digest_of(into) != digest:
         raise DecodeError(ResendReason.DIGEST_MISMATCH)
@@ -93,7 +93,7 @@ def _literals(paged: PageBody, into: memoryview, baseline: BaselineFile | None) 
     length = count * PAGE + len(into) % PAGE
     if paged.literals is Literals.RAW:
         if len(paged.content) != length:
-            raise BadOperationsError(f"{len(paged.content)} bytes of literals where {length} are due")
+            raise DamagedError(f"{len(paged.content)} bytes of literals where {length} are due")
         return memoryview(paged.content)
     prefix = None
     if paged.literals is Literals.SHADOW:

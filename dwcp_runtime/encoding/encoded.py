@@ -47,3 +47,7 @@ class Encoded:
     @property
     def body_length(self) -> int:
         return sum(len(part) for part in self.parts)
+
+
+class DamagedError(ValueError):
+    """Bytes from a peer or a disk are not of their format: a zstd frame, page operations, an index."""

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from dwcp_runtime.encoding import page_operations, zstd_frames
 from dwcp_runtime.encoding.block_digest import digest as digest_of
 from dwcp_runtime.encoding.block_digest import zero_digest
-from dwcp_runtime.encoding.encoded import Codec, Encoded
+from dwcp_runtime.encoding.encoded import Codec, DamagedError, Encoded
 from dwcp_runtime.encoding.file_blocks import read_ranges
-from dwcp_runtime.encoding.page_operations import BadOperationsError, Literals, Operation, Step
+from dwcp_runtime.encoding.page_operations import Literals, Operation, Step
 from dwcp_runtime.encoding.pages import PAGE, is_zero
 
 if TYPE_CHECKING:
@@ -186,7 +186,7 @@ def _shadow(
         ranges = page_operations.shadow(
             steps, before, after, baseline.size, page_operations.shadow_limit(raw_length)
         )
-    except BadOperationsError:
+    except DamagedError:
         return None
     return read_ranges(baseline, ranges)
 

@@ -25,8 +25,9 @@ import numpy.typing as npt
 from charts_py.contract.processes import agent_memory
 from dwcp_runtime.encoding import page_index
 from dwcp_runtime.encoding.baseline import BaselineFile
+from dwcp_runtime.encoding.encoded import DamagedError
 from dwcp_runtime.encoding.page_buffer import page_buffer
-from dwcp_runtime.encoding.page_index import IndexDamagedError, PageIndex, Version
+from dwcp_runtime.encoding.page_index import PageIndex, Version
 from dwcp_runtime.encoding.page_table import NO_IMAGE, PageTable
 from dwcp_runtime.encoding.pages import PAGE, fingerprints
 from dwcp_runtime.encoding.shared_indexes import indexing_lock
@@ -266,10 +267,10 @@ class Inventory:
             name, index = page_index.load(kept)
             path = Path(name)
             if kept != page_index.kept_path(self._state, path) or not path.is_relative_to(self._root):
-                raise IndexDamagedError(f"{kept}: not the index of an image below {self._root}")
+                raise DamagedError(f"{kept}: not the index of an image below {self._root}")
             if _version(path) is None:
-                raise IndexDamagedError(f"{kept}: the image is gone")
-        except (OSError, IndexDamagedError):
+                raise DamagedError(f"{kept}: the image is gone")
+        except (OSError, DamagedError):
             with contextlib.suppress(OSError):
                 kept.unlink()
         else:
@@ -373,7 +374,7 @@ def _still_there(path: Path, prints: Fingerprints, places: npt.NDArray[np.int64]
 
 def _indexes(images: Iterable[tuple[int, _Image]]) -> Iterator[tuple[int, PageIndex]]:
     for number, image in images:
-        with contextlib.suppress(OSError, IndexDamagedError):
+        with contextlib.suppress(OSError, DamagedError):
             _, index = page_index.load(image.index)
             if index.version == image.version:
                 yield number, index

@@ -13,6 +13,7 @@ from dwcp_runtime.encoding import page_index
 from dwcp_runtime.encoding.baseline import BaselineFile
 from dwcp_runtime.encoding.block_digest import digest, root
 from dwcp_runtime.encoding.conftest import peak_of
+from dwcp_runtime.encoding.encoded import DamagedError
 from dwcp_runtime.encoding.inventory import Inventory
 from dwcp_runtime.encoding.pages import PAGE, fingerprints
 
@@ -103,7 +104,7 @@ def test_every_cut_or_flipped_byte_of_an_index_is_noticed(images, tmp_path):
     for at in range(len(content)):
         for damaged in (content[:at], content[:at] + bytes([content[at] ^ 0x10]) + content[at + 1 :]):
             (tmp_path / "kept").write_bytes(damaged)
-            with pytest.raises(page_index.IndexDamagedError):
+            with pytest.raises(DamagedError):
                 page_index.load(tmp_path / "kept")
 
 

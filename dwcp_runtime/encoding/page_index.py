@@ -23,6 +23,7 @@ import xxhash
 from blake3 import blake3
 
 from dwcp_runtime.encoding.block_digest import ROOT_BLOCK_BYTES, root, zero_digest
+from dwcp_runtime.encoding.encoded import DamagedError
 from dwcp_runtime.encoding.file_blocks import SourceChangedError, read_blocks
 from dwcp_runtime.encoding.pages import PAGE, ZERO_FINGERPRINT, fingerprints
 
@@ -44,10 +45,6 @@ MAX_PAGES: Final = 1 << 32
 
 _PORTION_PAGES: Final = 1 << 18
 """Pages that are sorted at a time, as far as their fingerprints are spread evenly: in 12 MiB."""
-
-
-class IndexDamagedError(ValueError):
-    """An index file that is cut, altered or of another format. The index has to be built again."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -178,23 +175,23 @@ def save(index: PageIndex, name: str, path: Path) -> None:
 
 
 def load(path: Path) -> tuple[str, PageIndex]:
-    """The file's name and its index, which may be outdated. IndexDamagedError, OSError."""
+    """The file's name and its index, which may be outdated. DamagedError, OSError."""
     with path.open("rb") as file:
         length = os.fstat(file.fileno()).st_size
         if length < _HEADER.size + _CHECKSUM.size:
-            raise IndexDamagedError(f"{path}: {length} bytes are too few for an index")
+            raise DamagedError(f"{path}: {length} bytes are too few for an index")
         header = file.read(_HEADER.size)
         magic, size, mtime_ns, inode, root_digest, count, label_length = _HEADER.unpack(header)
         if magic != _MAGIC:
-            raise IndexDamagedError(f"{path}: not an index of this format")
+            raise DamagedError(f"{path}: not an index of this format")
         if length != _HEADER.size + label_length + 12 * count + _CHECKSUM.size:
-            raise IndexDamagedError(f"{path}: {length} bytes don't hold {count} pages")
+            raise DamagedError(f"{path}: {length} bytes don't hold {count} pages")
         label = file.read(label_length)
         # Straight into the arrays: a copy would take as much memory again.
         hashes, places = np.fromfile(file, "<u8", count), np.fromfile(file, "<u4", count)
         checksum = file.read()
     if checksum != _CHECKSUM.pack(_checksum([header, label, hashes.data, places.data])):
-        raise IndexDamagedError(f"{path}: the checksum does not match")
+        raise DamagedError(f"{path}: the checksum does not match")
     index = PageIndex(
         version=Version(size=size, mtime_ns=mtime_ns, inode=inode),
         root=root_digest,

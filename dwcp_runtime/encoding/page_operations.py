@@ -27,6 +27,7 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final
 
+from dwcp_runtime.encoding.encoded import DamagedError
 from dwcp_runtime.encoding.pages import PAGE, joined
 
 
@@ -62,10 +63,6 @@ _LONG_VALUE = 31
 """The value in an operation's first byte that says that more bytes follow."""
 
 _FURTHEST_PAGE = 1 << 40
-
-
-class BadOperationsError(ValueError):
-    """A PAGES body that describes no block of the stated length."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
@@ -106,15 +103,15 @@ def pack(steps: Iterable[Step], first: int, literals: Literals, before: int, aft
 
 
 def unpack(body: memoryview, raw_length: int, first: int) -> PageBody:
-    """BadOperationsError unless the steps give exactly the full pages of the block."""
+    """DamagedError unless the steps give exactly the full pages of the block."""
     if len(body) < _HEADER.size:
-        raise BadOperationsError(f"{len(body)} bytes are too few for page operations")
+        raise DamagedError(f"{len(body)} bytes are too few for page operations")
     literals, before, after, reserved, length = _HEADER.unpack_from(body)
     if literals > Literals.SHADOW or reserved:
-        raise BadOperationsError(f"literals of form {literals} (reserved byte {reserved}) are unknown")
+        raise DamagedError(f"literals of form {literals} (reserved byte {reserved}) are unknown")
     end = _HEADER.size + length
     if end > len(body):
-        raise BadOperationsError(f"{length} bytes of operations in a body of {len(body)}")
+        raise DamagedError(f"{length} bytes of operations in a body of {len(body)}")
     steps: list[Step] = []
     cursor = first
     left = raw_length // PAGE
@@ -124,22 +121,22 @@ def unpack(body: memoryview, raw_length: int, first: int) -> PageBody:
         kind, value, at = _take(body, at, end)
         seen += 1
         if seen > MAX_OPERATIONS:
-            raise BadOperationsError(f"more than {MAX_OPERATIONS} operations")
+            raise DamagedError(f"more than {MAX_OPERATIONS} operations")
         if kind == Operation.SEEK:
             cursor += -(value + 1) // 2 if value & 1 else value // 2
             if not 0 <= cursor <= _FURTHEST_PAGE:
-                raise BadOperationsError(f"a seek to page {cursor}")
+                raise DamagedError(f"a seek to page {cursor}")
             continue
         if kind > Operation.SEEK:
-            raise BadOperationsError(f"operation {kind} is unknown")
+            raise DamagedError(f"operation {kind} is unknown")
         count = value + 1
         if count > left:
-            raise BadOperationsError(f"{count} pages where {left} are left in the block")
+            raise DamagedError(f"{count} pages where {left} are left in the block")
         steps.append(Step(operation=Operation(kind), count=count, cursor=cursor))
         cursor += count
         left -= count
     if left:
-        raise BadOperationsError(f"the operations leave {left} pages of the block open")
+        raise DamagedError(f"the operations leave {left} pages of the block open")
     return PageBody(steps=steps, literals=Literals(literals), before=before, after=after, content=body[end:])
 
 
@@ -151,7 +148,7 @@ def shadow_limit(raw_length: int) -> int:
 def shadow(steps: Iterable[Step], before: int, after: int, size: int, limit: int) -> list[tuple[int, int]]:
     """Where the literals lie in the baseline if nothing moved, from `before` pages less to `after` more:
     `(offset, length)` in bytes, ascending and apart. Together they are the prefix of the literals.
-    BadOperationsError when they exceed `limit` bytes."""
+    DamagedError when they exceed `limit` bytes."""
     wanted = sorted(
         (max(0, step.cursor - before) * PAGE, min(size, (step.cursor + step.count + after) * PAGE))
         for step in steps
@@ -160,7 +157,7 @@ def shadow(steps: Iterable[Step], before: int, after: int, size: int, limit: int
     ranges = joined((start, end) for start, end in wanted if start < end)
     total = sum(end - start for start, end in ranges)
     if total > limit:
-        raise BadOperationsError(f"a shadow of {total} bytes; at most {limit} are allowed")
+        raise DamagedError(f"a shadow of {total} bytes; at most {limit} are allowed")
     return [(start, end - start) for start, end in ranges]
 
 
@@ -183,10 +180,10 @@ def _take(body: memoryview, at: int, end: int) -> tuple[int, int, int]:
         return kind, value, at
     for shift in range(0, 49, 7):
         if at >= end:
-            raise BadOperationsError("the last operation is cut")
+            raise DamagedError("the last operation is cut")
         byte = body[at]
         at += 1
         value += (byte & 0x7F) << shift
         if byte < 0x80:
             return kind, value, at
-    raise BadOperationsError("a number of more than 49 bits")
+    raise DamagedError("a number of more than 49 bits")

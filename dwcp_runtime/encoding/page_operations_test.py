@@ -2,9 +2,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from dwcp_runtime.encoding.encoded import DamagedError
 from dwcp_runtime.encoding.page_operations import (
     MAX_OPERATIONS,
-    BadOperationsError,
     Literals,
     Operation,
     Step,
@@ -40,7 +40,7 @@ def test_steps_are_read_back_as_they_were_written(steps, first, tail, after):
 def test_any_bytes_are_either_all_pages_of_the_block_or_refused(body, pages, first):
     try:
         read = unpack(memoryview(body), pages * PAGE, first)
-    except BadOperationsError:
+    except DamagedError:
         return
     assert sum(step.count for step in read.steps) == pages
     assert all(step.cursor >= 0 for step in read.steps)
@@ -85,7 +85,7 @@ def body(operations, *, literals=0, reserved=0, length=None):
     ],
 )
 def test_operations_that_give_no_block_are_refused_by_what_is_wrong(hostile, says):
-    with pytest.raises(BadOperationsError, match=says):
+    with pytest.raises(DamagedError, match=says):
         unpack(hostile, PAGE, 0)
 
 
@@ -108,5 +108,5 @@ def test_a_shadow_is_ascending_apart_and_within_the_baseline():
 
 def test_a_shadow_beyond_its_limit_is_refused():
     limit = shadow_limit(PAGE)
-    with pytest.raises(BadOperationsError, match="a shadow of"):
+    with pytest.raises(DamagedError, match="a shadow of"):
         shadow([literal(1000 * number) for number in range(20)], 255, 255, 1 << 40, limit)

@@ -13,6 +13,8 @@ from typing import Final
 
 import zstandard
 
+from dwcp_runtime.encoding.encoded import DamagedError
+
 try:
     from backports import zstd as prefixing
 except ModuleNotFoundError:
@@ -25,10 +27,6 @@ MAX_WINDOW: Final = 1 << 27
 _PREFIX_HASH_LOG: Final = 17
 """Smallest hash table (log2 of its entries) beside a prefix of a mebibyte. Smaller ones, which the fast
 levels would take, forget the prefix before the block is read and find almost nothing in it."""
-
-
-class BadFrameError(ValueError):
-    """Bytes that are no zstd frame of the stated length."""
 
 
 class _Contexts(threading.local):
@@ -77,14 +75,14 @@ def compress_with_prefix(data: bytes | memoryview, prefix: bytes | memoryview, l
 def decompress_into(
     body: bytes | memoryview, into: memoryview, prefix: bytes | memoryview | None = None
 ) -> None:
-    """BadFrameError unless `body` is one frame of exactly `len(into)` bytes. The size that it states is
+    """DamagedError unless `body` is one frame of exactly `len(into)` bytes. The size that it states is
     checked before memory is taken for it."""
     try:
         stated = zstandard.get_frame_parameters(body)
         if stated.content_size != len(into):
-            raise BadFrameError(f"a frame of {stated.content_size} bytes where {len(into)} are due")
+            raise DamagedError(f"a frame of {stated.content_size} bytes where {len(into)} are due")
         if stated.window_size > MAX_WINDOW:
-            raise BadFrameError(f"a window of {stated.window_size} bytes; at most {MAX_WINDOW} are allowed")
+            raise DamagedError(f"a window of {stated.window_size} bytes; at most {MAX_WINDOW} are allowed")
         if prefix is None:
             decompressor = _contexts.decompressor
         else:
@@ -92,7 +90,7 @@ def decompress_into(
             decompressor = zstandard.ZstdDecompressor(dict_data=dictionary, max_window_size=MAX_WINDOW)
         content = decompressor.decompress(body, allow_extra_data=False)
     except zstandard.ZstdError as error:
-        raise BadFrameError(str(error)) from None
+        raise DamagedError(str(error)) from None
     if len(content) != len(into):
-        raise BadFrameError(f"a frame of {len(content)} bytes where {len(into)} are due")
+        raise DamagedError(f"a frame of {len(content)} bytes where {len(into)} are due")
     into[:] = content

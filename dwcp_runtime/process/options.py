@@ -12,10 +12,6 @@ from charts_py.contract.processes import commands
 from charts_py.contract.program.user_error import UserError
 
 
-class OptionError(UserError):
-    """An option that can't be used. The text says what is allowed."""
-
-
 @dataclass(frozen=True, kw_only=True)
 class Address:
     host: str
@@ -32,37 +28,37 @@ _ADDRESS: Final = re.compile(r"(?:\[([^]]*:[^]]*)\]|([^][:]*))(?::([0-9]{1,5}))?
 
 def parse_address(text: str, *, port: int | None = None) -> Address:
     """`host:port` or `[v6]:port`; no host, or `*`, is every address. `port`: where the text has none. Raises
-    OptionError."""
+    UserError."""
     found = _ADDRESS.fullmatch(text)
     number = (found[3] or port) if found else None
     if found is None or number is None or int(number) > 65535:
-        raise OptionError(f"{text!r} is no address; allowed: HOST:PORT or [IPv6]:PORT, port 0 to 65535")
+        raise UserError(f"{text!r} is no address; allowed: HOST:PORT or [IPv6]:PORT, port 0 to 65535")
     host = found[1] or found[2]
     return Address(host="" if host == "*" else host, port=int(number))
 
 
 def peer_address(text: str) -> Address:
-    """Where somebody else listens. Raises OptionError."""
+    """Where somebody else listens. Raises UserError."""
     address = parse_address(text)
     try:
         # As every look-up of the name does. It would fail at each request.
         address.host.encode("idna")
     except UnicodeError:
-        raise OptionError(
+        raise UserError(
             f"{text!r} is nobody's address; its name has an empty part, or one of more than 63 characters"
         ) from None
     if not address.host or not address.port:
-        raise OptionError(f"{text!r} is nobody's address; allowed: HOST:PORT")
+        raise UserError(f"{text!r} is nobody's address; allowed: HOST:PORT")
     return address
 
 
 def check_insecure(host: str, *, address: str, danger: str, forced: bool) -> None:
-    """Refuse to serve without TLS where other machines reach it. Raises OptionError.
+    """Refuse to serve without TLS where other machines reach it. Raises UserError.
 
     `host` is what the agent listens on, `address` how people know it, `danger` what anybody could do there.
     """
     if not forced and not is_loopback(host):
-        raise OptionError(
+        raise UserError(
             f"--insecure would let anybody who reaches {address} {danger}; allowed: a loopback address, "
             "certificates (--tls DIR), or --force-insecure on a network that is protected otherwise"
         )

@@ -1,6 +1,7 @@
 import pytest
 
-from dwcp_runtime.process.options import Address, OptionError, check_insecure, parse_address, peer_address
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.process.options import Address, check_insecure, parse_address, peer_address
 
 
 @pytest.mark.parametrize(
@@ -35,13 +36,13 @@ def test_addresses_are_read_as_people_write_them(text, address):
     ],
 )
 def test_what_is_no_address_is_refused_with_what_is(text):
-    with pytest.raises(OptionError, match="allowed: HOST:PORT"):
+    with pytest.raises(UserError, match="allowed: HOST:PORT"):
         parse_address(text, port=99)
 
 
 @pytest.mark.parametrize("text", ["8888", "", "*:9090", "a:0", "a..b:1", f"{'a' * 64}:1"])
 def test_nobody_is_asked_at_an_address_that_is_nobodys(text):
-    with pytest.raises(OptionError, match=r"no address|nobody's address"):
+    with pytest.raises(UserError, match=r"no address|nobody's address"):
         peer_address(text)
 
 
@@ -50,5 +51,5 @@ def test_without_tls_only_the_machine_itself_connects_unless_forced():
         check_insecure(host, address="", danger="", forced=False)
     for host in ("", "0.0.0.0", "::", "10.0.0.1", "example.com"):
         check_insecure(host, address="", danger="", forced=True)
-        with pytest.raises(OptionError, match="--force-insecure"):
+        with pytest.raises(UserError, match="--force-insecure"):
             check_insecure(host, address="", danger="", forced=False)

@@ -13,10 +13,6 @@ from charts_py.contract.program.user_error import UserError
 _KEYS: Final = ("host", "receiver", "region", *names.TLS_FILES)
 
 
-class NoInvitationError(UserError):
-    """The text is something else, or not whole."""
-
-
 @dataclass(frozen=True, kw_only=True)
 class Invitation:
     host: str
@@ -33,16 +29,14 @@ class Invitation:
 
 
 def read(text: str) -> Invitation:
-    """Raises NoInvitationError."""
+    """Raises UserError."""
     if not text.strip():
-        raise NoInvitationError(
-            "nothing has come. Give it what `novacron host` writes; if that failed, it said why"
-        )
+        raise UserError("nothing has come. Give it what `novacron host` writes; if that failed, it said why")
     try:
         found = json.loads(text)
         host, receiver, region, *files = (str(found[key]) for key in _KEYS)
     except (ValueError, KeyError, TypeError) as error:
-        raise NoInvitationError("this is not what `novacron host` writes, or not all of it") from error
+        raise UserError("this is not what `novacron host` writes, or not all of it") from error
     return Invitation(
         host=host, receiver=receiver, region=region, files=dict(zip(names.TLS_FILES, files, strict=True))
     )

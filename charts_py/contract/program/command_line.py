@@ -15,14 +15,10 @@ _DISTRIBUTIONS: Final = (names.PRODUCT, f"{names.PRODUCT}-runtime")
 """An environment has one of them: the whole, or the runtime alone."""
 
 
-class UsageError(UserError):
-    """Words on the command line that the program doesn't know, with the usage."""
-
-
 class CommandParser(argparse.ArgumentParser):
     """A parser whose `--help` ends with an example and the exit codes, and which knows `--version`.
 
-    It prints no mistakes and ends no process for them: it raises UsageError. Subcommands made by
+    It prints no mistakes and ends no process for them: it raises UserError. Subcommands made by
     `add_subparsers` are such parsers, too, and take the same arguments.
     """
 
@@ -40,7 +36,7 @@ class CommandParser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Called by argparse for every mistake in the words."""
-        raise UsageError(f"{self.format_usage()}{self.prog}: error: {message}")
+        raise UserError(f"{self.format_usage()}{self.prog}: error: {message}")
 
 
 class _HelpFormatter(argparse.HelpFormatter):

@@ -2,8 +2,9 @@ import importlib.metadata
 
 import pytest
 
-from charts_py.contract.program.command_line import CommandParser, UsageError
+from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import BAD_INPUT, ExitCode
+from charts_py.contract.program.user_error import UserError
 
 
 @pytest.fixture
@@ -43,7 +44,7 @@ def test_a_program_and_each_of_its_commands_tell_the_same_version(parser, words,
     ],
 )
 def test_a_mistake_is_an_error_that_shows_the_usage_and_prints_nothing(parser, words, said, capsys):
-    with pytest.raises(UsageError) as error:
+    with pytest.raises(UserError) as error:
         parser.parse_args(words)
 
     assert said in str(error.value)

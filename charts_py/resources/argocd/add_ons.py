@@ -36,10 +36,6 @@ _CLUSTER_KINDS: Final = frozenset(
 """Those of the kinds that charts bring that are in no namespace."""
 
 
-class AddOnError(UserError):
-    """The fleet gives values to a chart that there isn't."""
-
-
 @dataclass(frozen=True, kw_only=True)
 class Installed:
     chart: Chart
@@ -49,7 +45,7 @@ class Installed:
 
 def installed(region: Region) -> Iterator[Installed]:
     """All charts that the region's settings ask for, in order, without what its cluster brings. Raises
-    AddOnError."""
+    UserError."""
     if region.add_ons is None:
         return
     for add_on in ADD_ONS:
@@ -58,7 +54,7 @@ def installed(region: Region) -> Iterator[Installed]:
         settings = getattr(region.add_ons, add_on.field)
         known = [chart.name for chart in add_on.charts]
         if unknown := sorted(settings.values.keys() - set(known)):
-            raise AddOnError(
+            raise UserError(
                 f"{region.path}: values of the add-on {add_on.name} are for {', '.join(unknown)}, which is "
                 f"none of its charts; put them below one of: {', '.join(known)}"
             )
@@ -69,7 +65,7 @@ def installed(region: Region) -> Iterator[Installed]:
                 where = ".".join(
                     ("addOns", dict(keys_of(AddOns))[add_on.field], "values", chart.name, *chart.asked)
                 )
-                raise AddOnError(f"{region.path}: {chart.name} needs a value that we don't know: set {where}")
+                raise UserError(f"{region.path}: {chart.name} needs a value that we don't know: set {where}")
             yield Installed(
                 chart=chart,
                 version=chart.version if settings.version is None else f"{prefix}{settings.version}",

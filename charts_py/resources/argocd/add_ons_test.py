@@ -6,18 +6,13 @@ from pathlib import Path
 import pytest
 import yaml
 
+from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.add_ons import AddOns, AddOnSettings
 from charts_py.contract.settings.databases import Postgresql
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.platform import Backup, Bucket, Dns, Monitoring, ServiceMesh
 from charts_py.contract.settings.workloads import Api
-from charts_py.resources.argocd.add_ons import (
-    WAVES_OF_A_REGION,
-    AddOnError,
-    applications,
-    followers,
-    installed,
-)
+from charts_py.resources.argocd.add_ons import WAVES_OF_A_REGION, applications, followers, installed
 from charts_py.resources.argocd.projects import Destination
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from tests.lab import lab
@@ -104,7 +99,7 @@ def test_values_that_name_no_chart_are_refused_with_those_that_there_are():
     values = {"credentials": {"useSecret": False}}
     region = replace(REGION, add_ons=AddOns(istio=AddOnSettings(values=values)))
     with pytest.raises(
-        AddOnError, match=r"lab/eu: .* Istio are for credentials, .* one of: base, cni, istiod"
+        UserError, match=r"lab/eu: .* Istio are for credentials, .* one of: base, cni, istiod"
     ):
         list(installed(region))
 
@@ -139,7 +134,7 @@ def test_no_external_dns_takes_the_records_of_another_region_for_its_own():
 def test_external_dns_is_never_told_that_amazon_serves_a_zone_that_others_serve():
     other = replace(REGION, dns=Dns(provider="other"))
     with pytest.raises(
-        AddOnError, match=r"lab/eu: .*addOns\.externalDns\.values\.external-dns\.provider\.name"
+        UserError, match=r"lab/eu: .*addOns\.externalDns\.values\.external-dns\.provider\.name"
     ):
         charts(other)
     for provider in ({"name": "azure"}, "azure"):

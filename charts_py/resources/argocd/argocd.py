@@ -43,14 +43,10 @@ Files = dict[str, list[Manifest]]
 """Objects by file, relative to `argocd/`."""
 
 
-class DeliveryError(UserError):
-    """The environments can't be delivered by one Argo CD; the message says why and what to change."""
-
-
 def files(environments: Sequence[Environment], holds: Holds) -> Files:
     """Every file under `argocd/` for these environments.
 
-    Parts that a region doesn't hold get no Application. DeliveryError if environments on one hub
+    Parts that a region doesn't hold get no Application. UserError if environments on one hub
     differ in what a hub has only once.
     """
     found: Files = {}
@@ -150,7 +146,7 @@ def _add_on_files(
 
 def _root_files(part: str, argocd: ArgoCd, folder: str, kinds: tuple[str, ...], root: str) -> Files:
     if argocd.repo_url is None:
-        raise DeliveryError("argocd.repoURL is missing: Argo CD needs the Git repository that holds the tree")
+        raise UserError("argocd.repoURL is missing: Argo CD needs the Git repository that holds the tree")
     own = [fleet_project(part, argocd, kinds)] if argocd.project is None else []
     return {f"{root}.yaml": [*own, root_application(part, argocd, f"argocd/{folder}")]}
 
@@ -180,7 +176,7 @@ def _namespace(part: str, held: Collection[ObjectId]) -> str:
     """A namespace for the Application's destination: Argo CD wants one that the project allows."""
     found = {obj.namespace for obj in held if obj.namespace}
     if not found:
-        raise DeliveryError(f"part {part} holds no namespaced object, so no Application can deliver it")
+        raise UserError(f"part {part} holds no namespaced object, so no Application can deliver it")
     return names.NAMESPACE if names.NAMESPACE in found else min(found)
 
 
@@ -196,7 +192,7 @@ def _shared(environments: Sequence[Environment]) -> ArgoCd:
             ("project", first.argocd.project, other.argocd.project),
         ):
             if ours != theirs:
-                raise DeliveryError(
+                raise UserError(
                     f"argocd.{key} is {ours} in {first.name} and {theirs} in {other.name}, but one hub has "
                     f"one; make them equal, or set argocd.mode: per-cluster in one of them"
                 )

@@ -4,10 +4,11 @@ from typing import Any
 import pytest
 
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
-from charts_py.resources.argocd.argocd import DeliveryError, Files, Holds, files, programs
+from charts_py.resources.argocd.argocd import Files, Holds, files, programs
 
 REPO = "https://git.example/novacron.git"
 NAMESPACE = ObjectId(group="", kind="Namespace", namespace="", name="novacron")
@@ -95,7 +96,7 @@ def test_each_cluster_delivers_to_itself_where_the_fleet_says_so() -> None:
 
 def test_one_hub_cannot_follow_two_repositories() -> None:
     other = environment("staging", ["us"], repo_url="https://git.example/other.git")
-    with pytest.raises(DeliveryError, match=r"argocd\.repoURL is .* in production .* in staging"):
+    with pytest.raises(UserError, match=r"argocd\.repoURL is .* in production .* in staging"):
         files([PRODUCTION, other], HOLDS)
 
 

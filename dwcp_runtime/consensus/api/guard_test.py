@@ -1,8 +1,8 @@
 import pytest
 
+from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.api.guard import Caller, Rights
 from dwcp_runtime.consensus.decisions import key_rights
-from dwcp_runtime.consensus.decisions.key_rights import BadRightError
 from dwcp_runtime.consensus.etcd.lease_ids import clients_lease
 from dwcp_runtime.process.http_error import HttpError
 
@@ -72,7 +72,7 @@ def test_renewed_certificates_with_more_names_still_have_their_leases():
     "text", ["", "api", "api:write", "api:all:x", ":read:x", "api:read:%zz", "a b:read:"]
 )
 def test_what_is_no_right_is_refused_with_an_example(text):
-    with pytest.raises(BadRightError, match="novacron-api:write:api/"):
+    with pytest.raises(UserError, match="novacron-api:write:api/"):
         key_rights.parse(text)
 
 

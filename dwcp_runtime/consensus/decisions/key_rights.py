@@ -13,10 +13,6 @@ from dwcp_runtime.consensus_client import key_text
 _FORM: Final = re.compile(r"([^:\s]+):(read|write):((?:[^%\s]|%[0-9A-Fa-f]{2})*)")
 
 
-class BadRightError(UserError):
-    """A text that is no right."""
-
-
 @dataclass(frozen=True, kw_only=True)
 class Right:
     """Whoever has a certificate for `name` may read keys that begin with `prefix`, and change them, too, if
@@ -31,10 +27,10 @@ class Right:
 
 
 def parse(text: str) -> Right:
-    """A right as text, with a percent-encoded prefix. Raises BadRightError."""
+    """A right as text, with a percent-encoded prefix. Raises UserError."""
     found = _FORM.fullmatch(text)
     if found is None:
-        raise BadRightError(
+        raise UserError(
             f"--right {text!r} is none; allowed: NAME:read:PREFIX or NAME:write:PREFIX, such as "
             "novacron-api:write:api/, with the prefix percent-encoded"
         )

@@ -12,6 +12,7 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.access import certificates, ports
+from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 
 MOST_MEMBERS: Final = CONSENSUS_SIZES[-1]
@@ -23,10 +24,6 @@ _HOLE: Final = re.compile(r"\{i(?:\*(\d{1,5}))?(?:\+(\d{1,5}))?\}")
 _ORDINAL: Final = re.compile(r"(?a:^(.*)-(\d{1,4})$)")
 _FORM: Final = "NAME-{i}=HOST[:PEER[:CLIENT[:HTTP[:METRICS]]]]"
 _PORTS: Final = (ports.ETCD_PEER, ports.ETCD_CLIENT, ports.CONSENSUS_HTTP, ports.CONSENSUS_METRICS)
-
-
-class PeerMapError(Exception):
-    """A pattern that gives no members. The text says what is allowed."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -94,10 +91,10 @@ def parse(pattern: str, *, count: int = LISTED_ORDINALS) -> PeerMap:
     """The members of a pattern such as `a-{i}=127.0.0.1:{i*10+42380}:{i*10+42379}`.
 
     `{i}` is the ordinal; `{i+N}`, `{i*M}` and `{i*M+N}` count with it. Ports that are left out are the
-    contract's. Raises PeerMapError.
+    contract's. Raises UserError.
     """
     if _HOLE.search(pattern.partition("=")[0]) is None:
-        raise PeerMapError(f"{pattern!r} numbers no members; allowed: {_FORM}, where {{i}} is the ordinal")
+        raise UserError(f"{pattern!r} numbers no members; allowed: {_FORM}, where {{i}} is the ordinal")
     members = []
     for ordinal in range(count):
         members.append(_member(_filled(pattern, ordinal), ordinal, pattern))
@@ -106,12 +103,12 @@ def parse(pattern: str, *, count: int = LISTED_ORDINALS) -> PeerMap:
         for port in (member.peer_port, member.client_port, member.http_port, member.metrics_port):
             other = seen.setdefault((member.host, port), member.name)
             if other != member.name:
-                raise PeerMapError(
+                raise UserError(
                     f"{pattern!r} gives {member.host}:{port} to {other} and to {member.name}; "
                     "number the hosts or the ports, such as 127.0.0.1:{i*10+42380}"
                 )
             if [member.peer_port, member.client_port, member.http_port, member.metrics_port].count(port) > 1:
-                raise PeerMapError(f"{pattern!r} gives {member.name} port {port} twice; give each its own")
+                raise UserError(f"{pattern!r} gives {member.name} port {port} twice; give each its own")
     return PeerMap(members=tuple(members))
 
 
@@ -142,11 +139,9 @@ def _member(text: str, ordinal: int, pattern: str) -> PeerAddress:
         or len(numbers) > len(_PORTS)
         or not all(re.fullmatch(r"(?a:\d{1,5})", each) and 0 < int(each) < 65536 for each in numbers)
     ):
-        raise PeerMapError(
-            f"{pattern!r} gives {text!r}, which is no member; allowed: {_FORM}, ports 1 to 65535"
-        )
+        raise UserError(f"{pattern!r} gives {text!r}, which is no member; allowed: {_FORM}, ports 1 to 65535")
     if ordinal_of(name) != ordinal:
-        raise PeerMapError(f"{pattern!r} names member {ordinal} {name!r}; its name must end in -{ordinal}")
+        raise UserError(f"{pattern!r} names member {ordinal} {name!r}; its name must end in -{ordinal}")
     given = [int(each) for each in numbers]
     peer, client, http, metrics = given + [port.number for port in _PORTS[len(given) :]]
     return PeerAddress(

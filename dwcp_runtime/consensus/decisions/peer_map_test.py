@@ -2,7 +2,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dwcp_runtime.consensus.decisions.peer_map import PeerMapError, ordinal_of, parse
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.consensus.decisions.peer_map import ordinal_of, parse
 
 
 def test_a_pattern_counts_hosts_and_ports():
@@ -31,7 +32,7 @@ def test_an_ipv6_host_stands_in_brackets():
     ],
 )
 def test_a_pattern_that_gives_no_members_is_refused_with_what_is_allowed(pattern, said):
-    with pytest.raises(PeerMapError, match="lab") as caught:
+    with pytest.raises(UserError, match="lab") as caught:
         parse(pattern)
     assert said in str(caught.value)
 
@@ -40,7 +41,7 @@ def test_a_pattern_that_gives_no_members_is_refused_with_what_is_allowed(pattern
 def test_no_pattern_ends_in_anything_but_members_or_a_refusal(pattern):
     try:
         assert parse(pattern).members
-    except PeerMapError:
+    except UserError:
         return
 
 

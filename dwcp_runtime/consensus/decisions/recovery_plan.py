@@ -214,20 +214,16 @@ def _steps(source: Survivor, epoch: int) -> tuple[str, ...]:
     )
 
 
-class BadPlanError(UserError):
-    """A file that is no plan. The text says where it goes wrong."""
-
-
 def as_json(plan: RecoveryPlan) -> dict[str, Any]:
     return asdict(plan)
 
 
 def parse(document: bytes) -> RecoveryPlan:
-    """A plan that `as_json` gave. Raises BadPlanError."""
+    """A plan that `as_json` gave. Raises UserError."""
     try:
         return msgspec.json.decode(document, type=RecoveryPlan)
     except (ValueError, RecursionError) as error:
-        raise BadPlanError(f"it is no recovery plan ({error}); make one with `consensus recover`") from error
+        raise UserError(f"it is no recovery plan ({error}); make one with `consensus recover`") from error
 
 
 LEAST_BUMP: Final = 1_000_000_000
@@ -241,13 +237,9 @@ LATEST: Final = datetime(2200, 1, 1, tzinfo=UTC)
 """A clock that is later is wrong, and would use up the revisions that are left."""
 
 
-class BadClockError(ValueError):
-    """The clock can't be right. The text says what it shows."""
-
-
 def revision_bump(revision: int, now: float) -> int:
     """By how much to raise a store that is at `revision`, of which a new group is made. `now`: seconds since
-    1970. Raises BadClockError.
+    1970. Raises UserError.
 
     Clients use revisions as fencing tokens and as the places at which their watches go on. So a group that is
     made anew begins above every revision that any group before it gave out, whichever backup it is made of
@@ -257,7 +249,7 @@ def revision_bump(revision: int, now: float) -> int:
     JSON that have floating-point numbers alone lose digits.
     """
     if not EARLIEST.timestamp() <= now < LATEST.timestamp():
-        raise BadClockError(
+        raise UserError(
             f"the clock of this host is {now:.0f} s after 1970, which can't be right: set it first. "
             "Revisions, which are fencing tokens, go on from it"
         )

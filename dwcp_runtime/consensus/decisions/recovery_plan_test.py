@@ -5,12 +5,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions.recovery_plan import (
     EARLIEST,
     LATEST,
     LEAST_BUMP,
-    BadClockError,
-    BadPlanError,
     RecoveryPlan,
     Remains,
     Survivor,
@@ -181,13 +180,13 @@ def test_a_plan_is_read_back_as_it_was_written():
 def test_a_plan_that_lacks_something_is_none(field):
     fields = as_json(PLAN)
     del fields[field]
-    with pytest.raises(BadPlanError, match="make one with"):
+    with pytest.raises(UserError, match="make one with"):
         parse(json.dumps(fields).encode())
 
 
 @given(st.binary(max_size=60) | st.sampled_from([b"{}", b"[]", b"null", b'{"source": [], "epoch": 1}']))
 def test_other_files_are_refused(document):
-    with pytest.raises(BadPlanError):
+    with pytest.raises(UserError):
         parse(document)
 
 
@@ -227,5 +226,5 @@ def test_a_clock_that_was_set_back_still_raises_revisions():
 
 @pytest.mark.parametrize("now", [0.0, EARLIEST.timestamp() - 1, LATEST.timestamp(), float("nan")])
 def test_a_clock_that_was_never_set_is_refused(now):
-    with pytest.raises(BadClockError, match="set it first"):
+    with pytest.raises(UserError, match="set it first"):
         revision_bump(24, now)

@@ -49,3 +49,7 @@ class LeaseEndedError(RejectedError):
 
     def __init__(self, message: str) -> None:
         super().__init__(5, message)
+
+
+class DamagedError(ValueError):
+    """A file of etcd, its database or its log, is not as etcd leaves it."""

@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+from dwcp_runtime.consensus.etcd.errors import DamagedError
 from dwcp_runtime.consensus.etcd.formats import bolt, write_ahead_log
-from dwcp_runtime.consensus.etcd.formats.bolt import BadDatabaseError
 from dwcp_runtime.consensus.etcd.formats.store import Store, store_of
 from dwcp_runtime.consensus.etcd.formats.write_ahead_log import LogEnd, LogOwner
 
@@ -87,7 +87,7 @@ def store(etcd: Path) -> Store | None:
                 before = bolt.version(content)
                 try:
                     found = store_of(content)
-                except BadDatabaseError:
+                except DamagedError:
                     found = None
                 if bolt.version(content) == before:
                     return found

@@ -3,6 +3,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dwcp_runtime.consensus.etcd.client import EtcdClient
+from dwcp_runtime.consensus.etcd.errors import DamagedError
 from dwcp_runtime.consensus.etcd.files import known_members
 from dwcp_runtime.consensus.etcd.formats import bolt
 
@@ -44,5 +45,5 @@ def test_a_database_that_is_missing_or_cut_short_says_nothing(store, tmp_path):
 
 @given(st.binary(max_size=300))
 def test_no_bytes_end_in_another_error(content):
-    with pytest.raises(bolt.BadDatabaseError):
+    with pytest.raises(DamagedError):
         bolt.items(content, b"members")

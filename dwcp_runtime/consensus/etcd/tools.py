@@ -24,10 +24,6 @@ from dwcp_runtime.consensus.etcd.formats.version import Version, check_version, 
 from dwcp_runtime.process import memory
 
 
-class ToolError(UserError):
-    """A program that isn't there or doesn't run. The text says where it was looked for."""
-
-
 @dataclass(frozen=True, kw_only=True)
 class EtcdTools:
     etcd: Path
@@ -36,7 +32,7 @@ class EtcdTools:
 
 
 def find_tools(folder: Path | None) -> EtcdTools:
-    """Look in `folder`, or on PATH. Raises ToolError, and EtcdVersionError for a version that is refused."""
+    """Look in `folder`, or on PATH. Raises UserError, also for a version that is refused."""
     etcd, etcdutl = _program("etcd", folder), _program("etcdutl", folder)
     try:
         printed = subprocess.run(
@@ -49,7 +45,7 @@ def find_tools(folder: Path | None) -> EtcdTools:
             env=environment(),
         )
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise ToolError(f"{etcd} does not run: {error}") from error
+        raise UserError(f"{etcd} does not run: {error}") from error
     version = parse_version(printed.stdout)
     check_version(version)
     return EtcdTools(etcd=etcd, etcdutl=etcdutl, version=version)
@@ -59,7 +55,7 @@ def _program(name: str, folder: Path | None) -> Path:
     found = shutil.which(name, path=str(folder) if folder is not None else None)
     if found is None:
         where = f"in {folder}" if folder is not None else "on PATH"
-        raise ToolError(f"there is no {name} {where}; name its folder with --tools DIR")
+        raise UserError(f"there is no {name} {where}; name its folder with --tools DIR")
     return Path(found).resolve()
 
 

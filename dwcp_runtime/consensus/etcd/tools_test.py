@@ -1,7 +1,7 @@
 import pytest
 
-from dwcp_runtime.consensus.etcd.formats.version import EtcdVersionError
-from dwcp_runtime.consensus.etcd.tools import ToolError, environment, find_tools, ignored
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.consensus.etcd.tools import environment, find_tools, ignored
 
 
 def program(folder, name, script):
@@ -17,17 +17,17 @@ def test_the_pinned_etcd_is_found_and_trusted(tools):
 
 
 def test_a_program_that_is_not_there_is_named_with_where_it_was_looked_for(tmp_path, monkeypatch):
-    with pytest.raises(ToolError, match=f"no etcd in {tmp_path}"):
+    with pytest.raises(UserError, match=f"no etcd in {tmp_path}"):
         find_tools(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(ToolError, match="no etcd on PATH"):
+    with pytest.raises(UserError, match="no etcd on PATH"):
         find_tools(None)
 
 
 def test_an_etcd_with_a_known_fault_is_refused(tmp_path):
     program(tmp_path, "etcdutl", "exit 0")
     program(tmp_path, "etcd", "echo 'etcd Version: 3.6.13'")
-    with pytest.raises(EtcdVersionError, match="GHSA-xg4h-6gfc-h4m8"):
+    with pytest.raises(UserError, match="GHSA-xg4h-6gfc-h4m8"):
         find_tools(tmp_path)
 
 

@@ -9,14 +9,15 @@ from typing import Final
 
 from charts_py.contract.access.certificates import Holder
 from charts_py.contract.processes import commands
+from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema import quantity
 from dwcp_runtime.consensus.decisions import peer_map
 from dwcp_runtime.consensus.decisions.key_rights import Right
-from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap, PeerMapError
+from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap
 from dwcp_runtime.consensus.member.founding_grant import FileGrant, GrantStore, NoGrant
 from dwcp_runtime.consensus.member.lease_grant import LeaseGrant
 from dwcp_runtime.process.api_server import ApiServer
-from dwcp_runtime.process.options import OptionError, check_insecure
+from dwcp_runtime.process.options import check_insecure
 
 EVERYWHERE: Final = "0.0.0.0"
 """The host to listen on for every address of the machine."""
@@ -72,32 +73,32 @@ def placed(
     *, name: str | None, peers: str | None, environment: Mapping[str, str]
 ) -> tuple[PeerAddress, PeerMap]:
     """Who the agent is and where its peers are: by its options, or else by what Kubernetes tells a pod.
-    Raises OptionError."""
+    Raises UserError."""
     name = name or environment.get(commands.POD_NAME_VARIABLE)
     namespace = environment.get(commands.POD_NAMESPACE_VARIABLE)
     if not name:
-        raise OptionError(f"which member is this? Give --name or set {commands.POD_NAME_VARIABLE}")
+        raise UserError(f"which member is this? Give --name or set {commands.POD_NAME_VARIABLE}")
     if peer_map.ordinal_of(name) is None:
-        raise OptionError(
+        raise UserError(
             f"--name {name!r} has no ordinal; allowed: a name that ends in -N, such as consensus-0"
         )
     if not peers and not namespace:
-        raise OptionError(
+        raise UserError(
             f"where are the members? Give --peers PATTERN or set {commands.POD_NAMESPACE_VARIABLE}"
         )
     try:
         found = peer_map.parse(peers) if peers else peer_map.in_namespace(namespace or "")
-    except PeerMapError as error:
-        raise OptionError(f"--peers {error}") from error
+    except UserError as error:
+        raise UserError(f"--peers {error}") from error
     me = found.by_name(name)
     if me is None:
         known = ", ".join(peer.name for peer in found.members[:3])
-        raise OptionError(f"--name {name!r} is none of the members; they are {known}, ...")
+        raise UserError(f"--name {name!r} is none of the members; they are {known}, ...")
     return me, found
 
 
 def check_insecure_member(options: MemberOptions, *, forced: bool) -> None:
-    """Refuse a member without TLS that others could reach. Raises OptionError."""
+    """Refuse a member without TLS that others could reach. Raises UserError."""
     if options.tls is None:
         host = options.me.host
         check_insecure(host, address=host, danger="change the group", forced=forced)

@@ -4,12 +4,12 @@ from pathlib import Path
 import pytest
 
 from charts_py.contract import names
+from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions.peer_map import parse
 from dwcp_runtime.consensus.member.founding_grant import FileGrant, NoGrant
 from dwcp_runtime.consensus.member.lease_grant import LeaseGrant
 from dwcp_runtime.consensus.member.options import MemberOptions, check_insecure_member, grant_store_of, placed
 from dwcp_runtime.process.api_server import ApiServer
-from dwcp_runtime.process.options import OptionError
 
 PATTERN = "lab-{i}=10.0.0.{i+1}"
 POD = {"POD_NAME": f"{names.CONSENSUS}-2", "POD_NAMESPACE": names.NAMESPACE}
@@ -39,7 +39,7 @@ def test_options_go_before_the_environment():
     ],
 )
 def test_a_member_that_is_nowhere_is_refused_with_what_to_do(name, peers, environment, said):
-    with pytest.raises(OptionError) as caught:
+    with pytest.raises(UserError) as caught:
         placed(name=name, peers=peers, environment=environment)
     assert said in str(caught.value)
 
@@ -47,7 +47,7 @@ def test_a_member_that_is_nowhere_is_refused_with_what_to_do(name, peers, enviro
 def test_without_tls_only_loopback_is_listened_on_unless_it_is_forced():
     me, peers = placed(name="lab-0", peers=PATTERN, environment={})
     options = MemberOptions(me=me, peers=peers, tls=None)
-    with pytest.raises(OptionError, match="--force-insecure"):
+    with pytest.raises(UserError, match="--force-insecure"):
         check_insecure_member(options, forced=False)
     check_insecure_member(options, forced=True)
     here, peers = placed(name="lab-0", peers="lab-{i}=127.0.0.{i+1}", environment={})

@@ -20,8 +20,7 @@ _log = logs.logger("consensus")
 
 
 class OwnMember:
-    """What all that is done for it has in common. Raises EtcdVersionError, ToolError and TlsFilesError. Close
-    it."""
+    """What all that is done for it has in common. Raises UserError. Close it."""
 
     def __init__(self, options: MemberOptions) -> None:
         self.options = options

@@ -19,13 +19,10 @@ from dwcp_runtime.consensus.member.data_dir import DataDir
 from dwcp_runtime.consensus.member.options import MemberOptions
 from dwcp_runtime.consensus.member.startup import Ready, command
 from dwcp_runtime.consensus.member.trust import Trust
+from dwcp_runtime.consensus.recovery.wanted import RecoveryError
 
 ALONE_SECONDS: Final = 60.0
 """How long the data may take to start alone."""
-
-
-class NotAloneError(Exception):
-    """The data does not start alone. The text says why."""
 
 
 @asynccontextmanager
@@ -38,7 +35,7 @@ async def started(
     contexts: Contexts = no_tls,
     synced: bool = True,
 ) -> AsyncIterator[EtcdClient]:
-    """Make the data a group of one, and give a client of it. `name` is the member's. Raises NotAloneError and
+    """Make the data a group of one, and give a client of it. `name` is the member's. Raises RecoveryError and
     OSError."""
     ports = {"peer_port": _free_port(), "client_port": _free_port(), "http_port": 0, "metrics_port": 0}
     me = PeerAddress(name=name, ordinal=0, host="127.0.0.1", **ports)
@@ -66,7 +63,7 @@ async def _until_leading(etcd: EtcdClient, process: EtcdProcess) -> None:
         except EtcdError:
             pass
         await asyncio.sleep(0.1)
-    raise NotAloneError(process.last_words or "no leader in time")
+    raise RecoveryError(process.last_words or "no leader in time")
 
 
 def _free_port() -> int:

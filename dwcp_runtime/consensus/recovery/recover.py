@@ -17,20 +17,19 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions import recovery_plan
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState, GrantState
-from dwcp_runtime.consensus.decisions.recovery_plan import BadClockError, RecoveryPlan
+from dwcp_runtime.consensus.decisions.recovery_plan import RecoveryPlan
 from dwcp_runtime.consensus.etcd import files
-from dwcp_runtime.consensus.etcd.errors import EtcdError
+from dwcp_runtime.consensus.etcd.errors import DamagedError, EtcdError
 from dwcp_runtime.consensus.etcd.formats import group_keys, write_ahead_log
-from dwcp_runtime.consensus.etcd.formats.write_ahead_log import LogTailError
 from dwcp_runtime.consensus.etcd.tools import EtcdutlError, run_etcdutl, store_revision
 from dwcp_runtime.consensus.member.data_dir import DataDir, DataDirError
 from dwcp_runtime.consensus.member.founding_grant import GrantError, NoGrant
 from dwcp_runtime.consensus.member.own_member import OwnMember
 from dwcp_runtime.consensus.member.startup import cluster_token
 from dwcp_runtime.consensus.recovery import lone_etcd, wanted
-from dwcp_runtime.consensus.recovery.lone_etcd import NotAloneError
 from dwcp_runtime.consensus.recovery.wanted import RECOVERED, RecoveryError, WantedRecovery
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.synced_file import sync_folder, write_synced
@@ -190,12 +189,12 @@ class Recovery:
             # The unfinished copy may be what fills the disk.
             shutil.rmtree(copy.root, ignore_errors=True)
             raise RecoveryError(f"{folder} can't be copied: {_why(error)}; nothing was changed") from error
-        with _unchanged(f"the log in {folder} is not usable: ", OSError, LogTailError):
+        with _unchanged(f"the log in {folder} is not usable: ", OSError, DamagedError):
             await asyncio.to_thread(_mark_committed, copy.etcd)
         own, options = self._own, self._own.options
         with (
-            _unchanged("the old data does not start alone: ", NotAloneError),
             _unchanged("the old data gave no snapshot: ", EtcdError, OSError),
+            _unchanged("the old data does not start alone: ", RecoveryError),
         ):
             async with lone_etcd.started(
                 copy,
@@ -219,7 +218,7 @@ class Recovery:
         # snapshot/v3_snapshot.go).
         bare = source.name == RECOVERED and source.stat().st_size % 512 == 0
         try:
-            with _unchanged("", BadClockError), _unchanged(f"etcdutl can't restore {source}: ", EtcdutlError):
+            with _unchanged("", UserError), _unchanged(f"etcdutl can't restore {source}: ", EtcdutlError):
                 # Lost writes have had revisions, and so have those of other backups that were restored.
                 bump = recovery_plan.revision_bump(await store_revision(etcdutl, source), time.time())
                 await run_etcdutl(

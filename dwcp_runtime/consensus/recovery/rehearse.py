@@ -17,17 +17,13 @@ from dwcp_runtime.consensus.etcd.tools import EtcdTools, EtcdutlError, run_etcdu
 from dwcp_runtime.consensus.member import snapshot_files
 from dwcp_runtime.consensus.member.data_dir import DataDir
 from dwcp_runtime.consensus.recovery import lone_etcd
-from dwcp_runtime.consensus.recovery.lone_etcd import NotAloneError
+from dwcp_runtime.consensus.recovery.wanted import RecoveryError
 
 SCRATCH: Final = ".rehearsal"
 """The folder beside the snapshot in which the group lives for a moment."""
 
 _EVERY_KEY: Final = (b"\0", b"\0")
 _NAME: Final = "rehearsal"
-
-
-class RehearsalError(Exception):
-    """No group comes of it. The text says why."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -40,16 +36,16 @@ class Rehearsal:
 
 
 async def rehearse(folder: Path, tools: EtcdTools) -> Rehearsal:
-    """Try the newest snapshot in `folder`. Raises RehearsalError."""
+    """Try the newest snapshot in `folder`. Raises RecoveryError."""
     found = snapshot_files.stored(folder)
     if not found:
-        raise RehearsalError(f"{folder} holds no finished snapshot")
+        raise RecoveryError(f"{folder} holds no finished snapshot")
     newest = found[-1]
     scratch = folder / SCRATCH
     shutil.rmtree(scratch, ignore_errors=True)
     try:
         if await asyncio.to_thread(_digest, newest.path) != newest.status.sha256:
-            raise RehearsalError(f"{newest.path.name} is not what was saved: its SHA-256 differs")
+            raise RecoveryError("it is not what was saved: its SHA-256 differs")
         scratch.mkdir()
         data = DataDir(scratch)
         restored = ("snapshot", "restore", str(newest.path), f"--data-dir={data.etcd}", f"--name={_NAME}")
@@ -59,12 +55,12 @@ async def rehearse(folder: Path, tools: EtcdTools) -> Rehearsal:
         )
         async with lone_etcd.started(data, name=_NAME, tools=tools, synced=False) as etcd:
             read = await etcd.range(*_EVERY_KEY, limit=1)
-    except (EtcdutlError, NotAloneError, EtcdError, OSError) as error:
-        raise RehearsalError(f"{newest.path.name} makes no group: {error}") from error
+    except (EtcdutlError, RecoveryError, EtcdError, OSError) as error:
+        raise RecoveryError(f"{newest.path.name} makes no group: {error}") from error
     finally:
         shutil.rmtree(scratch, ignore_errors=True)
     if read.revision < newest.status.revision:
-        raise RehearsalError(
+        raise RecoveryError(
             f"{newest.path.name} was saved at revision {newest.status.revision}, and the group made of it is "
             f"at {read.revision}"
         )

@@ -5,7 +5,8 @@ import pytest
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.tools import find_tools
 from dwcp_runtime.consensus.member.snapshots import Snapshots
-from dwcp_runtime.consensus.recovery.rehearse import RehearsalError, rehearse
+from dwcp_runtime.consensus.recovery.rehearse import rehearse
+from dwcp_runtime.consensus.recovery.wanted import RecoveryError
 
 
 @pytest.fixture
@@ -37,11 +38,11 @@ def test_a_snapshot_of_which_a_byte_has_changed_is_refused(saved, tools, run):
     content = bytearray(path.read_bytes())
     content[len(content) // 2] ^= 1
     path.write_bytes(content)
-    with pytest.raises(RehearsalError, match="SHA-256 differs"):
+    with pytest.raises(RecoveryError, match="SHA-256 differs"):
         run(rehearse(saved, find_tools(tools)))
 
 
 def test_a_folder_without_a_finished_snapshot_is_refused(saved, tools, run):
     next(saved.glob("*.json")).unlink()
-    with pytest.raises(RehearsalError, match="holds no finished snapshot"):
+    with pytest.raises(RecoveryError, match="holds no finished snapshot"):
         run(rehearse(saved, find_tools(tools)))

@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions import recovery_plan
-from dwcp_runtime.consensus.decisions.recovery_plan import BadPlanError, RecoveryPlan
+from dwcp_runtime.consensus.decisions.recovery_plan import RecoveryPlan
 from dwcp_runtime.consensus.etcd import files
 from dwcp_runtime.consensus.member.data_dir import DataDir
 from dwcp_runtime.process.synced_file import sync_folder, write_synced
@@ -30,7 +31,7 @@ _NAME: Final = "order"
 
 
 class RecoveryError(Exception):
-    """A plan that can't be carried out. The text says why; the old data is where it was."""
+    """No group comes of a plan or a snapshot. The text says why; the old data is where it was."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,7 +55,7 @@ def read(data: DataDir) -> WantedRecovery | None:
         name = json.loads(document).get(_NAME)
     except FileNotFoundError:
         return None
-    except (OSError, BadPlanError) as error:
+    except (OSError, UserError) as error:
         raise RecoveryError(f"{path}: {error}. {how_to_give_up(data.root)}") from error
     return WantedRecovery(plan=plan, name=name if isinstance(name, str) else None)
 

@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from mmap import mmap
 from typing import Final
 
+from dwcp_runtime.consensus.etcd.errors import DamagedError
+
 Database = bytes | mmap
 """A whole database, or a part of it."""
 
@@ -26,12 +28,8 @@ _DEEPEST: Final = 32
 """No tree of pages is deeper; a damaged one may lead in a circle."""
 
 
-class BadDatabaseError(ValueError):
-    """Bytes that are no whole database."""
-
-
 def items(database: Database, bucket: bytes) -> dict[bytes, bytes]:
-    """What the topmost bucket of that name holds; nothing if there is none. Raises BadDatabaseError."""
+    """What the topmost bucket of that name holds; nothing if there is none. Raises DamagedError."""
     try:
         size, _, root = _root(database)
         for key, value in _entries(database, size, root):
@@ -41,21 +39,21 @@ def items(database: Database, bucket: bytes) -> dict[bytes, bytes]:
                 found = _entries(database, size, inner) if inner else _page(database, size, value[16:], 0)
                 return dict(found)
     except (struct.error, IndexError) as error:
-        raise BadDatabaseError(f"it is cut short or damaged: {error}") from error
+        raise DamagedError(f"it is cut short or damaged: {error}") from error
     return {}
 
 
 def version(database: Database) -> int:
-    """The number of the last transaction: as long as it stays, all pages do. Raises BadDatabaseError."""
+    """The number of the last transaction: as long as it stays, all pages do. Raises DamagedError."""
     try:
         return _root(database)[1]
     except struct.error as error:
-        raise BadDatabaseError(f"it is cut short: {error}") from error
+        raise DamagedError(f"it is cut short: {error}") from error
 
 
 def last_key(database: Database, bucket: bytes) -> bytes | None:
     """The last key of a topmost bucket, after a look at every page of the database. None: the bucket is empty
-    or isn't there. Raises BadDatabaseError if a page isn't where it is looked for, as when a disk has lost
+    or isn't there. Raises DamagedError if a page isn't where it is looked for, as when a disk has lost
     writes. Values have no checksums."""
     last = None
     try:
@@ -66,7 +64,7 @@ def last_key(database: Database, bucket: bytes) -> bytes | None:
             found = _last(database, size, inner) if inner else max((name for name, _ in small), default=None)
             last = found if key == bucket else last
     except (struct.error, IndexError) as error:
-        raise BadDatabaseError(f"it is cut short or damaged: {error}") from error
+        raise DamagedError(f"it is cut short or damaged: {error}") from error
     return last
 
 
@@ -78,7 +76,7 @@ def _last(database: Database, size: int, root: int) -> bytes | None:
         begin = page * size
         number, flags, count, overflow = _HEAD.unpack_from(database, begin)
         if number != page or depth > _DEEPEST or not flags & (_BRANCH | _LEAF):
-            raise BadDatabaseError(f"its page {page} is another one")
+            raise DamagedError(f"its page {page} is another one")
         if flags & _BRANCH:
             places = range(begin + _HEAD.size, begin + _HEAD.size + count * _ELEMENT, _ELEMENT)
             waiting += [(struct.unpack_from("<IIQ", database, place)[2], depth + 1) for place in places]
@@ -86,7 +84,7 @@ def _last(database: Database, size: int, root: int) -> bytes | None:
             place = begin + _HEAD.size + (count - 1) * _ELEMENT
             _, offset, key, value = struct.unpack_from("<IIII", database, place)
             if place + offset + key + value > min(begin + (overflow + 1) * size, len(database)):
-                raise BadDatabaseError(f"its page {page} is damaged")
+                raise DamagedError(f"its page {page} is damaged")
             if last is None:
                 # The last child of each page is taken first.
                 last = bytes(database[place + offset : place + offset + key])
@@ -105,7 +103,7 @@ def _root(database: Database) -> tuple[int, int, int]:
         if magic == _MAGIC and checksum == _fnv(bytes(database[begin : begin + _META.size - 8])):
             found.append((transaction, size, root))
     if not found:
-        raise BadDatabaseError("it has no whole meta page")
+        raise DamagedError("it has no whole meta page")
     transaction, size, root = max(found)
     return size, transaction, root
 
@@ -119,7 +117,7 @@ def _entries(database: Database, size: int, page: int, depth: int = 0) -> Iterat
 def _page(database: Database, size: int, page: Database, depth: int) -> Iterator[tuple[bytes, bytes]]:
     _, flags, count, _ = _HEAD.unpack_from(page)
     if depth > _DEEPEST or not flags & (_BRANCH | _LEAF):
-        raise BadDatabaseError("its pages lead nowhere")
+        raise DamagedError("its pages lead nowhere")
     for place in range(_HEAD.size, _HEAD.size + count * _ELEMENT, _ELEMENT):
         if flags & _BRANCH:
             _, _, below = struct.unpack_from("<IIQ", page, place)

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 
 import msgspec
 
+from dwcp_runtime.consensus.etcd.errors import DamagedError
 from dwcp_runtime.consensus.etcd.formats import bolt
-from dwcp_runtime.consensus.etcd.formats.bolt import BadDatabaseError, Database
+from dwcp_runtime.consensus.etcd.formats.bolt import Database
 
 
 class StoreMember(msgspec.Struct, frozen=True, kw_only=True):
@@ -32,7 +33,7 @@ class Store:
 
 
 def store_of(database: Database) -> Store:
-    """Looks at every page. Raises BadDatabaseError for a damaged database."""
+    """Looks at every page. Raises DamagedError for a damaged database."""
     # The key of a write is its revision, eight bytes, and its place within that revision.
     last = bolt.last_key(database, b"key") or b""
     meta = bolt.items(database, b"meta")
@@ -49,4 +50,4 @@ def _member(value: bytes) -> StoreMember:
     try:
         return msgspec.json.decode(value, type=StoreMember)
     except ValueError as error:
-        raise BadDatabaseError(f"a member in it is none: {error!r}") from error
+        raise DamagedError(f"a member in it is none: {error!r}") from error

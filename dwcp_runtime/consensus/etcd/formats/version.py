@@ -33,20 +33,16 @@ _FAULTS: Final[tuple[tuple[dict[tuple[int, int], Version], str], ...]] = (
 """Pairs: the first version of each series without the fault, and the fault."""
 
 
-class EtcdVersionError(UserError):
-    """A version that is refused. The text names the fault and what to use instead."""
-
-
 def parse_version(text: str) -> Version:
-    """The version in what `etcd --version` prints, or a bare `3.6.16`. Raises EtcdVersionError."""
+    """The version in what `etcd --version` prints, or a bare `3.6.16`. Raises UserError."""
     found = re.search(r"(?a:(?:etcd Version: |^)(\d{1,4})\.(\d{1,4})\.(\d{1,4}))", text)
     if found is None:
-        raise EtcdVersionError(f"no version of etcd can be read from {text[:80]!r}")
+        raise UserError(f"no version of etcd can be read from {text[:80]!r}")
     return int(found[1]), int(found[2]), int(found[3])
 
 
 def check_version(version: Version) -> None:
-    """Raise EtcdVersionError unless the version may be used."""
+    """Raise UserError unless the version may be used."""
     series = version[:2]
     label = ".".join(map(str, version))
     allowed = " or ".join(
@@ -54,8 +50,8 @@ def check_version(version: Version) -> None:
     )
     if series not in OLDEST:
         why = "its series is out of support" if series < min(OLDEST) else "its series has not been tried"
-        raise EtcdVersionError(f"etcd {label} is refused: {why}; allowed: {allowed}")
+        raise UserError(f"etcd {label} is refused: {why}; allowed: {allowed}")
     for first, fault in _FAULTS:
         if version < first[series]:
             fixed = ".".join(map(str, first[series]))
-            raise EtcdVersionError(f"etcd {label} is refused: {fault}, mended in {fixed}; allowed: {allowed}")
+            raise UserError(f"etcd {label} is refused: {fault}, mended in {fixed}; allowed: {allowed}")

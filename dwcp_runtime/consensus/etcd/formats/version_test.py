@@ -1,6 +1,7 @@
 import pytest
 
-from dwcp_runtime.consensus.etcd.formats.version import EtcdVersionError, check_version, parse_version
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.consensus.etcd.formats.version import check_version, parse_version
 
 
 @pytest.mark.parametrize("version", [(3, 5, 33), (3, 5, 40), (3, 6, 14), (3, 6, 16)])
@@ -21,12 +22,12 @@ def test_a_sound_version_passes(version):
     ],
 )
 def test_another_version_is_refused_by_the_name_of_its_fault(version, fault):
-    with pytest.raises(EtcdVersionError, match=fault) as caught:
+    with pytest.raises(UserError, match=fault) as caught:
         check_version(version)
     assert "allowed: 3.5.33 or newer 3.5 or 3.6.14 or newer 3.6" in str(caught.value)
 
 
 def test_the_version_is_read_from_what_etcd_prints():
     assert parse_version("etcd Version: 3.6.16\nGit SHA: Not provided\nGo Version: go1.26.8\n") == (3, 6, 16)
-    with pytest.raises(EtcdVersionError, match="no version"):
+    with pytest.raises(UserError, match="no version"):
         parse_version("Go Version: go1.26.8")

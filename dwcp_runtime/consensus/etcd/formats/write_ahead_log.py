@@ -17,6 +17,7 @@ from typing import Any, Final
 from google.protobuf.message import DecodeError
 from google_crc32c import extend
 
+from dwcp_runtime.consensus.etcd.errors import DamagedError
 from dwcp_runtime.consensus.etcd.formats.protobuf import BYTES, POSITIVE, classes
 
 METADATA: Final = 1
@@ -145,13 +146,9 @@ def _read(kind: Any, message: bytes) -> Any:
         return kind()
 
 
-class LogTailError(ValueError):
-    """A segment to which no record can be added."""
-
-
 def all_committed(segments: Sequence[bytes]) -> bytes:
     """New content for the last of a log's `segments` (oldest first): it is cut after its last sound record,
-    and a record is added which says that all entries are committed. Raises LogTailError.
+    and a record is added which says that all entries are committed. Raises DamagedError.
 
     A write is acknowledged when a majority has it in their logs. A log says that an entry is committed only
     in a later record, and `--force-new-cluster` drops every entry that is not marked so. That would lose the
@@ -160,10 +157,10 @@ def all_committed(segments: Sequence[bytes]) -> bytes:
     """
     kept = list(sound(segments[-1])) if segments else []
     if not kept:
-        raise LogTailError("its last segment holds no record")
+        raise DamagedError("its last segment holds no record")
     states = [_read(_State, each.data) for each in kept if each.kind == STATE]
     if not states:
-        raise LogTailError("its last segment says nothing of the term")
+        raise DamagedError("its last segment says nothing of the term")
     state = states[-1]
     state.commit = end_of(segments).index
     data, end = state.SerializeToString(), kept[-1]

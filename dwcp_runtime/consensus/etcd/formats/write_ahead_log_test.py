@@ -6,14 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dwcp_runtime.consensus.etcd.client import EtcdClient
-from dwcp_runtime.consensus.etcd.formats.write_ahead_log import (
-    ENTRY,
-    LogEnd,
-    LogTailError,
-    all_committed,
-    end_of,
-    records,
-)
+from dwcp_runtime.consensus.etcd.errors import DamagedError
+from dwcp_runtime.consensus.etcd.formats.write_ahead_log import ENTRY, LogEnd, all_committed, end_of, records
 
 
 def varint(value):
@@ -137,5 +131,5 @@ def test_an_entry_that_a_crash_has_torn_is_cut_off_and_not_called_committed(segm
 
 def test_a_segment_without_records_is_refused():
     for segments in ([b"\0" * 64], []):
-        with pytest.raises(LogTailError):
+        with pytest.raises(DamagedError):
             all_committed(segments)
