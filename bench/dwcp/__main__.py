@@ -50,6 +50,7 @@ PARTS: Final = {
     "qcow2": Part("a qcow2 image", parts.qcow2, over_lines=True),
     "loopback": Part("loopback", parts.loopback, over_lines=False),
     "folder": Part("a folder", parts.folder, over_lines=False),
+    "many": Part("many small files", parts.many, over_lines=False),
     "nightly": Part("a nightly job", parts.nightly, over_lines=False),
     "encoder": Part("the choice of levels", parts.encoder, over_lines=True),
     "memory": Part("memory", parts.memory, over_lines=False),

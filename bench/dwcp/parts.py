@@ -134,6 +134,23 @@ def _write_tree(folder: Path, *, files: int, size: int) -> None:
         write_random(path, size, seed=number)
 
 
+_MANY: Final = 300_000
+
+
+def many(place: Place) -> Iterator[Section]:
+    """A first copy, from disk to disk."""
+    source = place.disk / "many"
+    _write_tree(source, files=_MANY // (20 if place.quick else 1), size=_NIGHTLY_BYTES)
+    # Writing it back must not meet the first run.
+    run_command("sync", "--file-system", source)
+    tools = (dwcp.ARCHIVE, others.RSYNC_ARCHIVE, others.RSYNC_SYNCED)
+    runs = replace(place, folder=place.disk).in_turns(tools, source, LOOPBACK, limit_s=5 * _LIMIT_S)
+    shutil.rmtree(source)
+    about = f"Each has {_NIGHTLY_BYTES} bytes, on a disk at both ends."
+    verdict = faster_than_all("many small files: never slower than rsync", runs[0], runs[1:])
+    yield _moved(f"A first copy of {_MANY:,} files (no line)", about, runs, verdict)
+
+
 _NIGHTLY: Final = 100_000
 _CHANGED: Final = 50
 _NIGHTLY_BYTES: Final = 1500

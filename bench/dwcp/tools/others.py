@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from bench.dwcp.transfer import SSH, Tool, copy_old
@@ -25,6 +26,10 @@ RSYNC: Final = _rsync("rsync", "--whole-file --inplace")
 RSYNC_COMPRESSED: Final = _rsync("rsync -z", "-z --whole-file --inplace")
 RSYNC_DELTA: Final = _rsync("rsync -z --inplace", "-z --no-whole-file --inplace")
 RSYNC_ARCHIVE: Final = _rsync("rsync --archive", "--archive")
+RSYNC_SYNCED: Final = replace(
+    RSYNC_ARCHIVE, name="rsync --archive; sync", client=RSYNC_ARCHIVE.client + "\nsync --file-system {target}"
+)
+"""Until the files are on the disk, as they are when dwcp ends."""
 RSYNC_ALL_ATTRIBUTES: Final = _rsync("rsync --archive --acls --xattrs", "--archive --acls --xattrs")
 """With all that `dwcp --archive` always carries."""
 

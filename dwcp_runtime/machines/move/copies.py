@@ -19,8 +19,6 @@ BUSY: Final = "another dwcp protect copies this machine"
 
 PAUSE_SECONDS: Final = 2.0
 
-_BAD_INPUT: Final = 2
-
 
 class CopyError(MachineError):
     """No copy was made."""
