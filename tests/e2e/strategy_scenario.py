@@ -144,8 +144,8 @@ class Live:
         self.until(version, lambda found: _is(found, "Healthy") and set(self.versions()) == {version})
 
     def check_serves(self, version: str) -> None:
-        """Only this one now, and as many pods as ever all the time."""
-        check_same("versions", {version}, set(self.versions()))
+        """Only this one, and as many pods as ever all the time. Endpoints follow a Rollout a moment later."""
+        self.until(f"only {version} serves", lambda _: set(self.versions()) == {version})
         check_same("pods that served at least", PODS, self.least)
 
     def weights(self) -> list[int]:
