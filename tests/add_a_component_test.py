@@ -26,7 +26,7 @@ def test_the_page_adds_a_component_word_for_word(tmp_path):
     parts.write_text(text.replace(last, line + last))
 
     settings = tmp_path / "charts_py" / "contract" / "region.py"
-    text, marker = settings.read_text(), "    drill: Drill | None"
+    text, marker = settings.read_text(), "    drill: "
     assert marker in text
     settings.write_text(text.replace(marker, setting + marker, 1))
     fleet = tmp_path / "fleet" / "example.yaml"

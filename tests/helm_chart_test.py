@@ -42,14 +42,22 @@ def test_regions_in_a_federation_are_left_out_unless_they_are_asked_for(chart, t
 
 
 @pytest.mark.long(seconds=30)
-def test_helm_renders_the_objects_of_each_region_one_by_one(chart):
+def test_helm_renders_the_objects_of_each_region_with_the_definitions_of_all(chart):
+    published = {}
     for region in sorted((chart / "regions").glob("*/*")):
-        environment = region.parent.name
-        done = template(chart, "-f", chart / f"values-{environment}.yaml", "--set", f"region={region.name}")
+        files = (ROOT / "generated" / region.parent.name / region.name).rglob("*.yaml")
+        published[region] = by_identity(yaml.load(file.read_bytes(), yaml.CSafeLoader) for file in files)
+    definitions = {
+        identity: each
+        for objects in published.values()
+        for identity, each in objects.items()
+        if identity.kind == "CustomResourceDefinition"
+    }
+    for region, objects in published.items():
+        values = chart / f"values-{region.parent.name}.yaml"
+        done = template(chart, "-f", values, "--set", f"region={region.name}")
         assert done.returncode == 0, done.stderr
-        tree = ROOT / "generated" / environment / region.name
-        published = [yaml.load(file.read_bytes(), yaml.CSafeLoader) for file in tree.rglob("*.yaml")]
-        assert by_identity(yaml.load_all(done.stdout, yaml.CSafeLoader)) == by_identity(published)
+        assert by_identity(yaml.load_all(done.stdout, yaml.CSafeLoader)) == definitions | objects
 
 
 @pytest.mark.long(seconds=2)
