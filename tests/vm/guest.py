@@ -20,6 +20,10 @@ from typing import Final
 from tests.e2e.machine import CHECKOUT
 
 CACHE: Final = CHECKOUT / ".novacron" / "vm"
+OLDER: Final = 3
+"""Seconds by which the last time on a disk may lie before its instant: one between two writes, one because
+whole seconds are written, and one because the guest sets its clock by whole seconds."""
+
 PROGRAMS: Final = (
     "qemu-system-x86_64",
     "qemu-img",

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
 
-from tests.vm.guest import counts
+from tests.vm.guest import OLDER, counts
 from tests.vm.libvirt import Libvirt
 from tests.vm.running import Console, Running
 from tests.vm.site import HERE, Region, Site, last_count, scenario, told
@@ -16,9 +16,6 @@ from tests.vm.ssh import let_in
 
 RANDOM: Final = 20
 """MiB on the machine's disk that nobody writes to."""
-
-OLDER: Final = 3
-"""Seconds from one number that the machine writes to the next, where others use the processors, too."""
 
 NEW: Final = "kvm-2.example"
 

@@ -17,7 +17,7 @@ from dwcp_runtime.machines.recovery_points import folder
 from dwcp_runtime.machines.recovery_points.folder import RECORD, USED, disk_file
 from tests.e2e.wait import until
 from tests.page.site import browser, copy_commands, sign_in
-from tests.vm.guest import counts
+from tests.vm.guest import OLDER, counts
 from tests.vm.libvirt import STATE
 from tests.vm.running import Console
 from tests.vm.site import Region, Site, last_count, scenario
@@ -75,12 +75,12 @@ def _lose_disks(site: Site) -> None:
 
 
 def _counts_on_since(site: Site, console: Console, instant: float) -> None:
-    """The copy runs, and had all that was written until a second before the instant."""
+    """The copy runs, and had all that was written until just before the instant."""
     console.counts_on()
     last, written = counts(site.newest().disk("vda"))[-1]
     assert last == last_count(console)
     assert console.count > last
-    assert written >= instant - 2, f"the copy is {instant - written:.1f} s older than was said"
+    assert written >= instant - OLDER, f"the copy is {instant - written:.1f} s older than was said"
 
 
 def _lost_domain(site: Site, *disks: Path) -> Region:
