@@ -8,6 +8,7 @@ import os
 import stat
 import struct
 from collections.abc import Callable, Container, Iterator
+from contextlib import contextmanager
 from typing import Final
 
 import xxhash
@@ -51,7 +52,8 @@ def of_folder(
 ) -> tuple[list[Member], bytes]:
     """`leaves_out` says by a name, and whether it is a folder's, what doesn't count; `unreadable` hears of
     what can't be looked at. OSError."""
-    members, records = _read_tree(folder, label, leaves_out, unreadable)
+    with _opened(folder) as opened:
+        members, records = _read_tree(opened, folder, label, leaves_out, unreadable)
     return members, xxhash.xxh3_128_digest(b"\0".join(records))
 
 
@@ -63,11 +65,23 @@ def of_members(
     unreadable: Callable[[str, OSError], None] = _raise,
 ) -> tuple[list[Member], list[bytes]]:
     """The same with a digest of `MEMBER_BYTES` for each member."""
-    members, records = _read_tree(folder, label, leaves_out, unreadable)
+    with _opened(folder) as opened:
+        members, records = _read_tree(opened, folder, label, leaves_out, unreadable)
     return members, [xxhash.xxh3_64_digest(record) for record in records]
 
 
+@contextmanager
+def _opened(folder: str) -> Iterator[int]:
+    """The kernel finds a name in an open folder in half the time of a path."""
+    opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        yield opened
+    finally:
+        os.close(opened)
+
+
 def _read_tree(
+    opened: int,
     folder: str,
     label: Label,
     leaves_out: Callable[[str, bool], bool] | None,
@@ -75,13 +89,15 @@ def _read_tree(
 ) -> tuple[list[Member], list[bytes]]:
     members: list[Member] = []
     records: list[bytes] = []
-    with os.scandir(folder) as found:
+    within = f"{folder.rstrip('/')}/"
+    with os.scandir(opened) as found:
         listed = sorted(found, key=_name)
     # Names that are looked up once count here: there may be millions of files.
     pack, is_file, read, time = _MEMBER.pack, stat.S_IFREG, extended_attributes.read, file_time
     add, record = members.append, records.append
     for member in listed:
         name = member.name
+        path = within + name
         leads = b""
         try:
             status = member.stat(follow_symlinks=False)
@@ -93,12 +109,12 @@ def _read_tree(
                 size = status.st_size
             else:
                 if kind == stat.S_IFLNK:
-                    leads = os.fsencode(os.readlink(member.path))  # noqa: PTH115 - a Path would write it otherwise
+                    leads = os.fsencode(os.readlink(name, dir_fd=opened))
                 size = len(leads)
         except OSError as error:
-            unreadable(member.path, error)
+            unreadable(path, error)
             continue
-        extended = read(member.path)
+        extended = read(path)
         add((name, status, extended))
         encoded = name.encode("utf-8", "surrogateescape")
         record(

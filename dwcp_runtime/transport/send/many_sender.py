@@ -57,7 +57,7 @@ class ManySender:
     Of an `archive`, small files with the size and time of those at the receiver are taken as the same, unless
     `checksum` is set.
 
-    Memory is that of two portions of the listing and of three bundles, however many files there are. Beside
+    Memory is that of three portions of the listing and of three bundles, however many files there are. Beside
     that it remembers files with several names, what is to be removed, and if it `lists` them all changes."""
 
     def __init__(
@@ -156,20 +156,31 @@ class ManySender:
                 self._bundles.leave(each.path, "another file has this name there, but for case or accents")
 
     async def _send_all(self, sources: Iterable[Source]) -> None:
+        """While one portion is sent, the receiver compares the next one, and a third is looked for here."""
         portions = self._listing.portions(sources)
+        looking = asyncio.ensure_future(self._on_disk(next, portions, None))
 
-        def coming() -> asyncio.Future[Portion | None]:
-            return asyncio.ensure_future(self._on_disk(next, portions, None))
+        async def compared() -> Portion | None:
+            nonlocal looking
+            if (portion := await looking) is None:
+                return None
+            looking = asyncio.ensure_future(self._on_disk(next, portions, None))
+            self._joint.size = self._listing.size
+            if not self._one_by_one:
+                try:
+                    await self._comparison.folders(portion)
+                except NoBundlesError:
+                    self._one_by_one = True
+            return portion
 
-        looking = coming()
+        comparing = asyncio.ensure_future(compared())
         try:
-            while (portion := await looking) is not None:
-                # The next one is looked for while this one is sent.
-                looking = coming()
-                self._joint.size = self._listing.size
+            while (portion := await comparing) is not None:
+                comparing = asyncio.ensure_future(compared())
                 await self._send_portion(portion)
         finally:
-            await asyncio.gather(looking, return_exceptions=True)
+            comparing.cancel()
+            await asyncio.gather(comparing, looking, return_exceptions=True)
 
     async def _on_disk(self, work: Callable[..., T], *given: Any) -> T:
         """Look for files or read them in a thread, one at a time: two would hand Python's lock to and fro at
@@ -192,7 +203,6 @@ class ManySender:
             folder.members = []
 
     async def _send_changes(self, portion: Portion) -> None:
-        await self._comparison.folders(portion)
         found = self._listing.expand(portion)
         if self._deletes is not None:
             await self._plan_removal(portion)

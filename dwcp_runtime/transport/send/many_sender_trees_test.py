@@ -13,7 +13,8 @@ from dwcp_runtime.transport.ask.server import AskServer
 from dwcp_runtime.transport.bundle import LARGE_BYTES
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive.target_file import TargetFile
-from dwcp_runtime.transport.send import bundle_sender, comparison
+from dwcp_runtime.transport.send import bundle_sender, comparison, listing
+from dwcp_runtime.transport.send.comparison import Comparison
 from dwcp_runtime.transport.send.filters import Filters, rules
 from dwcp_runtime.transport.send.many_sender import ManySender
 from dwcp_runtime.transport.send.many_sender_test import many
@@ -251,7 +252,7 @@ async def test_what_cannot_be_read_or_sent_stays_there_and_the_rest_is_mirrored(
         return content
 
     def denied(path):
-        if path == str(folder / "b/in"):
+        if os.path.samefile(path, folder / "b/in"):  # noqa: PTH121 - it may be a descriptor
             raise PermissionError(errno.EACCES, "Permission denied", path)
         return look(path)
 
@@ -264,6 +265,25 @@ async def test_what_cannot_be_read_or_sent_stays_there_and_the_rest_is_mirrored(
     assert {path.name for path in (there / "b/in").iterdir()} == {*"01234", "gone"}
     assert {path.name for path in (there / "a/in").iterdir()} == {*"01234"}
     assert not (there / "c/gone").exists()
+
+
+async def test_the_next_portion_is_compared_while_one_is_sent(tmp_path, ends, folder, monkeypatch):
+    monkeypatch.setattr(listing, "PORTION", 4)
+    compare, ask, compared, met = Comparison.folders, Comparison.lacking, [], []
+
+    async def comparing(self, portion):
+        await compare(self, portion)
+        compared.append(portion)
+
+    async def asking(self, files):
+        lacking = await ask(self, files)
+        met.append(len(compared))
+        return lacking
+
+    monkeypatch.setattr(Comparison, "folders", comparing)
+    monkeypatch.setattr(Comparison, "lacking", asking)
+    await sent(ends, folder, archive=True)
+    assert met[0] == 2
 
 
 async def test_names_of_one_file_stay_that_and_snapshots_do_not_grow(tmp_path, ends):

@@ -102,4 +102,6 @@ MAX_OUTCOMES: Final = 512
 def file_time(nanoseconds: int) -> int:
     """The time of a file as the wire has it. What lies before 1677 or behind April 2262 becomes the nearest
     time that 64 bits can tell: cameras and Samba make such files."""
-    return max(-MAX_INDEX, min(nanoseconds, MAX_INDEX))
+    if -MAX_INDEX <= nanoseconds <= MAX_INDEX:
+        return nanoseconds
+    return MAX_INDEX if nanoseconds > 0 else -MAX_INDEX
