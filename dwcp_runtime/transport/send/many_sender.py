@@ -162,7 +162,8 @@ class ManySender:
 
         async def compared() -> Portion | None:
             nonlocal looking
-            if (portion := await looking) is None:
+            portion: Portion | None = await looking
+            if portion is None:
                 return None
             looking = asyncio.ensure_future(self._on_disk(next, portions, None))
             self._joint.size = self._listing.size
