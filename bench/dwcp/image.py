@@ -60,7 +60,7 @@ def make(kept: Path, *, quick: bool = False) -> Images:
         folder.mkdir(parents=True)
         script = "cd {folder}\n" + (_SMALL if quick else _DEBIAN) + _IMAGES
         try:
-            run_command(*words(script, folder=folder, size=256 if quick else IMAGE_MIB))
+            run_command(*words(script, folder=folder, size=512 if quick else IMAGE_MIB))
         except OSError as error:
             raise MeasureError(f"no images: {str(error).splitlines()[-1]}") from error
         finally:
