@@ -72,7 +72,7 @@ def of_members(
 
 @contextmanager
 def _opened(folder: str) -> Iterator[int]:
-    """The kernel finds a name in an open folder in half the time of a path."""
+    """For a name in an open folder the kernel needn't walk the whole path."""
     opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         yield opened
