@@ -222,7 +222,8 @@ class PointRoutes:
         if self._slots.locked():
             words = f"{MOST_DOWNLOADS} disks are being sent"
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, words, "the same later", retry_after=30)
-        async with self._slots, _in_use(point):
+        # The room is free before the storage is waited for: a client asks for its next disk at once.
+        async with _in_use(point), self._slots:
             try:
                 return await file_response.respond(
                     request,

@@ -39,24 +39,25 @@ async def test_a_machine_whose_first_copy_is_on_its_way_is_listed_and_stays_know
 @pytest.fixture
 def one_download(monkeypatch):
     monkeypatch.setattr(point_routes, "MOST_DOWNLOADS", 1)
-    monkeypatch.setattr(file_response, "PATIENCE_SECONDS", 0.2)
 
 
-async def test_a_client_that_goes_away_or_reads_nothing_takes_no_room(one_download, place, store):
+@pytest.mark.parametrize("goes_away", [True, False])
+async def test_a_client_that_goes_away_or_reads_nothing_takes_no_room(
+    one_download, monkeypatch, place, store, goes_away
+):
+    monkeypatch.setattr(file_response, "PATIENCE_SECONDS", 3600 if goes_away else 0.2)
     store.seal(disks={"vda": b"x" * (96 << 20)})
     path = f"/points/web-1/{POINT}/vda"
-    for goes_away in (False, True):
-        reader, writer = await asyncio.open_connection("127.0.0.1", place.admin.port)
-        writer.write(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
-        assert b"200 OK" in await reader.readline()
-        if goes_away:
-            writer.close()
-        else:
-            status, told = await place.ask("GET", path)
-            assert (status, told["error"]) == (503, "1 disks are being sent")
-        while (await place.ask("GET", path, headers={"Range": "bytes=0-9"}))[0] != 206:
-            await asyncio.sleep(0.05)
+    reader, writer = await asyncio.open_connection("127.0.0.1", place.admin.port)
+    writer.write(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+    assert b"200 OK" in await reader.readline()
+    if goes_away:
+        status, told = await place.ask("GET", path)
+        assert (status, told["error"]) == (503, "1 disks are being sent")
         writer.close()
+    while (await place.ask("GET", path, headers={"Range": "bytes=0-9"}))[0] != 206:
+        await asyncio.sleep(0.05)
+    writer.close()
 
 
 async def test_what_a_machine_keeps_beside_its_disks_is_got_by_name_alone(place, store):
