@@ -33,7 +33,10 @@ LATE_SECONDS: Final = 3
 BACKLOG: Final = 2048
 """Connections that wait to be accepted."""
 
-_SIGNALS: Final = frozenset({signal.SIGTERM, signal.SIGINT, signal.SIGCHLD})
+_LOOK_SECONDS: Final = 0.1
+"""From one look at signals and processes to the next."""
+
+_SIGNALS: Final = frozenset({signal.SIGTERM, signal.SIGINT})
 _log = logs.logger("api")
 
 
@@ -77,9 +80,8 @@ class Processes:
 
     def _watch(self) -> Ending:
         while True:
-            came = signal.sigtimedwait(_SIGNALS, 1.0)
-            if came is not None and came.si_signo != signal.SIGCHLD:
-                return self._end(came.si_signo)
+            if (came := _next_signal()) is not None:
+                return self._end(came)
             for number, code in self._ended():
                 if not self._alive(number):
                     return Ending.BROKEN
@@ -94,8 +96,7 @@ class Processes:
         until = time.monotonic() + self._drain_seconds + LATE_SECONDS
         while self._numbers:
             left = until - time.monotonic()
-            came = signal.sigtimedwait(_SIGNALS, max(0.0, min(1.0, left)))
-            if came is not None and came.si_signo != signal.SIGCHLD:
+            if _next_signal() is not None:
                 return Ending.DROPPED
             self._ended()
             if self._numbers and left <= 0:
@@ -134,6 +135,13 @@ class Processes:
     def _send(self, what: int) -> None:
         for process in self._numbers:
             os.kill(process, what)
+
+
+def _next_signal() -> int | None:
+    """After a moment, the one that has come. Not by `sigtimedwait`: where a process is suspended beyond the
+    timeout, CPython (3.11 to 3.13) gives a signal of any number, from memory that nobody has written."""
+    time.sleep(_LOOK_SECONDS)
+    return signal.sigwait(_SIGNALS) if _SIGNALS & signal.sigpending() else None
 
 
 def listening(host: str, port: int, count: int) -> list[socket.socket]:

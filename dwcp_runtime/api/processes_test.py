@@ -77,6 +77,30 @@ def test_what_does_not_end_in_time_is_cut_and_a_second_signal_does_not_wait(monk
             os.kill(own[0], 0)
 
 
+def test_a_server_that_was_suspended_goes_on():
+    life = Board(1).part(0)
+
+    def serves(number):
+        life.alive(time.monotonic())
+        time.sleep(60)
+        return 0
+
+    if not (server := os.fork()):
+        ending = None
+        try:
+            ending = Processes(serves, count=1, alive=lambda _: life.last_alive, drain_seconds=9).supervise()
+        finally:
+            os._exit(ending is not Ending.STOPPED)
+    while not life.last_alive:
+        time.sleep(0.02)
+    os.kill(server, signal.SIGSTOP)
+    time.sleep(1.1)
+    os.kill(server, signal.SIGCONT)
+    time.sleep(0.2)
+    os.kill(server, signal.SIGTERM)
+    assert os.waitpid(server, 0) == (server, 0)
+
+
 def test_all_sockets_of_a_server_have_one_port_and_get_connections():
     listening = processes.listening("127.0.0.1", 0, 2)
     (number,) = {each.getsockname()[1] for each in listening}
