@@ -193,11 +193,16 @@ async def test_small_files_that_fit_only_without_the_bundle_that_brings_them_are
 ):
     for number in range(8):
         image(here / f"{number}.img", 1 << 20, seed=number)
-    monkeypatch.setattr(os, "statvfs", lambda path: SimpleNamespace(f_bavail=12 << 8, f_frsize=4096))
+
+    def of_12_mib(path):
+        taken = sum(each.stat().st_blocks for each in ends.folder.rglob("*.part"))
+        return SimpleNamespace(f_bavail=(12 << 11) - taken, f_frsize=512)
+
+    monkeypatch.setattr(os, "statvfs", of_12_mib)
     sender = many(ends, here)
     assert (await sender.run()).state is State.FAILED
     assert sender.error.code is ErrorCode.NO_SPACE
-    assert "and the receiver's disk has 12582912 free" in sender.error.message
+    assert "bytes more, and the receiver's disk has" in sender.error.message
     assert ends.published() == {}
 
 

@@ -266,7 +266,6 @@ class SendSession:
                 task.add_done_callback(tasks.discard)
 
             start(self._receive(connection, feed))
-            start(self._say_allocation(connection))
             start(self._watch_source())
             start(feed.run())
             if isinstance(self._source, PipeSource):
@@ -279,6 +278,8 @@ class SendSession:
                 start(self.streams.run(connection, opened, feed, start))
             self._check_all_sent()
             with spans.phase("send blocks", self._transfer):
+                # Beside the blocks, as a file may have millions of holes; before FINISH, or nobody hears it.
+                await self._say_allocation(connection)
                 await self._all_sent.wait()
             with spans.phase("finish", self._transfer):
                 await self._finish(connection)
