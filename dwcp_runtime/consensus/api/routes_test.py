@@ -258,7 +258,7 @@ async def test_a_client_that_reads_nothing_loses_its_watch_and_holds_no_memory(e
 
 
 async def test_a_client_that_reads_slowly_keeps_its_watch_however_large_a_line_is(etcd):
-    async with serving(etcd.client_url, write_seconds=0.5) as client:
+    async with serving(etcd.client_url, write_seconds=2) as client:
         # What the system takes off the hands of the API would hide the client's pace.
         client.server._ports[0]._server.sockets[0].setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 14)
         made = (await client.ask("PUT", "/v1/keys/a", bytes(MOST_VALUE_BYTES)))[2]["revision"]
@@ -270,7 +270,7 @@ async def test_a_client_that_reads_slowly_keeps_its_watch_however_large_a_line_i
             piece = await reader.read(1 << 14)
             assert piece, f"cut off after {seen} bytes"
             seen += len(piece)
-            await asyncio.sleep(0.02)
+            await asyncio.sleep(0.08)
         writer.close()
 
 
