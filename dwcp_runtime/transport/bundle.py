@@ -21,7 +21,7 @@ from typing import Final, NamedTuple
 from blake3 import blake3
 
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
+from dwcp_runtime.transport.wire.limits import MAX_BUNDLED, file_time
 
 _HEAD: Final = struct.Struct(">BI")
 _ENTRY: Final = struct.Struct(">BIQqIIIIHHBB")
@@ -119,11 +119,14 @@ class Entry(NamedTuple):
         """The same with the right to replace, or for a folder without it and that to follow links."""
         if self.is_folder:
             return self._replace(mode=self.mode | (_REPLACES if may else _REPLACES_EMPTY))
-        return self._replace(mode=self.mode | _REPLACES_EMPTY) if may else self
+        # Here and below not by `_replace`, which takes three times as long: there may be millions of files.
+        return Entry(self.name, self.mode | _REPLACES_EMPTY, *self[2:]) if may else self
 
-    def mode_of(self, status: os.stat_result) -> int:
-        """What its `mode` is with other permissions."""
-        return status.st_mode | self.mode & (_REPLACES | _REPLACES_EMPTY)
+    def as_sent(self, status: os.stat_result, content: Content) -> Entry:
+        """The same with what may have changed since the file was listed."""
+        mode = status.st_mode | self.mode & (_REPLACES | _REPLACES_EMPTY)
+        modified = file_time(status.st_mtime_ns)
+        return Entry(self.name, mode, status.st_size, modified, *self[4:10], content, self.extended)
 
     @property
     def is_file(self) -> bool:
@@ -144,11 +147,11 @@ def begin(head: Head, *, entries: int) -> bytes:
 
 
 def pack(entry: Entry, head: Head) -> bytes:
-    texts = (entry.name, entry.link, entry.user_name, entry.group_name)
-    times_and_owners = (entry.size, entry.modified, entry.user, entry.group)
-    fixed = _ENTRY.pack(entry.content, entry.mode, *times_and_owners, *entry.device, *map(len, texts))
-    extended = _EXTENDED.pack(len(entry.extended)) + entry.extended if Head.EXTENDED in head else b""
-    return b"".join((fixed, *texts, extended))
+    name, mode, size, modified, user, group, user_name, group_name, device, link, content, extended = entry
+    lengths = len(name), len(link), len(user_name), len(group_name)
+    fixed = _ENTRY.pack(content, mode, size, modified, user, group, *device, *lengths)
+    extended = _EXTENDED.pack(len(extended)) + extended if Head.EXTENDED in head else b""
+    return b"".join((fixed, name, link, user_name, group_name, extended))
 
 
 def read(data: memoryview) -> tuple[Head, Iterator[tuple[Entry, memoryview]]]:

@@ -48,17 +48,18 @@ class Comparison:
         self.unchanged_by_time += len(sizes) - sizes.count(0) if by_time else 0
         self._joint.note_had(sum(sizes))
 
-    async def folders(self, portion: Portion) -> None:
-        """Find out what of an archive is another one at the receiver, where that is worth asking."""
+    async def folders(self, portion: Portion) -> list[Folder]:
+        """Find out which folders of an archive are others at the receiver, where that is worth asking. Those
+        that are the same forget all but their large files. The result is to be asked about by `members`."""
         listing = self._listing
         if not listing.archive or self._checksum or listing.files < WORTH_COMPARING:
-            return
+            return []
         asked = [each for each in portion.folders if not (each.outer and each.outer.is_absent)]
         for first in range(0, len(asked), MAX_BUNDLED):
             some = asked[first : first + MAX_BUNDLED]
             outcomes = await self._bundles.ask([listing.compared(each) for each in some], Head.DRY)
             if not self._bundles.knows_trees:
-                return
+                return []
             for folder in some:
                 folder.is_same, folder.different = True, ()
             for index, outcome, theirs in outcomes:
@@ -69,21 +70,24 @@ class Comparison:
             # Behind a link of that name there may be the same by chance.
             if folder.outer and folder.outer.is_absent:
                 folder.is_same, folder.is_absent, folder.different = False, True, None
-        await self._members([each for each in asked if each.different is None and not each.is_absent])
+        self._note_the_same(portion.folders)
         for folder in portion.folders:
-            if (others := folder.different) is not None:
-                self.note_unchanged(
-                    [
-                        status.st_size
-                        for position, (_, status, _) in enumerate(folder.members)
-                        if stat.S_ISREG(status.st_mode)
-                        and status.st_size < LARGE_BYTES
-                        and position not in others
-                    ],
-                    by_time=True,
-                )
+            if folder.is_same:
+                folder.members = [each for each in folder.members if each[1].st_size >= LARGE_BYTES]
+        return [each for each in asked if each.different is None and not each.is_absent]
 
-    async def _members(self, folders: Sequence[Folder]) -> None:
+    def _note_the_same(self, folders: Sequence[Folder]) -> None:
+        """Count the small files that aren't known as different, in folders of which that is known."""
+        sizes = [
+            status.st_size
+            for folder in folders
+            if (others := folder.different) is not None
+            for position, (_, status, _) in enumerate(folder.members)
+            if stat.S_ISREG(status.st_mode) and status.st_size < LARGE_BYTES and position not in others
+        ]
+        self.note_unchanged(sizes, by_time=True)
+
+    async def members(self, folders: Sequence[Folder]) -> None:
         """Of folders that the receiver has, too, find out which members are others there."""
         asked: list[tuple[set[int], int]] = []
         found: list[Found] = []
@@ -101,6 +105,7 @@ class Comparison:
             for index, _, lacking in await self._bundles.ask(found[start : start + MEMBERS_ASKED], Head.DRY):
                 different, first = asked[start + index]
                 different.update(first + position for position in folder_digest.places(lacking))
+        self._note_the_same(folders)
 
     async def lacking(self, files: Sequence[Found]) -> list[tuple[Found, bytes]]:
         """Have folders and links made, and hear which files the receiver lacks, each with the digest of what

@@ -80,8 +80,7 @@ class Folder:
     """What is asked about the folder itself, once it is."""
 
 
-@dataclass(frozen=True, kw_only=True, slots=True)
-class Found:
+class Found(NamedTuple):
     """A file, folder or link of this machine."""
 
     path: str
@@ -93,7 +92,7 @@ class Found:
 
     def sent_as(self, entry: Entry) -> Found:
         """The same with another entry."""
-        return Found(path=self.path, entry=entry, folder=self.folder, linked=self.linked)
+        return Found(self.path, entry, self.folder, self.linked)
 
     def around(self) -> list[Found]:
         """Of the folders that it is in, what was asked. The outermost is the first."""
@@ -109,7 +108,7 @@ class Left:
     reason: str
 
 
-@dataclass(frozen=True, kw_only=True, slots=True)
+@dataclass(kw_only=True, slots=True)
 class Portion:
     """So much of a listing as is worked on at a time."""
 
@@ -119,10 +118,21 @@ class Portion:
     """Each before those that are in it."""
     ended: list[Folder] = field(default_factory=list)
     """Those of this portion and of earlier ones of which no more will come."""
+    _count: int = 0
+
+    def add(self, folder: Folder) -> None:
+        self.folders.append(folder)
+        self._count += len(folder.members) + 1
+
+    def join(self, following: Portion) -> None:
+        self.typed += following.typed
+        self.ended += following.ended
+        for folder in following.folders:
+            self.add(folder)
 
     @property
     def is_full(self) -> bool:
-        return sum(len(folder.members) for folder in self.folders) + len(self.folders) >= PORTION
+        return self._count >= PORTION
 
 
 CAPABILITIES: Final = "capabilities"
@@ -146,6 +156,12 @@ _NO_FILE: Final = "no file, folder or link to one"
 _CIRCLE: Final = "a link that leads to a folder around it"
 
 
+class _Owners(NamedTuple):
+    user_name: bytes
+    group_name: bytes
+    label: bytes
+
+
 @dataclass(kw_only=True)
 class Listing:
     """Looks through paths. An `archive` has links and devices as they are; else links are followed, and only
@@ -161,7 +177,7 @@ class Listing:
     files: int = 0
     size: int = 0
     is_empty: bool = True
-    _labels: dict[tuple[int, int], bytes] = field(default_factory=dict)
+    _owners: dict[tuple[int, int], _Owners] = field(default_factory=dict)
     _first_names: dict[tuple[int, int], str] = field(default_factory=dict)
     """Of the files of an archive that have several, by device and inode."""
 
@@ -174,7 +190,7 @@ class Listing:
             while folder is not None or around:
                 if folder is not None:
                     around.append((folder, iter(self._look_into(folder))))
-                    portion.folders.append(folder)
+                    portion.add(folder)
                     if portion.is_full:
                         yield portion
                         portion = Portion()
@@ -319,7 +335,7 @@ class Listing:
                     continue
                 first = self._first_names.get((status.st_dev, status.st_ino)) if status.st_nlink > 1 else None
                 linked = os.fsencode(first) if first is not None and first != below + name else b""
-                found.append(Found(path=path, entry=entry, folder=folder, linked=linked))
+                found.append(Found(path, entry, folder, linked))
         return found
 
     def compared(self, folder: Folder) -> Found:
@@ -353,13 +369,12 @@ class Listing:
         return lambda name, is_folder: excludes(f"{below}{name}", is_folder=is_folder)
 
     def _label(self, user: int, group: int) -> bytes:
-        found = self._labels.get((user, group))
-        if found is None:
-            found = folder_digest.label(
-                user, owners.name_of(user, is_user=True), group, owners.name_of(group, is_user=False)
-            )
-            self._labels[user, group] = found
-        return found
+        return (self._owners.get((user, group)) or self._look_up(user, group)).label
+
+    def _look_up(self, user: int, group: int) -> _Owners:
+        user_name, group_name = owners.name_of(user, is_user=True), owners.name_of(group, is_user=False)
+        label = folder_digest.label(user, user_name, group, group_name)
+        return self._owners.setdefault((user, group), _Owners(user_name, group_name, label))
 
     def _may_go(self, own: str, *, is_folder: bool) -> bool:
         """Whether what the receiver may have under a name is not what the filters leave out."""
@@ -375,6 +390,7 @@ class Listing:
         if not self.archive:
             size = status.st_size if stat.S_ISREG(status.st_mode) else 0
             return Entry(os.fsencode(name), status.st_mode, size=size)
+        called = self._owners.get((status.st_uid, status.st_gid)) or self._look_up(status.st_uid, status.st_gid)
         return Entry(
             os.fsencode(name),
             status.st_mode,
@@ -382,9 +398,9 @@ class Listing:
             modified=file_time(status.st_mtime_ns),
             user=status.st_uid,
             group=status.st_gid,
-            user_name=owners.name_of(status.st_uid, is_user=True),
-            group_name=owners.name_of(status.st_gid, is_user=False),
-            device=(os.major(status.st_rdev), os.minor(status.st_rdev)),
+            user_name=called.user_name,
+            group_name=called.group_name,
+            device=(os.major(status.st_rdev), os.minor(status.st_rdev)) if status.st_rdev else (0, 0),
             link=os.fsencode(os.readlink(path)) if stat.S_ISLNK(status.st_mode) else b"",  # noqa: PTH115 - a Path would write it otherwise
             extended=extended,
         )
@@ -431,9 +447,12 @@ def _has(source: Source, filters: Filters) -> bool:
 def names_alike(names: Iterable[bytes]) -> list[list[int]]:
     """Groups of two or more names that some file systems take for one, by their places: they differ only by
     case or by how an accent is written."""
+    folded = [name.lower() if name.isascii() else _folded(name) for name in names]
+    if len(set(folded)) == len(folded):
+        return []
     groups: dict[bytes, list[int]] = defaultdict(list)
-    for place, name in enumerate(names):
-        groups[name.lower() if name.isascii() else _folded(name)].append(place)
+    for place, name in enumerate(folded):
+        groups[name].append(place)
     return [group for group in groups.values() if len(group) > 1]
 
 

@@ -27,7 +27,7 @@ from dwcp_runtime.transport.send.mirror import Mirror
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, LacksError, NoBundlesError
 from dwcp_runtime.transport.wire.frames import Outcome
-from dwcp_runtime.transport.wire.limits import MAX_BUNDLED, file_time
+from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
 
 T = TypeVar("T")
 
@@ -156,23 +156,27 @@ class ManySender:
                 self._bundles.leave(each.path, "another file has this name there, but for case or accents")
 
     async def _send_all(self, sources: Iterable[Source]) -> None:
-        """While one portion is sent, the receiver compares the next one, and a third is looked for here."""
+        """While one portion is sent, the receiver compares the next one, and a third is looked for here.
+        Sending takes many round trips, so portions of which little is left to send are joined."""
         portions = self._listing.portions(sources)
         looking = asyncio.ensure_future(self._on_disk(next, portions, None))
 
         async def compared() -> Portion | None:
             nonlocal looking
-            portion: Portion | None = await looking
-            if portion is None:
+            if await looking is None:
                 return None
-            looking = asyncio.ensure_future(self._on_disk(next, portions, None))
-            self._joint.size = self._listing.size
-            if not self._one_by_one:
-                try:
-                    await self._comparison.folders(portion)
-                except NoBundlesError:
-                    self._one_by_one = True
-            return portion
+            joined, others = Portion(), list[Folder]()
+            while not joined.is_full and (portion := await looking) is not None:
+                looking = asyncio.ensure_future(self._on_disk(next, portions, None))
+                self._joint.size = self._listing.size
+                if not self._one_by_one:
+                    try:
+                        others += await self._comparison.folders(portion)
+                    except NoBundlesError:
+                        self._one_by_one = True
+                joined.join(portion)
+            await self._comparison.members(others)
+            return joined
 
         comparing = asyncio.ensure_future(compared())
         try:
@@ -357,7 +361,7 @@ class ManySender:
                 content = b""
             kind = Content.THERE if is_there else Content.HERE
             entry = (
-                _as_sent(found.entry, status, kind)
+                found.entry.as_sent(status, kind)
                 if self._listing.archive
                 else found.entry._replace(size=length, content=kind)
             )
@@ -414,7 +418,7 @@ class ManySender:
             self._comparison.unchanged += 1
         if self._listing.archive and sender.status is not None:
             # It may have changed since it was listed.
-            entry = _as_sent(entry, sender.status, entry.content)
+            entry = entry.as_sent(sender.status, entry.content)
         if not is_sayable:
             return entry._replace(content=Content.THERE, link=os.fsencode(name))
         return entry._replace(content=Content.THERE) if self._listing.archive else None
@@ -440,16 +444,6 @@ class ManySender:
     def progress(self) -> Progress:
         found = self._joint.now(self._lifetime.elapsed)
         return replace(found, **self._lifetime.fields()) if self._lifetime.ended else found
-
-
-def _as_sent(entry: Entry, status: os.stat_result, content: Content) -> Entry:
-    """The entry of a file, with what may have changed since it was listed."""
-    return entry._replace(
-        mode=entry.mode_of(status),
-        size=status.st_size,
-        modified=file_time(status.st_mtime_ns),
-        content=content,
-    )
 
 
 def _alike(files: Sequence[Found]) -> list[Found]:
