@@ -123,7 +123,7 @@ def _here(listing: Listing, portion: Portion) -> dict[str, File]:
 
 
 def _file(found: Found, *, archive: bool) -> File:
-    from dwcp_runtime.transport.send.bundle_sender import content_digest
+    from dwcp_runtime.transport.send.file_content import content_digest
 
     entry = found.entry
     return File(

@@ -21,6 +21,7 @@ from dwcp_runtime.transport.bundle import Entry
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.get.getter import Getter, ManyGetter
 from dwcp_runtime.transport.get.request import GetRequest
+from dwcp_runtime.transport.packed_list import PackedList
 from dwcp_runtime.transport.receive.attributes import Attributes
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
@@ -70,7 +71,7 @@ class _GetMany:
         default_factory=lambda: {"files": 0, "unchanged": 0, "unchanged_by_time": 0, "wire": 0}
     )
     left: list[tuple[str, str]] = field(default_factory=list)
-    changes: list[tuple[str, str]] = field(default_factory=list)
+    changes: PackedList[tuple[str, str]] = field(default_factory=PackedList)
     running: ManyGetter | Getter | None = None
 
     async def run(self) -> None:
@@ -100,7 +101,7 @@ class _GetMany:
     async def _get_file(self, name: str, to: Path, entry: list[Any]) -> None:
         self.report["files"] += 1
         if self.arguments.dry_run:
-            self.changes.append((str(to), "send"))
+            self.changes.extend([(str(to), "send")])
             return
         await asyncio.to_thread(to.parent.mkdir, parents=True, exist_ok=True)
         getter = self.running = Getter(replace(self.request, name=name, path=to.resolve()), dial=self.dial)
@@ -111,7 +112,7 @@ class _GetMany:
             self.left.append((name, getter.error.told))
             return
         self.report["wire"] += progress.wire
-        self.changes.append((str(to), "send"))
+        self.changes.extend([(str(to), "send")])
         if self.arguments.archive:
             await asyncio.to_thread(self._set_attributes, to, entry)
 
@@ -138,7 +139,7 @@ class _GetMany:
         for key in ("files", "unchanged", "unchanged_by_time", "wire"):
             self.report[key] += outcome.report.get(key, 0)
         self.left += [(f"{name}/{path}", reason) for path, reason in outcome.left]
-        self.changes += [(str(to / its_name), change) for its_name, change in outcome.changes]
+        self.changes.extend((str(to / its_name), change) for its_name, change in outcome.changes)
         if arguments.archive and not arguments.dry_run:
             await asyncio.to_thread(self._set_attributes, to, outcome.report.get("itself", entry))
 
@@ -189,6 +190,6 @@ class _GetMany:
     def as_json(self) -> dict[str, Any]:
         return {
             **self.report,
-            "changes": [{"change": change, "name": name} for name, change in self.changes],
+            "changes": ({"change": change, "name": name} for name, change in self.changes),
             "left": [{"path": path, "reason": reason} for path, reason in self.left],
         }

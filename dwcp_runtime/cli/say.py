@@ -10,12 +10,17 @@ import io
 import json
 import os
 import sys
+from collections.abc import Iterator
+from itertools import islice
 from typing import Any, Final, NoReturn, TextIO
 
 from charts_py.contract.program import terminal
 from charts_py.contract.program.exit_code import BAD_INPUT
 
 _STANDARD_STREAMS: Final = 3
+
+_AT_ONCE: Final = 1000
+"""Items of a long list that are printed at a time."""
 
 
 def open_streams() -> None:
@@ -46,9 +51,25 @@ def out(text: str) -> bool:
 
 
 def outcome(report: dict[str, Any]) -> None:
-    """What `--json` prints at the end of a transfer."""
-    if not out(json.dumps(report)):
+    """What `--json` prints at the end of a transfer. An iterator in it is a list, which may be long."""
+    if not all(_write(sys.stdout, piece) for piece in _as_json(report)):
         err("dwcp: standard output took nothing of the outcome; the exit code says how it ended")
+
+
+def _as_json(report: dict[str, Any]) -> Iterator[str]:
+    """One line, in pieces."""
+    text = "{"
+    for number, (key, value) in enumerate(report.items()):
+        text += f"{', ' if number else ''}{json.dumps(key)}: "
+        if isinstance(value, Iterator):
+            text, comma = f"{text}[", ""
+            while some := list(islice(value, _AT_ONCE)):
+                yield text + comma + json.dumps(some)[1:-1]
+                text, comma = "", ", "
+            text += "]"
+        else:
+            text += json.dumps(value)
+    yield text + "}\n"
 
 
 def err(text: str, *, end: str = "\n", codes: str = "") -> bool:

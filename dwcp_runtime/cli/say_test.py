@@ -1,11 +1,14 @@
 """Standard streams that callers have closed, or that take nothing: with real processes."""
 
+import json
 import os
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+
+from dwcp_runtime.cli import say
 
 NOBODY = "127.0.0.1:1/x"
 
@@ -64,3 +67,10 @@ def test_a_reader_of_errors_that_is_gone_changes_no_exit_code(source):
     os.close(reading)
     with os.fdopen(writing, "wb") as gone:
         assert send(source, stderr=gone).returncode == 3
+
+
+@pytest.mark.parametrize("count", [0, 1, 1000, 2001])
+def test_a_list_that_is_printed_in_pieces_is_the_same_json(capsys, count):
+    changes = [{"name": f"ü\udcff{number}"} for number in range(count)]
+    say.outcome({"files": count, "changes": iter(changes), "left": []})
+    assert capsys.readouterr().out == json.dumps({"files": count, "changes": changes, "left": []}) + "\n"

@@ -271,7 +271,8 @@ def tell(
     elif progress.state is State.DONE:
         summary += f"; {files}"
     if is_dry and progress.state is State.DONE:
-        summary = f"{progress.name}: {files}; nothing was changed, {len(changes)} changes are due"
+        due = sum(1 for _ in changes)
+        summary = f"{progress.name}: {files}; nothing was changed, {due} changes are due"
     for each in left[:_MOST_NAMED]:
         say.err(line(f"dwcp: {each.path}: {each.reason}"))
     if len(left) > _MOST_NAMED:
@@ -287,7 +288,7 @@ def tell(
         "unchanged": sender.unchanged,
         "unchanged_by_time": sender.unchanged_by_time,
         "left_behind": {kind.replace(" ", "_"): count for kind, count in sender.left_behind.items()},
-        "changes": [{"change": change.value, "name": name} for name, change in changes],
+        "changes": ({"change": change.value, "name": name} for name, change in changes),
         "left": [{"path": each.path, "reason": each.reason} for each in left],
     }
 

@@ -14,7 +14,7 @@ import pytest
 from dwcp_runtime.transport.ask.server import AskServer
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.send import comparison, listing
-from dwcp_runtime.transport.send.bundle_sender import Change
+from dwcp_runtime.transport.send.changes import Change
 from dwcp_runtime.transport.send.filters import Filters, rules
 from dwcp_runtime.transport.send.many_sender import ManySender
 from dwcp_runtime.transport.send.request import SendRequest
@@ -81,7 +81,7 @@ async def test_nothing_goes_but_what_was_allowed_and_told(tmp_path, seed, monkey
     grow(store / "mine", chance)
     if chance.random() < 0.5:
         monkeypatch.setattr(comparison, "WORTH_COMPARING", 1)
-    monkeypatch.setattr(listing, "PORTION", chance.choice([2, 1000, 1000]))
+    monkeypatch.setattr(listing, "PORTION", chance.choice([2, 6, 1000]))
     archive = chance.random() < 0.8
     most = chance.choice([None, 0, 1, 3, 6, 12, sys.maxsize, sys.maxsize])
     patterns = chance.choice([[], [], ["*.keep"], ["/a"], ["b/"], ["a/*.keep", "/d/"]])

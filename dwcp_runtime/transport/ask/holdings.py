@@ -17,7 +17,7 @@ from dwcp_runtime.transport.receive.earlier_run import remove_stage
 from dwcp_runtime.transport.receive.places import Places
 from dwcp_runtime.transport.receive.staging import INCOMING, STAGED_NAME, stage_of
 from dwcp_runtime.transport.removal import Tree
-from dwcp_runtime.transport.send.bundle_sender import content_digest
+from dwcp_runtime.transport.send.file_content import content_digest
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import file_time
 

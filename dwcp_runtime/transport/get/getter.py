@@ -26,6 +26,7 @@ from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_greet
 from dwcp_runtime.transport.get.request import GetRequest
 from dwcp_runtime.transport.lifetime import Lifetime
+from dwcp_runtime.transport.packed_list import PackedList
 from dwcp_runtime.transport.progress import FINAL, Progress, State
 from dwcp_runtime.transport.receive.receiver import Receiver
 from dwcp_runtime.transport.receive.staging import INCOMING, stage_of
@@ -293,7 +294,7 @@ class Heard:
     report: dict[str, Any] = field(default_factory=dict)
     left: list[tuple[str, str]] = field(default_factory=list)
     """Paths at the sender, and why they didn't come."""
-    changes: list[tuple[str, str]] = field(default_factory=list)
+    changes: PackedList[tuple[str, str]] = field(default_factory=PackedList)
     """What became of names in the folder: see `Change`."""
     ended: bool = False
 
@@ -351,7 +352,7 @@ class ManyGetter(Requester):
         try:
             found = json.loads(told.words)
             self.outcome.left += [(path, reason) for path, reason in found.get("refused", ())]
-            self.outcome.changes += [(name, change) for name, change in found.get("changes", ())]
+            self.outcome.changes.extend((name, change) for name, change in found.get("changes", ()))
             self.outcome.report |= found.get("report", {})
             self.outcome.ended |= bool(found.get("end"))
         except (ValueError, TypeError, AttributeError) as error:

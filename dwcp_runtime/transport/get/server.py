@@ -8,6 +8,7 @@ import secrets
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import Any, Final
 
@@ -130,10 +131,10 @@ class GetServer:
                 "size": progress.size,
                 "itself": holdings.entry(folder, name, folder.stat()),
             }
-            changes = [(its_name, change.value) for its_name, change in sender.changes]
+            changes = ((its_name, change.value) for its_name, change in sender.changes)
             refused = [(left.path.removeprefix(f"{folder}/"), left.reason) for left in sender.left]
             end = json.dumps({"report": report, "end": True})
-            for words in (*packed("changes", changes), *packed("refused", refused), end):
+            for words in chain(packed("changes", changes), packed("refused", refused), [end]):
                 await connection.send(Told(words=words))
 
     @asynccontextmanager

@@ -27,5 +27,5 @@ for, or what lies around them.
 
 `ManySender` lists what lies below its paths (`listing`, `filters`), asks what of it the receiver lacks
 (`comparison`), sends large files as above, and small ones in bundles, which are files in memory to a `Sender`
-(`bundle_sender`).
+(`file_content`, `bundle_sender`).
 """

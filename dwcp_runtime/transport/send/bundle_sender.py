@@ -3,22 +3,17 @@
 from __future__ import annotations
 
 import os
-import stat
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from enum import StrEnum
 from pathlib import Path
-from typing import Final
 
 from blake3 import blake3
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
-from dwcp_runtime.encoding.file_blocks import file_root
 from dwcp_runtime.transport import bundle
-from dwcp_runtime.transport.bundle import LARGE_BYTES, NO_HEAD, Content, Entry, Head
+from dwcp_runtime.transport.bundle import NO_HEAD, Content, Entry, Head
 from dwcp_runtime.transport.connection.dial import Dial
-from dwcp_runtime.transport.reach import RefusedError, check_open
+from dwcp_runtime.transport.send.changes import Change, Changes
 from dwcp_runtime.transport.send.joint_progress import JointProgress
 from dwcp_runtime.transport.send.listing import LINKS, Found, Left, Listing
 from dwcp_runtime.transport.send.request import SendRequest
@@ -27,23 +22,11 @@ from dwcp_runtime.transport.wire.capabilities import NONE, Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, LacksError
 from dwcp_runtime.transport.wire.frames import NO_WISHES, Outcome, Wish
 
-_TRIES: Final = 3
-"""How often a file is read that is written to meanwhile."""
-
 Item = tuple[Found, bytes]
 """What a bundle gets, and the content."""
 
 Said = list[tuple[int, Outcome, bytes]]
 """What a receiver said of entries, by their places."""
-
-
-class Change(StrEnum):
-    """What becomes of a file, folder or link at the receiver."""
-
-    CONTENT = "send"
-    NEW = "make"
-    ATTRIBUTES = "set"
-    REMOVED = "remove"
 
 
 class BundleSender:
@@ -61,10 +44,7 @@ class BundleSender:
         joint: JointProgress,
     ) -> None:
         self.left: dict[Left, None] = {}
-        self.changes: dict[bytes, Change] = {}
-        """By the name at the receiver."""
-        self.removed: set[bytes] = set()
-        """What goes there, also where something else gets its name."""
+        self.changes = Changes()
         self.knows_trees = True
         """Whether the receiver does, as far as is known."""
         self.knows_links = True
@@ -156,7 +136,7 @@ class BundleSender:
             if outcome is Outcome.CHANGED and index >= known:
                 self.note(found.entry.name, Change.ATTRIBUTES if detail == b"attributes" else Change.NEW)
                 if detail == b"instead":
-                    self.removed.add(found.entry.name)
+                    self.changes.removed.add(found.entry.name)
             if outcome is Outcome.REFUSED:
                 text = detail.decode("utf-8", "replace")
                 self.leave(found.path, "".join(c if c.isprintable() else "?" for c in text))
@@ -165,7 +145,7 @@ class BundleSender:
 
     def note(self, name: bytes, change: Change) -> None:
         if self._lists:
-            self.changes[name] = change
+            self.changes.note(name, change)
         if change is not Change.ATTRIBUTES:
             self.touched.add(name.rpartition(b"/")[0])
 
@@ -186,53 +166,3 @@ def _file_of(items: Sequence[tuple[Entry, bytes]], head: Head) -> Iterator[Path]
         # Nobody else can write to it. With the time of now a sender would wait until that has passed.
         os.utime(descriptor, (0, 0))
         yield Path(f"/proc/self/fd/{descriptor}")
-
-
-def content_of(found: Found, *, follow: bool, within: Path | None = None) -> tuple[os.stat_result, bytes]:
-    """A small file as it was at one moment, if it lies `within` that folder. OSError, also where it is
-    written to all the time."""
-    flags = os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | (0 if follow else os.O_NOFOLLOW)
-    file = os.open(found.path, flags)
-    try:
-        _check_reach(within, file, found.path)
-        before = os.fstat(file)
-        for _ in range(_TRIES):
-            if not stat.S_ISREG(before.st_mode) or before.st_size > 2 * LARGE_BYTES:
-                break
-            content = os.pread(file, before.st_size, 0)
-            # Read twice without a difference, it was all there at the moment between. A log may have grown
-            # since.
-            if len(content) == before.st_size and content == os.pread(file, before.st_size, 0):
-                return before, content
-            before = os.fstat(file)
-    finally:
-        os.close(file)
-    raise OSError("it was written to while it was read")
-
-
-def _check_reach(within: Path | None, file: int, path: str) -> None:
-    """Raise OSError for what isn't in a folder that is served."""
-    try:
-        if within is not None:
-            check_open(within, file, path)
-    except RefusedError as error:
-        raise OSError(str(error)) from None
-
-
-def content_digest(
-    path: Path | str, size: int, *, follow: bool = True, within: Path | None = None
-) -> str | None:
-    """What both ends compare contents by. None for what can't be read, or isn't `within` that folder."""
-    flags = os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | (0 if follow else os.O_NOFOLLOW)
-    try:
-        file = os.open(path, flags)
-        try:
-            _check_reach(within, file, str(path))
-            if size < LARGE_BYTES:
-                return digest(os.pread(file, size, 0)).hex()
-            root = file_root(file)
-            return root[:DIGEST_BYTES].hex() if root else None
-        finally:
-            os.close(file)
-    except OSError:
-        return None

@@ -11,7 +11,8 @@ from typing import Final
 from dwcp_runtime.transport import folder_digest
 from dwcp_runtime.transport.bundle import LARGE_BYTES, NO_TIME, Head
 from dwcp_runtime.transport.folder_digest import MOST_MEMBERS
-from dwcp_runtime.transport.send.bundle_sender import BundleSender, content_digest
+from dwcp_runtime.transport.send.bundle_sender import BundleSender
+from dwcp_runtime.transport.send.file_content import content_digest
 from dwcp_runtime.transport.send.joint_progress import JointProgress
 from dwcp_runtime.transport.send.listing import Folder, Found, Listing, Portion, names_alike
 from dwcp_runtime.transport.wire.frames import Outcome

@@ -390,7 +390,9 @@ class Listing:
         if not self.archive:
             size = status.st_size if stat.S_ISREG(status.st_mode) else 0
             return Entry(os.fsencode(name), status.st_mode, size=size)
-        called = self._owners.get((status.st_uid, status.st_gid)) or self._look_up(status.st_uid, status.st_gid)
+        called = self._owners.get((status.st_uid, status.st_gid)) or self._look_up(
+            status.st_uid, status.st_gid
+        )
         return Entry(
             os.fsencode(name),
             status.st_mode,

@@ -8,6 +8,7 @@ import os
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -18,8 +19,10 @@ from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.removal import Plan, Tree, is_below
-from dwcp_runtime.transport.send.bundle_sender import BundleSender, Change, Item, content_digest, content_of
+from dwcp_runtime.transport.send.bundle_sender import BundleSender, Item
+from dwcp_runtime.transport.send.changes import Change
 from dwcp_runtime.transport.send.comparison import Comparison
+from dwcp_runtime.transport.send.file_content import AHEAD, content_digest, content_of, read_ahead
 from dwcp_runtime.transport.send.filters import Filters
 from dwcp_runtime.transport.send.joint_progress import JointProgress
 from dwcp_runtime.transport.send.listing import Folder, Found, Left, Listing, Portion, Source, names_alike
@@ -58,7 +61,8 @@ class ManySender:
     `checksum` is set.
 
     Memory is that of three portions of the listing and of three bundles, however many files there are. Beside
-    that it remembers files with several names, what is to be removed, and if it `lists` them all changes."""
+    that it remembers files with several names, what is to be removed, and if it `lists` changes a few
+    bytes of each."""
 
     def __init__(
         self,
@@ -119,11 +123,9 @@ class ManySender:
         return self._comparison.unchanged_by_time
 
     @property
-    def changes(self) -> list[tuple[str, Change]]:
+    def changes(self) -> Iterable[tuple[str, Change]]:
         """What the receiver gets, by its name there."""
-        found = [(name, 0, Change.REMOVED) for name in self._bundles.removed]
-        found += [(name, 1, change) for name, change in self._bundles.changes.items()]
-        return [(os.fsdecode(name), change) for name, _, change in sorted(found)]
+        return self._bundles.changes
 
     @property
     def left_behind(self) -> dict[str, int]:
@@ -290,7 +292,7 @@ class ManySender:
         """Remove what only the receiver has, and send what something there was in the way of."""
         if removal.reason:
             self._bundles.leave("--delete", removal.reason)
-        self._bundles.removed |= {os.fsencode(each) for each in removal.names}
+        self._bundles.changes.removed |= {os.fsencode(each) for each in removal.names}
         refused = removal.refused | dict(await self._remove_trees(removal.before))
         for name, reason in refused.items():
             self._bundles.leave(name, reason)
@@ -326,7 +328,8 @@ class ManySender:
         refused = (await self._asker.remove(trees)).refused
         names = {name for name, _ in refused}
         tops = {os.fsencode(tree.name) for tree in trees if tree.name in names}
-        self._bundles.removed = {name for name in self._bundles.removed if not is_below(name, tops)}
+        changes = self._bundles.changes
+        changes.removed = {name for name in changes.removed if not is_below(name, tops)}
         return refused
 
     async def _next_bundle(self, small: deque[tuple[Found, bytes]]) -> list[Item]:
@@ -343,13 +346,14 @@ class ManySender:
         """The same, with the sizes of the files that the receiver has."""
         items: list[Item] = []
         same: list[int] = []
-        size = 0
+        size, ahead, follow = 0, 0, not self._listing.archive
         while small and size < BUNDLE_BYTES and len(items) < MAX_BUNDLED:
+            if not ahead:
+                read_ahead((each.path for each, _ in islice(small, AHEAD)), follow=follow)
+            ahead = (ahead + 1) % AHEAD
             found, known = small.popleft()
             try:
-                status, content = content_of(
-                    found, follow=not self._listing.archive, within=self._request.within
-                )
+                status, content = content_of(found.path, follow=follow, within=self._request.within)
             except OSError as error:
                 self._bundles.leave(found.path, (error.strerror or str(error)).lower())
                 continue

@@ -9,13 +9,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from dwcp_runtime.transport.bundle import LARGE_BYTES, Entry
+from dwcp_runtime.transport.bundle import LARGE_BYTES
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive import unpack
 from dwcp_runtime.transport.receive.places import Places
-from dwcp_runtime.transport.send.bundle_sender import content_of
 from dwcp_runtime.transport.send.conftest import begun
-from dwcp_runtime.transport.send.listing import Found, Listing
+from dwcp_runtime.transport.send.file_content import content_of
+from dwcp_runtime.transport.send.listing import Listing
 from dwcp_runtime.transport.send.many_sender import ManySender
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
@@ -155,7 +155,6 @@ async def test_what_a_large_file_became_before_it_was_sent_is_what_its_attribute
 def test_a_small_file_that_is_written_through_a_mapping_while_it_is_read_is_read_again(tmp_path, monkeypatch):
     path = tmp_path / "small"
     path.write_bytes(b"old old")
-    found = Found(path=str(path), entry=Entry(b"small", stat.S_IFREG, size=7))
     before, read = path.stat(), os.pread
     contents = [b"old new", b"new new"]
 
@@ -164,7 +163,7 @@ def test_a_small_file_that_is_written_through_a_mapping_while_it_is_read_is_read
         return contents.pop(0) if contents else read(file, size, offset)
 
     monkeypatch.setattr(os, "pread", torn)
-    status, content = content_of(found, follow=True)
+    status, content = content_of(str(path), follow=True)
     assert (status.st_mtime_ns, content) == (before.st_mtime_ns, b"old old")
 
 

@@ -14,6 +14,7 @@ from dwcp_runtime.transport.bundle import LARGE_BYTES
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive.target_file import TargetFile
 from dwcp_runtime.transport.send import bundle_sender, comparison, listing
+from dwcp_runtime.transport.send.changes import Change
 from dwcp_runtime.transport.send.comparison import Comparison
 from dwcp_runtime.transport.send.filters import Filters, rules
 from dwcp_runtime.transport.send.many_sender import ManySender
@@ -66,7 +67,7 @@ async def test_a_dry_run_lists_what_the_real_one_does_and_changes_nothing(tmp_pa
         dry = await sent(ends, folder, archive=archive, dry=True, deletes=100)
         assert (tree(there) if there.exists() else {}) == before
         real = await sent(ends, folder, archive=archive, deletes=100)
-        assert dry.changes == real.changes != []
+        assert list(dry.changes) == list(real.changes) != []
         (folder / "a/in/3").write_bytes(b"new")
         (folder / "b/in/2").chmod(0o600)
         image(folder / "b/large", LARGE_BYTES + 1, seed=2)
@@ -98,7 +99,7 @@ async def test_whole_folders_are_compared_and_only_what_differs_is_asked_for(
     await sent(ends, folder)
     assert tree(tmp_path / "there/there") == tree(folder)
     nothing = await sent(ends, folder)
-    assert (nothing.unchanged, nothing.unchanged_by_time, nothing.changes) == (16, 15, [])
+    assert (nothing.unchanged, nothing.unchanged_by_time, [*nothing.changes]) == (16, 15, [])
     (folder / "a/in/3").write_bytes(b"new")
     (tmp_path / "there/there/c/in/4").unlink()
     (tmp_path / "there/there/b/in").chmod(0o700)
@@ -108,7 +109,7 @@ async def test_whole_folders_are_compared_and_only_what_differs_is_asked_for(
         comparison.Comparison, "lacking", lambda self, files: asked.extend(files) or lacking(self, files)
     )
     again = await sent(ends, folder)
-    assert [name for name, change in again.changes if change is bundle_sender.Change.CONTENT] == [
+    assert [name for name, change in again.changes if change is Change.CONTENT] == [
         "there/a/in/3",
         "there/c/in/4",
     ]
@@ -156,7 +157,7 @@ async def test_an_access_control_list_goes_by_name_and_is_known_again(tmp_path, 
     monkeypatch.setattr(owners, "number_of", lambda number, name, is_user: 4321 if name == b"ada" else number)
     await sent(ends, folder)
     assert os.getxattr(tmp_path / "there/there/a/in/1", name) == acl(user=4321)
-    assert (await sent(ends, folder)).changes == []
+    assert list((await sent(ends, folder)).changes) == []
 
 
 @pytest.mark.parametrize("size", [3, LARGE_BYTES])
@@ -272,8 +273,9 @@ async def test_the_next_portion_is_compared_while_one_is_sent(tmp_path, ends, fo
     compare, ask, compared, met = Comparison.folders, Comparison.lacking, [], []
 
     async def comparing(self, portion):
-        await compare(self, portion)
+        others = await compare(self, portion)
         compared.append(portion)
+        return others
 
     async def asking(self, files):
         lacking = await ask(self, files)
@@ -284,6 +286,28 @@ async def test_the_next_portion_is_compared_while_one_is_sent(tmp_path, ends, fo
     monkeypatch.setattr(Comparison, "lacking", asking)
     await sent(ends, folder, archive=True)
     assert met[0] == 2
+
+
+async def test_few_changes_in_many_portions_travel_together(tmp_path, ends, monkeypatch):
+    monkeypatch.setattr(listing, "PORTION", 100)
+    monkeypatch.setattr(comparison, "WORTH_COMPARING", 1)
+    here = tmp_path / "here"
+    for number in range(500):
+        (here / f"{number // 20}").mkdir(parents=True, exist_ok=True)
+        (here / f"{number // 20}/{number}").write_text("old")
+    await sent(ends, here)
+    for number in (0, 200, 499):
+        (here / f"{number // 20}/{number}").write_text("newer")
+    send, carrying = bundle_sender.BundleSender.run, []
+
+    async def counted(self, request, *, carries):
+        carrying.append(carries)
+        return await send(self, request, carries=carries)
+
+    monkeypatch.setattr(bundle_sender.BundleSender, "run", counted)
+    again = await sent(ends, here)
+    assert (again.unchanged, carrying.count(True)) == (497, 1)
+    assert tree(ends.folder / "there") == tree(here)
 
 
 async def test_names_of_one_file_stay_that_and_snapshots_do_not_grow(tmp_path, ends):

@@ -1,0 +1,34 @@
+"""A list for what is told of each file at the end. There may be millions, whose names are much alike:
+compressed, each takes a few bytes."""
+
+from __future__ import annotations
+
+import marshal
+import zlib
+from collections.abc import Iterable, Iterator
+from typing import Final, Generic, TypeVar
+
+T = TypeVar("T", bound=tuple[str | bytes | int, ...])
+
+_TOGETHER: Final = 512
+
+
+class PackedList(Generic[T]):
+    """It grows at its end, and is read from its beginning."""
+
+    def __init__(self, items: Iterable[T] = ()) -> None:
+        self._packed: list[bytes] = []
+        self._last: list[T] = []
+        self.extend(items)
+
+    def extend(self, items: Iterable[T]) -> None:
+        for item in items:
+            self._last.append(item)
+            if len(self._last) == _TOGETHER:
+                self._packed.append(zlib.compress(marshal.dumps(self._last), level=1))
+                self._last = []
+
+    def __iter__(self) -> Iterator[T]:
+        for packed in self._packed:
+            yield from marshal.loads(zlib.decompress(packed))
+        yield from self._last

@@ -1,0 +1,89 @@
+"""Reading whole files: small ones for a bundle, and any for its digest."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
+from dwcp_runtime.encoding.file_blocks import file_root
+from dwcp_runtime.transport.bundle import LARGE_BYTES
+from dwcp_runtime.transport.reach import RefusedError, check_open
+
+AHEAD: Final = 256
+"""Files that are read ahead at a time."""
+
+_AHEAD_BYTES: Final = 128 << 10
+"""Of each. From there on the kernel reads ahead by itself."""
+
+_TRIES: Final = 3
+"""How often a file is read that is written to meanwhile."""
+
+
+def _open(path: Path | str, *, follow: bool) -> int:
+    return os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | (0 if follow else os.O_NOFOLLOW))
+
+
+def read_ahead(paths: Iterable[str], *, follow: bool) -> None:
+    """Have the disk fetch files side by side. Else each small one waits for the disk by itself."""
+    for path in paths:
+        try:
+            file = _open(path, follow=follow)
+            try:
+                os.posix_fadvise(file, 0, _AHEAD_BYTES, os.POSIX_FADV_WILLNEED)
+            finally:
+                os.close(file)
+        except OSError:
+            # It is told when the file is read.
+            continue
+
+
+def content_of(path: str, *, follow: bool, within: Path | None = None) -> tuple[os.stat_result, bytes]:
+    """A small file as it was at one moment, if it lies `within` that folder. OSError, also where it is
+    written to all the time."""
+    file = _open(path, follow=follow)
+    try:
+        _check_reach(within, file, path)
+        before = os.fstat(file)
+        for _ in range(_TRIES):
+            if not stat.S_ISREG(before.st_mode) or before.st_size > 2 * LARGE_BYTES:
+                break
+            content = os.pread(file, before.st_size, 0)
+            # Read twice without a difference, it was all there at the moment between. A log may have grown
+            # since.
+            if len(content) == before.st_size and content == os.pread(file, before.st_size, 0):
+                return before, content
+            before = os.fstat(file)
+    finally:
+        os.close(file)
+    raise OSError("it was written to while it was read")
+
+
+def _check_reach(within: Path | None, file: int, path: str) -> None:
+    """Raise OSError for what isn't in a folder that is served."""
+    try:
+        if within is not None:
+            check_open(within, file, path)
+    except RefusedError as error:
+        raise OSError(str(error)) from None
+
+
+def content_digest(
+    path: Path | str, size: int, *, follow: bool = True, within: Path | None = None
+) -> str | None:
+    """What both ends compare contents by. None for what can't be read, or isn't `within` that folder."""
+    try:
+        file = _open(path, follow=follow)
+        try:
+            _check_reach(within, file, str(path))
+            if size < LARGE_BYTES:
+                return digest(os.pread(file, size, 0)).hex()
+            root = file_root(file)
+            return root[:DIGEST_BYTES].hex() if root else None
+        finally:
+            os.close(file)
+    except OSError:
+        return None
