@@ -26,6 +26,7 @@ from dwcp_runtime.transport.send.file_content import AHEAD, content_digest, cont
 from dwcp_runtime.transport.send.filters import Filters
 from dwcp_runtime.transport.send.joint_progress import JointProgress
 from dwcp_runtime.transport.send.listing import Folder, Found, Left, Listing, Portion, Source, names_alike
+from dwcp_runtime.transport.send.look_ahead import LookAhead
 from dwcp_runtime.transport.send.mirror import Mirror
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, LacksError, NoBundlesError
@@ -60,9 +61,9 @@ class ManySender:
     Of an `archive`, small files with the size and time of those at the receiver are taken as the same, unless
     `checksum` is set.
 
-    Memory is that of three portions of the listing and of three bundles, however many files there are. Beside
-    that it remembers files with several names, what is to be removed, and if it `lists` changes a few
-    bytes of each."""
+    Memory is that of a few portions of the listing and of three bundles, however many files there are. Beside
+    that it remembers files with several names, what is to be removed, and if it `lists` changes a few bytes
+    of each."""
 
     def __init__(
         self,
@@ -158,36 +159,36 @@ class ManySender:
                 self._bundles.leave(each.path, "another file has this name there, but for case or accents")
 
     async def _send_all(self, sources: Iterable[Source]) -> None:
-        """While one portion is sent, the receiver compares the next one, and a third is looked for here.
-        Sending takes many round trips, so portions of which little is left to send are joined."""
+        """While one portion is sent, the receiver compares the next one, and others are looked for here."""
         portions = self._listing.portions(sources)
-        looking = asyncio.ensure_future(self._on_disk(next, portions, None))
-
-        async def compared() -> Portion | None:
-            nonlocal looking
-            if await looking is None:
-                return None
-            joined, others = Portion(), list[Folder]()
-            while not joined.is_full and (portion := await looking) is not None:
-                looking = asyncio.ensure_future(self._on_disk(next, portions, None))
-                self._joint.size = self._listing.size
-                if not self._one_by_one:
-                    try:
-                        others += await self._comparison.folders(portion)
-                    except NoBundlesError:
-                        self._one_by_one = True
-                joined.join(portion)
-            await self._comparison.members(others)
-            return joined
-
-        comparing = asyncio.ensure_future(compared())
+        ahead = LookAhead(lambda: self._on_disk(next, portions, None))
+        comparing = asyncio.ensure_future(self._compared(ahead))
         try:
             while (portion := await comparing) is not None:
-                comparing = asyncio.ensure_future(compared())
+                comparing = asyncio.ensure_future(self._compared(ahead))
                 await self._send_portion(portion)
         finally:
             comparing.cancel()
-            await asyncio.gather(comparing, looking, return_exceptions=True)
+            await asyncio.gather(comparing, ahead.close(), return_exceptions=True)
+
+    async def _compared(self, ahead: LookAhead) -> Portion | None:
+        """What is to be sent next. Each step takes round trips, so where little has changed, several portions
+        are asked about at once, and what is left of them goes together."""
+        portion = await ahead.next()
+        if portion is None:
+            return None
+        joined, others = Portion(), list[Folder]()
+        while portion is not None:
+            self._joint.size = self._listing.size
+            if not self._one_by_one:
+                try:
+                    others += await self._comparison.folders(portion)
+                except NoBundlesError:
+                    self._one_by_one = True
+            joined.join(portion)
+            portion = None if joined.is_full else await ahead.next(all_found=True)
+        await self._comparison.members(others)
+        return joined
 
     async def _on_disk(self, work: Callable[..., T], *given: Any) -> T:
         """Look for files or read them in a thread, one at a time: two would hand Python's lock to and fro at
