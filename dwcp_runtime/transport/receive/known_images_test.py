@@ -40,12 +40,19 @@ async def ready(ends):
 
 async def test_an_image_is_known_soon_also_where_lost_ones_take_long_to_look_after(tmp_path, monkeypatch):
     monkeypatch.setattr(known_images, "LOOK_SECONDS", 0.01)
-    monkeypatch.setattr(Inventory, "tidy", lambda inventory, *, on_progress: time.sleep(0.2))
+    monkeypatch.setattr(known_images, "_LOOK_FACTOR", 10)
+    looks = []
+
+    def tidy(inventory, *, on_progress):
+        looks.append(inventory)
+        time.sleep(3 if len(looks) == 1 else 0)
+
+    monkeypatch.setattr(Inventory, "tidy", tidy)
     async with receiving(tmp_path / "there") as ends:
-        await ready(ends)
+        async with asyncio.timeout(25):
+            await until(lambda: len(looks) > 1)
         image(ends.folder / "copied.img", SIZE)
-        async with asyncio.timeout(20):
-            await until(lambda: ends.receiver._images.inventory.pages == SIZE // PAGE)
+        await until(lambda: ends.receiver._images.inventory.pages == SIZE // PAGE)
 
 
 @pytest.mark.parametrize("way", ["the same name", "a baseline"])
