@@ -10,12 +10,11 @@ from functools import partial
 
 from charts_py.contract import names
 from charts_py.resources.prerequisites.policy_trial import NAMESPACE, OPTION
-from tests.e2e.machine import BINARIES, CHECKOUT
+from tests.e2e.machine import BINARIES
 from tests.e2e.report import CheckError, Report
 from tests.e2e.wait import answers, until
 from tests.guide_table import example
 from tests.pods.delivery import Delivery
-from tests.pods.site import Site
 
 WAIT = example("novacroncluster/production").replace("novacroncluster/production", "novacroncluster/example")
 FORWARD = f"kubectl port-forward -n novacron svc/{names.API} 8080:80"
@@ -32,14 +31,17 @@ def run_guide(run: Delivery, report: Report) -> None:
     ):
         report.step(f"guide: {command.strip()}", partial(run.kubectl.shell, command))
     report.step(f"guide: {FORWARD}", lambda: _forward(run))
-    report.step("doctor finds out that the plain bridge enforces no network policy", lambda: tried(run.site))
+    report.step(
+        "doctor finds out that the plain bridge enforces no network policy", lambda: _try_policies(run)
+    )
 
 
-def tried(site: Site) -> None:
+def _try_policies(run: Delivery) -> None:
     """`novacron doctor` tries network policies. A user's cluster may enforce them."""
+    site = run.site
     done = subprocess.run(
         [sys.executable, "-m", "charts_py.cli", "doctor", "--cluster", "example/local", "--json", OPTION],
-        cwd=CHECKOUT,
+        cwd=run.fleet.copy.root,
         env={**os.environ, **site.kubectl.environment},
         capture_output=True,
         text=True,

@@ -100,6 +100,7 @@ def _image(run: Delivery) -> None:
 def _namespace(run: Delivery) -> None:
     consensus.put(run, "before", b"kept")
     before = run.kubectl.get("namespace", names.NAMESPACE)["metadata"]["uid"]
+    gateway = run.kubectl.find("service", names.DWCP_GATEWAY, "-n", names.NAMESPACE)
     started = time.monotonic()
     run.kubectl("delete", "namespace", names.NAMESPACE, "--wait=false")
 
@@ -108,6 +109,8 @@ def _namespace(run: Delivery) -> None:
         return found is not None and found["metadata"]["uid"] != before
 
     until(f"namespace {names.NAMESPACE} is made anew", anew, seconds=BACK_SECONDS)
+    if gateway is not None and gateway["spec"]["type"] == "LoadBalancer":
+        run.play_balancer()
     run.arrived(run.fleet.git.head, seconds=BACK_SECONDS)
     run.say(f"all pods were Ready {time.monotonic() - started:.0f} s after the deletion")
     run.until_region(reason="FoundedAnew", seconds=SEEN_SECONDS)
