@@ -24,6 +24,7 @@ _KINDS: Final = {
     "autoscaling.k8s.io": "verticalpodautoscalers",
     "policy": "poddisruptionbudgets",
     "networking.k8s.io": "networkpolicies",
+    "coordination.k8s.io": "leases",
     "cert-manager.io": "certificates certificaterequests",
     "velero.io": "backups schedules restores backupstoragelocations datauploads downloadrequests",
     "postgresql.cnpg.io": "clusters backups",
