@@ -39,7 +39,7 @@ WORK_AFTER: Final[dict[str, tuple[str, ...]]] = {
     "novacronclusters": (STATUS,),
     "statefulsets": (CERTIFICATES, CONSENSUS, VOLUMES, STATUS),
     "daemonsets": (CERTIFICATES, STORE_TOKEN, STATUS),
-    "deployments": (STATUS,),
+    "deployments": (CERTIFICATES, STATUS),
     "rollouts": (STATUS,),
     "pods": (CONSENSUS,),
     "persistentvolumeclaims": (VOLUMES,),
