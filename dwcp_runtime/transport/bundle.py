@@ -119,10 +119,10 @@ class Entry(NamedTuple):
         """The same with the right to replace, or for a folder without it and that to follow links."""
         if self.is_folder:
             return self._replace(mode=self.mode | (_REPLACES if may else _REPLACES_EMPTY))
-        # Here and below not by `_replace`, which takes three times as long: there may be millions of files.
+        # Here and below not by `_replace`, which is slow: there may be millions of files.
         return Entry(self.name, self.mode | _REPLACES_EMPTY, *self[2:]) if may else self
 
-    def as_sent(self, status: os.stat_result, content: Content) -> Entry:
+    def with_status(self, status: os.stat_result, content: Content) -> Entry:
         """The same with what may have changed since the file was listed."""
         mode = status.st_mode | self.mode & (_REPLACES | _REPLACES_EMPTY)
         modified = file_time(status.st_mtime_ns)

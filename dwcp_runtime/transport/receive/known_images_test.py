@@ -48,9 +48,8 @@ async def test_an_image_is_known_soon_also_where_lost_ones_take_long_to_look_aft
         time.sleep(3 if len(looks) == 1 else 0)
 
     monkeypatch.setattr(Inventory, "tidy", tidy)
-    async with receiving(tmp_path / "there") as ends:
-        async with asyncio.timeout(25):
-            await until(lambda: len(looks) > 1)
+    async with receiving(tmp_path / "there") as ends, asyncio.timeout(20):
+        await until(lambda: len(looks) > 1)
         image(ends.folder / "copied.img", SIZE)
         await until(lambda: ends.receiver._images.inventory.pages == SIZE // PAGE)
 

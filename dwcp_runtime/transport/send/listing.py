@@ -369,9 +369,11 @@ class Listing:
         return lambda name, is_folder: excludes(f"{below}{name}", is_folder=is_folder)
 
     def _label(self, user: int, group: int) -> bytes:
-        return (self._owners.get((user, group)) or self._look_up(user, group)).label
+        return self._called(user, group).label
 
-    def _look_up(self, user: int, group: int) -> _Owners:
+    def _called(self, user: int, group: int) -> _Owners:
+        if known := self._owners.get((user, group)):
+            return known
         user_name, group_name = owners.name_of(user, is_user=True), owners.name_of(group, is_user=False)
         label = folder_digest.label(user, user_name, group, group_name)
         return self._owners.setdefault((user, group), _Owners(user_name, group_name, label))
@@ -390,9 +392,7 @@ class Listing:
         if not self.archive:
             size = status.st_size if stat.S_ISREG(status.st_mode) else 0
             return Entry(os.fsencode(name), status.st_mode, size=size)
-        called = self._owners.get((status.st_uid, status.st_gid)) or self._look_up(
-            status.st_uid, status.st_gid
-        )
+        called = self._called(status.st_uid, status.st_gid)
         return Entry(
             os.fsencode(name),
             status.st_mode,

@@ -366,7 +366,7 @@ class ManySender:
                 content = b""
             kind = Content.THERE if is_there else Content.HERE
             entry = (
-                found.entry.as_sent(status, kind)
+                found.entry.with_status(status, kind)
                 if self._listing.archive
                 else found.entry._replace(size=length, content=kind)
             )
@@ -423,7 +423,7 @@ class ManySender:
             self._comparison.unchanged += 1
         if self._listing.archive and sender.status is not None:
             # It may have changed since it was listed.
-            entry = entry.as_sent(sender.status, entry.content)
+            entry = entry.with_status(sender.status, entry.content)
         if not is_sayable:
             return entry._replace(content=Content.THERE, link=os.fsencode(name))
         return entry._replace(content=Content.THERE) if self._listing.archive else None

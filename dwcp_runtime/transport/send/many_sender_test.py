@@ -192,16 +192,18 @@ async def test_small_files_that_fit_only_without_the_bundle_that_brings_them_are
 ):
     for number in range(8):
         image(here / f"{number}.img", 1 << 20, seed=number)
+    free = []
 
     def of_12_mib(path):
         taken = sum(each.stat().st_blocks for each in ends.folder.rglob("*.part"))
-        return SimpleNamespace(f_bavail=(12 << 11) - taken, f_frsize=512)
+        free.append((12 << 20) - 512 * taken)
+        return SimpleNamespace(f_bavail=free[-1] // 512, f_frsize=512)
 
     monkeypatch.setattr(os, "statvfs", of_12_mib)
     sender = many(ends, here)
     assert (await sender.run()).state is State.FAILED
     assert sender.error.code is ErrorCode.NO_SPACE
-    assert "bytes more, and the receiver's disk has" in sender.error.message
+    assert f"and the receiver's disk has {free[-1]} free" in sender.error.message
     assert ends.published() == {}
 
 
