@@ -92,6 +92,11 @@ class Record:
     state: tuple[StateFile, ...] = ()
     display_password: bool = False
     """Whether its display asked for one. No copy has it."""
+    stopped: bool = False
+    """True if the VM was shut off. No further recovery point is due until it runs again, and a failover
+    defines the VM without starting it."""
+    autostart: bool | None = None
+    """Whether libvirt starts the VM when its host boots. None: unknown, or not a libvirt VM."""
 
     @property
     def place(self) -> str:
