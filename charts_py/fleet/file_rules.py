@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from datetime import date
 from typing import Any
 
+from charts_py.contract.names import SNAPSHOT_CLASS
 from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.load import broken_rules, load
 from charts_py.contract.schema.patterns import AWS_REGION
@@ -110,6 +111,12 @@ def _machines(of: Mapping[str, FleetSettings]) -> Iterator[Finding]:
             yield Finding((*here, "vms"), message)
         others = [each for each in receiving if each != name]
         for number, each in enumerate(own.vms or ()):
+            if each.snapshot_class == SNAPSHOT_CLASS:
+                message = (
+                    f"{SNAPSHOT_CLASS} retains its snapshots for backups, so every sync would leave "
+                    "one behind; use a VolumeSnapshotClass with deletionPolicy: Delete"
+                )
+                yield Finding((*here, "vms", number, "snapshotClass"), message)
             if each.to not in others:
                 message = (
                     "must be another region that has dwcp enabled and network.dwcpEndpoint set; allowed: "

@@ -189,6 +189,13 @@ class Kube:
         """Put an object in the place of the version that it names. Status 409 if there is a newer one."""
         return await self._send("PUT", path, body=body, query={"fieldManager": self.field_manager})
 
+    async def call(self, path: str, body: Manifest) -> None:
+        """Invoke an action subresource of an aggregated API, such as KubeVirt's `freeze`.
+
+        These routes declare no response type, so go-restful answers 406 unless the client accepts `*/*`.
+        """
+        await self._send("PUT", path, body=body, accept=f"{_JSON}, */*")
+
     async def merge(self, path: str, body: Manifest, *, version: str) -> Manifest:
         """Change some fields of the object's version `version`. Status 409 if there is a newer one: then it
         was decided on something that is no longer so."""

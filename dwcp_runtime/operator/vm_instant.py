@@ -24,6 +24,9 @@ LOOK_SECONDS: Final = 0.2
 
 _NO_AGENT: Final = "the VM has no guest agent"
 
+_WRITE_CONFLICT: Final = "the object has been modified"
+"""The snapshot controller also reports its own update conflicts as errors, and retries them at once."""
+
 
 async def take(kube: Kube, region: str, wanted: Take) -> SnapshotCopy:
     """HinderedError, KubeError. Then parts of it may be left that no status names."""
@@ -41,11 +44,13 @@ async def take(kube: Kube, region: str, wanted: Take) -> SnapshotCopy:
                 f"the snapshots of {', '.join(disks)} would not be from the same point in time, because "
                 f"the guest cannot be quiesced: {why}"
             )
-        snapshots = vm_plan.snapshots(wanted.about, instant, wanted.disks)
+        snapshots = vm_plan.snapshots(wanted, instant)
         kind = kinds.of(snapshots[0])
         cut = await asyncio.gather(*(_create(kube, each) for each in snapshots))
         # A single disk is of one moment, whenever that is.
         while why is None and not all(map(vm_plan.is_cut, cut)):
+            if failure := _failure(wanted, cut):
+                raise HinderedError(failure)
             if clock() >= ends:
                 raise HinderedError(_late(wanted, cut))
             await asyncio.sleep(LOOK_SECONDS)
@@ -64,7 +69,7 @@ async def _back_up(kube: Kube, region: str, wanted: Take) -> SnapshotCopy:
     instant = _now()
     backup = await _create(kube, vm_backup.backup(wanted.about, instant, whole=wanted.is_new))
     await _create(kube, vm_backup.token(backup, secrets.token_urlsafe(32)))
-    for each in vm_plan.snapshots(wanted.about, instant, wanted.disks):
+    for each in vm_plan.snapshots(wanted, instant):
         await _create(kube, each)
     return vm_plan.cut_copy(wanted, region, instant, None if _has_agent(wanted.instance) else _NO_AGENT)
 
@@ -87,7 +92,7 @@ async def _freeze(kube: Kube, instance: Manifest) -> str | None:
     if not _has_agent(instance):
         return _NO_AGENT
     try:
-        await kube.replace(_subresource(instance, "freeze"), {"unfreezeTimeout": f"{FROZEN_SECONDS}s"})
+        await kube.call(_subresource(instance, "freeze"), {"unfreezeTimeout": f"{FROZEN_SECONDS}s"})
     except KubeError as error:
         if error.passes:
             # It may have been frozen all the same.
@@ -104,7 +109,7 @@ def _has_agent(instance: Manifest) -> bool:
 async def _thaw(kube: Kube, instance: Manifest) -> None:
     """As well as can be: KubeVirt does it by itself after `FROZEN_SECONDS`."""
     try:
-        await kube.replace(_subresource(instance, "unfreeze"), {})
+        await kube.call(_subresource(instance, "unfreeze"), {})
     except KubeError:
         return
 
@@ -113,6 +118,15 @@ def _subresource(instance: Manifest, name: str) -> str:
     metadata = instance["metadata"]
     kind = Kind("subresources.kubevirt.io/v1", "VirtualMachineInstance", metadata["namespace"])
     return kind.one(metadata["name"], name)
+
+
+def _failure(request: Take, snapshots: list[Manifest]) -> str | None:
+    """Return the first snapshot error that makes it pointless to keep the guest quiesced."""
+    for disk, snapshot in zip(request.disks, snapshots, strict=True):
+        error = vm_plan.problem(snapshot)
+        if error and not vm_plan.is_cut(snapshot) and _WRITE_CONFLICT not in error:
+            return f"cannot snapshot disk {disk.name}: {error}"
+    return None
 
 
 def _late(wanted: Take, cut: list[Manifest]) -> str:

@@ -1,11 +1,14 @@
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
 from dwcp_runtime.operator import vm_instant
 from dwcp_runtime.operator.decisions.conditions import HinderedError
 from dwcp_runtime.operator.decisions.vm_plan import Disk, Take
-from dwcp_runtime.operator.kubernetes import KubeError
+from dwcp_runtime.operator.kubernetes import Kube, KubeError
+from tests.e2e.json_server import JsonServer
+from tests.fakes import kubevirt_api
 
 UID = "0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01"
 
@@ -13,8 +16,8 @@ UID = "0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01"
 class PlayedKube:
     """Cuts snapshots of all claims but those that are `late`."""
 
-    def __init__(self, *late, refuses=False):
-        self.late, self.refuses = late, refuses
+    def __init__(self, *late, refuses=False, error=None):
+        self.late, self.refuses, self.error = late, refuses, error
         self.orders, self.snapshots = [], []
 
     async def create(self, _path, body):
@@ -25,9 +28,11 @@ class PlayedKube:
         for each in self.snapshots:
             if each["spec"]["source"]["persistentVolumeClaimName"] not in self.late:
                 each["status"] = {"creationTime": "now"}
+            elif self.error:
+                each["status"] = {"error": {"message": self.error}}
         return {"items": self.snapshots}
 
-    async def replace(self, path, _body):
+    async def call(self, path, _body):
         self.orders.append(path.rpartition("/")[2])
         if self.refuses:
             raise KubeError("the agent says no", status=500)
@@ -94,3 +99,38 @@ async def test_a_guest_that_another_program_has_frozen_is_left_alone():
     with pytest.raises(HinderedError, match="another program"):
         await vm_instant.take(kube, "here", wanted("root", frozen="frozen"))
     assert not kube.orders
+
+
+@pytest.mark.parametrize(
+    ("error", "message"),
+    [
+        ("cannot find default snapshot class", "cannot snapshot disk data: cannot find default"),
+        ("the object has been modified; please apply your changes", "not long enough to snapshot data"),
+    ],
+)
+async def test_snapshot_error_thaws_the_guest_early_unless_it_is_a_write_conflict(error, message):
+    kube = PlayedKube("data", error=error)
+    with pytest.raises(HinderedError, match=message):
+        await vm_instant.take(kube, "here", wanted("root", "data"))
+    assert kube.orders == ["freeze", "unfreeze"]
+
+
+async def test_freeze_and_unfreeze_pass_kubevirts_content_negotiation(monkeypatch):
+    monkeypatch.setattr(vm_instant, "FROZEN_SECONDS", 30)
+    actions = []
+
+    def record(path, _body):
+        actions.append(path.rpartition("/")[2])
+        return {}
+
+    with JsonServer(record, check=kubevirt_api.rejection) as server:
+        client = Kube(SimpleNamespace(url=f"http://127.0.0.1:{server.port}", token=lambda: None))
+        kube = PlayedKube()
+        kube.call = client.call
+        try:
+            point = await vm_instant.take(kube, "here", wanted("root", "data"))
+            with pytest.raises(KubeError, match="406"):
+                await client.replace("/virtualmachineinstances/db/unfreeze", {})
+        finally:
+            await client.close()
+    assert (point.not_frozen_why, actions) == (None, ["freeze", "unfreeze"])

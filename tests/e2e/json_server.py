@@ -6,6 +6,7 @@ import json
 import ssl
 import threading
 from collections.abc import Callable
+from email.message import Message
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -13,12 +14,14 @@ from typing import Any
 
 class JsonServer:
     """`answer` gets path and body. What it says is sent, nothing for an empty object, and a 404 for None.
-    `certificate` and its key make the server speak TLS. It runs until the context is left."""
+    `certificate` and its key make the server speak TLS. `check` gets the method, path, headers and body,
+    and returns a status to reject the request with. The server runs until the context is left."""
 
     def __init__(
         self,
         answer: Callable[[str, bytes], dict[str, Any] | None],
         certificate: tuple[Path, Path] | None = None,
+        check: Callable[[str, str, Message, bytes], int | None] = lambda *_: None,
     ) -> None:
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -26,8 +29,9 @@ class JsonServer:
             def do_GET(self) -> None:
                 asked = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 try:
-                    found = answer(self.path, asked)
-                    code = 404 if found is None else 200
+                    rejected = check(self.command, self.path, self.headers, asked)
+                    found = None if rejected else answer(self.path, asked)
+                    code = rejected or (404 if found is None else 200)
                 except OSError:
                     # Whom the answer needs is on its way out.
                     found, code = None, 503

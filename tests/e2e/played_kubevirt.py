@@ -30,12 +30,14 @@ from tests.e2e.kubectl import Object
 from tests.e2e.machine import CHECKOUT
 from tests.e2e.metrics_api import SERVICE, registration
 from tests.e2e.processes import RUNTIME, Process, Supervisor
+from tests.fakes import kubevirt_api
 from tests.fakes.kubevirt_export import KubeVirtExport
 
 SUBRESOURCES = "subresources.kubevirt.io/v1"
 SNAPSHOTS = "/apis/snapshot.storage.k8s.io/v1"
 BACKUPS = f"/apis/{vm_backup.VERSION}"
 CLASS = "fast"
+NO_DEFAULT_CLASS = "Failed to set default snapshot class with error cannot find default snapshot class"
 
 
 class PlayedKubeVirt:
@@ -45,6 +47,8 @@ class PlayedKubeVirt:
         """What happened to guests and disks, in order: `freeze db`, `cut root`, `unfreeze db`."""
         self.stuck: set[str] = set()
         """Claims of which no snapshot is cut."""
+        self.default_snapshot_class: str | None = CLASS
+        """Without a default class, the snapshot controller rejects every snapshot that names no class."""
         self.unready: set[str] = set()
         """Those whose snapshots are cut, and don't get ready."""
         self.order: Callable[[str, str], object] = lambda name, order: None
@@ -126,7 +130,11 @@ class PlayedKubeVirt:
     @contextmanager
     def works(self) -> Iterator[None]:
         identity = self._cluster.certificate, self._cluster.key
-        with self.export, JsonServer(self._answer, identity) as server, background(self._live):
+        with (
+            self.export,
+            JsonServer(self._answer, identity, kubevirt_api.rejection) as server,
+            background(self._live),
+        ):
             service = {"type": "ExternalName", "externalName": "localhost"}
             self._cluster.kubectl.apply(
                 [
@@ -163,7 +171,9 @@ class PlayedKubeVirt:
         for each in self.objects(f"{SNAPSHOTS}/volumesnapshots"):
             source, status = each["spec"]["source"]["persistentVolumeClaimName"], each.get("status") or {}
             name, path = each["metadata"]["name"], self._path("volumesnapshots", each, SNAPSHOTS)
-            if "creationTime" not in status and source not in self.stuck:
+            if each["spec"].get("volumeSnapshotClassName", self.default_snapshot_class) is None:
+                self._cluster.ask(f"{path}/status", {"status": {"error": {"message": NO_DEFAULT_CLASS}}})
+            elif "creationTime" not in status and source not in self.stuck:
                 shutil.copyfile(self._content(source), self.folder / f"snapshot-{name}")
                 self.events.append(f"cut {source}")
                 now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

@@ -242,6 +242,14 @@ def _is_late(stage: Stage) -> None:
     stage.wait("nothing is left of it", lambda: not stage.made())
     kubevirt.stuck.remove("db-data")
     check_same("copies", before, stage.points())
+    kubevirt.default_snapshot_class = None
+    stage.order_copy()
+    stage.wait(
+        "the status names the cause", lambda: "default snapshot class" in stage.status().get("message", "")
+    )
+    check_same("last", "unfreeze db", kubevirt.events[-1])
+    stage.wait("the failed snapshots are deleted", lambda: not stage.made())
+    kubevirt.default_snapshot_class = CLASS
 
 
 def _waits(stage: Stage) -> None:

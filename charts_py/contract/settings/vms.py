@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from charts_py.contract.schema.patterns import DNS_LABEL, PERIOD, REGION_NAME
+from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, PERIOD, REGION_NAME
 from charts_py.contract.schema.setting import optional, setting
 
 _SECONDS: Final = {"m": 60, "h": 3600, "d": 86400}
@@ -37,6 +37,13 @@ class ProtectedVms:
         default="15m",
         pattern=PERIOD,
         max_length=5,
+    )
+    snapshot_class: str | None = optional(
+        "VolumeSnapshotClass for the snapshots of the VMs' disks. Its `deletionPolicy` must be `Delete`, or "
+        "every sync leaves a snapshot behind.",
+        "the default class of the disks' CSI driver",
+        pattern=DNS_NAME,
+        max_length=253,
     )
 
     @property

@@ -321,7 +321,7 @@ ADD_ONS: Final = (
         name="KubeVirt",
         setting="`vms`",
         wanted=lambda region: bool(region.vms),
-        install="1.8 or later",
+        install="1.8 or later, with a default VolumeSnapshotClass for VM disks or `vms[].snapshotClass`",
         without="Without it, there are no VMs to replicate.",
         paths=_apis("kubevirt.io/v1"),
     ),

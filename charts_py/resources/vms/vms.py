@@ -40,6 +40,9 @@ _DEFINITION: Final = crds.Definition(
         "newestCopy": crds.time("Timestamp of the most recent complete recovery point."),
         "message": crds.string("Progress of the current sync, or why there is no newer recovery point."),
         "tried": crds.time("Time when the most recent sync started."),
+        "backupRefused": crds.time(
+            "Time when KubeVirt last failed to start a backup. Volume snapshots are used for a day after it."
+        ),
         "copy": crds.string("Internal description of the sync in progress, read by the pod that sends it."),
     },
     columns=(

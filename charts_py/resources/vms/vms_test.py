@@ -64,3 +64,8 @@ def test_copies_that_could_not_arrive_are_refused_in_the_fleet_file(
 ) -> None:
     with pytest.raises(FleetError, match=told):
         regions(tmp_path, entry("shop", to), **defaults)
+
+
+def test_snapshot_class_that_retains_snapshots_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(FleetError, match="every sync would leave one behind"):
+        regions(tmp_path, {**entry("shop"), "snapshotClass": "novacron-snapshots"})

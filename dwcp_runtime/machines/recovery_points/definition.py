@@ -42,6 +42,8 @@ _ELEMENT: Final = f"{{{NAMESPACE}}}starts"
 _NEW_AT_EACH_START: Final = frozenset({"containerDisk", "emptyDisk", "ephemeral"})
 """Volumes of KubeVirt's machines, which are in no copy."""
 
+_ON_PVC: Final = frozenset({"persistentVolumeClaim", "dataVolume"})
+
 register_namespace("novacron", NAMESPACE)
 
 
@@ -143,4 +145,7 @@ def disks_without_copy(hypervisor: str, definition: str, copied: Collection[str]
             lost = {each["name"] for each in spec["volumes"] if _NEW_AT_EACH_START.intersection(each)}
             devices = spec["domain"]["devices"]["disks"]
             names = [each["name"] for each in devices if each["name"] in lost and "cdrom" not in each]
+            claimed = {each["name"] for each in spec["volumes"] if _ON_PVC.intersection(each)}
+            shares = spec["domain"]["devices"].get("filesystems") or ()
+            names += [each["name"] for each in shares if each["name"] in claimed]
     return tuple(each for each in names if each not in copied)

@@ -94,3 +94,12 @@ def test_so_does_a_machine_of_kubevirt():
 )
 def test_what_a_host_writes_there_breaks_nothing(hypervisor, definition):
     assert disks_without_copy(hypervisor, definition, frozenset()) == ()
+
+
+def test_virtiofs_share_on_a_pvc_is_listed_as_left_out():
+    volumes = [{"name": "files", "persistentVolumeClaim": {}}, {"name": "settings", "configMap": {}}]
+    devices = {"disks": [], "filesystems": [{"name": "files"}, {"name": "settings"}]}
+    definition = json.dumps(
+        {"spec": {"template": {"spec": {"volumes": volumes, "domain": {"devices": devices}}}}}
+    )
+    assert disks_without_copy("kubevirt", definition, frozenset()) == ("files",)

@@ -19,6 +19,8 @@ _OPTION: Final = re.compile(r"([a-z][a-z_]*\d*):\s*(.*?)\s*")
 _DISK: Final = re.compile(r"(?:ide|sata|scsi|virtio)\d+")
 
 _FREEZES: Final = ("freeze-fs", "freeze-fs-on-backup", "guest-fsfreeze")
+_FALSE: Final = ("0", "off", "no", "false")
+"""The values that Proxmox VE reads as false (`parse_boolean` in pve-common)."""
 
 _MACHINE: Final = "novacron:machine="
 _IS_MACHINE: Final = re.compile(rf"{_MACHINE}([0-9a-f-]{{36}})@(\d+)")
@@ -60,7 +62,7 @@ def disks(found: Mapping[str, str]) -> tuple[str, ...]:
 def may_freeze(found: Mapping[str, str]) -> bool:
     """Whether the guest's file systems may be frozen: `freeze-fs` of `agent`, by any of its names."""
     agent = parts(found.get("agent", ""), "enabled")
-    return all(agent.get(name, "1") != "0" for name in _FREEZES)
+    return all(agent.get(name, "1").lower() not in _FALSE for name in _FREEZES)
 
 
 def identity(number: str, text: str) -> str | None:

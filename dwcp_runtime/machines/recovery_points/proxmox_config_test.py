@@ -62,6 +62,7 @@ def test_a_machine_without_a_uuid_is_known_by_its_generation_else_by_nothing():
         ("1,freeze-fs=0", False),
         ("1,freeze-fs-on-backup=0", False),
         ("1,guest-fsfreeze=0", False),
+        *((f"1,freeze-fs-on-backup={value}", False) for value in ("off", "no", "false", "OFF")),
     ],
 )
 def test_a_guest_is_frozen_unless_its_agent_must_not(agent, may):

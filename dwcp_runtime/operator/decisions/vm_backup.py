@@ -27,6 +27,17 @@ _ROOM_PERCENT: Final = 120
 """Of the disks: all may be overwritten while they are read, and where there is no room to put aside what they
 had, the guest's writes fail."""
 
+ATTACH_TIMEOUT_SECONDS: Final = 120.0
+"""Time for KubeVirt to add the scratch PVC to the VM's spec, which is its first step and needs no storage."""
+
+RETRY_AFTER_REFUSAL_SECONDS: Final = 86400.0
+"""How long volume snapshots replace a refused backup. Each further attempt delays one sync by the timeout."""
+
+REFUSED: Final = (
+    "KubeVirt did not start its backup, so volume snapshots are used for a day; changed block tracking "
+    "also needs the feature gate UtilityVolumes"
+)
+
 TOKEN: Final = "/etc/kubevirt-export"
 ROOM: Final = "/scratch"
 """Where the pod finds the token, and the claim on which KubeVirt puts aside what the machine overwrites."""
@@ -141,6 +152,16 @@ def served(
             memory=f"{ROOM}/{names.VMS}",
         ),
     )
+
+
+def is_refused(copy: SnapshotCopy, about: Manifest, instance: Manifest, now: float) -> bool:
+    """Return whether KubeVirt has failed to attach the scratch PVC in time.
+
+    Without the feature gate `UtilityVolumes`, its webhook rejects the attachment. Its controller then retries
+    forever and reports nothing in the backup's status (`pkg/storage/cbt/backup_target_pvc.go`).
+    """
+    attached = [each.get("claimName") for each in instance["spec"].get("utilityVolumes") or ()]
+    return _lasting_name(about) not in attached and now - copy.instant.timestamp() > ATTACH_TIMEOUT_SECONDS
 
 
 def _mark(tracker: Manifest) -> str | None:

@@ -120,6 +120,8 @@ class Take:
     disks: Sequence[Disk]
     """Those to cut snapshots of."""
     every_seconds: int
+    snapshot_class: str | None = None
+    """Name of the VolumeSnapshotClass, or None for the CSI driver's default class."""
     noted: tuple[str, ...] = ()
     """Those that KubeVirt serves in a backup of its own."""
     is_new: bool = False
@@ -197,7 +199,12 @@ def _begin(seen: Seen, about: Manifest, machine: Manifest, entry: ProtectedVms) 
         raise HinderedError("the VM is not running")
     disks, noted, is_new = disks_of(instance, seen.claims), tuple[str, ...](), False
     seen_disks = [each for each in disks if not each.is_state]
-    if seen.backups is not None and vm_backup.has_notes(instance, [each.name for each in seen_disks]):
+    use_backup = (
+        seen.backups is not None
+        and vm_backup.has_notes(instance, [each.name for each in seen_disks])
+        and abs(seen.now - _time(about, "backupRefused")) >= vm_backup.RETRY_AFTER_REFUSAL_SECONDS
+    )
+    if use_backup:
         if instance["status"]["changedBlockTracking"].get("backupStatus"):
             # KubeVirt 1.9 takes the end of one for that of all that wait, and then fails the first.
             raise HinderedError("another KubeVirt backup of the VM is in progress")
@@ -222,6 +229,7 @@ def _begin(seen: Seen, about: Manifest, machine: Manifest, entry: ProtectedVms) 
             instance=instance,
             disks=disks,
             every_seconds=entry.seconds,
+            snapshot_class=entry.snapshot_class,
             noted=noted,
             is_new=is_new,
         )
@@ -243,12 +251,18 @@ def _running(seen: Seen, machine: Manifest) -> Manifest | None:
 def disks_of(instance: Manifest, claims: Iterable[Manifest]) -> tuple[Disk, ...]:
     """Those that a copy has to have. HinderedError."""
     known = {each["metadata"]["name"]: each for each in claims}
-    devices = instance["spec"]["domain"].get("devices", {}).get("disks") or ()
-    transient = {each["name"] for each in devices if not _TRANSIENT.isdisjoint(each)}
+    devices = instance["spec"]["domain"].get("devices", {})
+    disks = devices.get("disks") or ()
+    skipped = {each["name"] for each in disks if not _TRANSIENT.isdisjoint(each)}
+    # The PVC of a virtiofs share holds plain files, not a disk image.
+    skipped |= {each["name"] for each in devices.get("filesystems") or ()}
+    # The guest sees its disks in the order of the devices, not of the volumes.
+    position = {each["name"]: number for number, each in enumerate(disks)}
+    volumes = instance["spec"].get("volumes") or ()
     found = []
-    for volume in instance["spec"].get("volumes") or ():
+    for volume in sorted(volumes, key=lambda each: position.get(each["name"], len(position))):
         name = volume["name"]
-        if name in transient:
+        if name in skipped:
             continue
         for kind, why in _NO_SNAPSHOTS.items():
             if kind in volume:
@@ -294,18 +308,19 @@ def _definition(machine: Manifest, instance: Manifest) -> str:
     )
 
 
-def snapshots(about: Manifest, instant: datetime, disks: Iterable[Disk]) -> list[Manifest]:
-    """Those to cut for a copy."""
+def snapshots(request: Take, instant: datetime) -> list[Manifest]:
+    """Return one VolumeSnapshot for each disk of the request."""
+    snapshot_class = {"volumeSnapshotClassName": request.snapshot_class} if request.snapshot_class else {}
     return [
         part(
-            about,
+            request.about,
             instant,
             number,
             f"{SNAPSHOTS}/v1",
             "VolumeSnapshot",
-            spec={"source": {"persistentVolumeClaimName": disk.claim["metadata"]["name"]}},
+            spec={"source": {"persistentVolumeClaimName": disk.claim["metadata"]["name"]}, **snapshot_class},
         )
-        for number, disk in enumerate(disks)
+        for number, disk in enumerate(request.disks)
     ]
 
 
@@ -399,6 +414,10 @@ def _readied(
             found = vm_backup.served(copy, about, seen.backups or (), seen.trackers)
         except ValueError as error:
             return tell(about, copy=None, message=str(error)), None
+        if isinstance(found, str) and vm_backup.is_refused(copy, about, instance, seen.now):
+            # Clearing `tried` starts the next sync immediately.
+            refused = stamp(seen.now)
+            return tell(about, copy=None, tried=None, backupRefused=refused, message=vm_backup.REFUSED), None
         if isinstance(found, str):
             waits.append(found)
         else:

@@ -82,11 +82,11 @@ class Namespace:
                 self.found[KINDS[found["kind"]]].remove(found)
             case Tell(about=about, status=status):
                 self._tell(about, **status)
-            case Take(about=about, disks=disks):
+            case Take(about=about):
                 instant = datetime.fromtimestamp(self.now, UTC)
                 if step.noted:
                     self.do(Make(body=vm_backup.backup(about, instant, whole=step.is_new)))
-                for each in vm_plan.snapshots(about, instant, disks):
+                for each in vm_plan.snapshots(step, instant):
                     self.do(Make(body=each))
                 copy = vm_plan.cut_copy(step, "here", instant, None)
                 self._tell(about, tried=stamp(self.now), copy=copy.written())
@@ -446,3 +446,55 @@ def test_a_machine_that_stops_before_its_disks_are_read_holds_up_no_other(shop: 
     shop.found["instances"].clear()
     shop.turn()
     assert shop.status()["message"] == "the VM was stopped before its disks were read"
+
+
+def test_snapshots_use_the_configured_class_or_none(shop: Namespace) -> None:
+    shop.add("web", gold=False)
+    shop.entries = [{**ENTRY, "snapshotClass": "ceph-delete"}, {"select": {"namespace": "shop"}, "to": "eu"}]
+    shop.turn()
+    shop.turn()
+    classes = {
+        each["spec"]["source"]["persistentVolumeClaimName"]: each["spec"].get("volumeSnapshotClassName")
+        for each in shop.found["snapshots"]
+    }
+    assert classes == {"db-root": "ceph-delete", "web-root": None}
+
+
+def test_disks_follow_the_device_order_and_exclude_virtiofs_shares() -> None:
+    namespace = Namespace()
+    namespace.add("db", *({"name": each, "dataVolume": {"name": each}} for each in ("share", "data", "root")))
+    (instance,) = namespace.found["instances"]
+    instance["spec"]["domain"]["devices"] = {
+        "disks": [{"name": "root"}, {"name": "data"}],
+        "filesystems": [{"name": "share", "virtiofs": {}}],
+    }
+    assert [each.name for each in vm_plan.disks_of(instance, namespace.found["claims"])] == ["root", "data"]
+
+
+def test_refused_kubevirt_backup_falls_back_to_snapshots_for_a_day(shop: Namespace) -> None:
+    shop.note_writes()
+    for _ in range(3):
+        shop.turn()
+    shop.now += vm_backup.ATTACH_TIMEOUT_SECONDS + 1
+    shop.turn()
+    assert "UtilityVolumes" in shop.status()["message"]
+    shop.turn()
+    assert (len(shop.found["snapshots"]), shop.found["backups"]) == (1, [])
+    for _ in range(3):
+        shop.ready()
+        shop.turn()
+    assert "newestCopy" in shop.status()
+    shop.now += vm_backup.RETRY_AFTER_REFUSAL_SECONDS
+    shop.turn()
+    assert len(shop.found["backups"]) == 1
+
+
+def test_slow_kubevirt_backup_is_awaited_once_its_scratch_pvc_is_attached(shop: Namespace) -> None:
+    shop.note_writes()
+    for _ in range(3):
+        shop.turn()
+    scratch = shop.found["backups"][0]["spec"]["pvcName"]
+    shop.found["instances"][0]["spec"]["utilityVolumes"] = [{"name": "target", "claimName": scratch}]
+    shop.now += vm_backup.ATTACH_TIMEOUT_SECONDS + 1
+    shop.turn()
+    assert shop.status()["message"] == "the KubeVirt backup is not ready: it has not started"

@@ -1091,6 +1091,11 @@ spec:
                       maxLength: 5
                       description: Replication interval, such as `15m`, `4h` or `1d`, measured between the starts of two syncs. It determines the RPO.
                       default: 15m
+                    snapshotClass:
+                      type: string
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      maxLength: 253
+                      description: VolumeSnapshotClass for the snapshots of the VMs' disks. Its `deletionPolicy` must be `Delete`, or every sync leaves a snapshot behind.
                 description: KubeVirt VMs in this region to replicate to another region for disaster recovery. If several entries select a VM, the first one applies.
               region:
                 type: string

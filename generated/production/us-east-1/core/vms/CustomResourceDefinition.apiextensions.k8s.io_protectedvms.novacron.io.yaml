@@ -133,6 +133,10 @@ spec:
                 type: string
                 format: date-time
                 description: Time when the most recent sync started.
+              backupRefused:
+                type: string
+                format: date-time
+                description: Time when KubeVirt last failed to start a backup. Volume snapshots are used for a day after it.
               copy:
                 type: string
                 description: Internal description of the sync in progress, read by the pod that sends it.
