@@ -56,9 +56,17 @@ class Start(Struct, frozen=True, kw_only=True):
     """When the token in the script expires."""
     start: str
     """The failover ID that the script gives the VM. It is not used on KubeVirt."""
+    stays_off: bool = False
+    """True if the script defines the VM without starting it, because it was shut off at this recovery point.
+    Set `bootStopped` to start it."""
 
 
-class Asked(Struct, frozen=True, kw_only=True, rename={"wanted": "for", "at_once": "atOnce"}):
+class Asked(
+    Struct,
+    frozen=True,
+    kw_only=True,
+    rename={"wanted": "for", "at_once": "atOnce", "boot_stopped": "bootStopped"},
+):
     wanted: Annotated[str, Meta(extra_json_schema={"enum": list(PLACES)})] = ""
     point: str | None = None
     network: str | None = None
@@ -66,6 +74,7 @@ class Asked(Struct, frozen=True, kw_only=True, rename={"wanted": "for", "at_once
     cpu: str | None = None
     folder: str | None = None
     at_once: bool = False
+    boot_stopped: bool = False
 
     def wishes(self) -> Wishes:
         """Raises HttpError."""
@@ -117,8 +126,17 @@ def _told(name: str, found: StoredPoint, asked: Asked, url: str, right: CopyRigh
         if found.damage:
             disk, words = next(iter(found.damage.items()))
             raise conflict(f"recovery point {of.place} is damaged: {disk}: {words}", "another recovery point")
-        copy = Copy(record=of, vm=name, api=url, right=right.token, starts=with_new(found.starts))
         place = asked.place(of.hypervisor)
+        # A standalone QEMU has no VM to define, and instant recovery streams the disks through a running VM.
+        boots = asked.boot_stopped or asked.at_once or place is Place.QEMU
+        copy = Copy(
+            record=of,
+            vm=name,
+            api=url,
+            right=right.token,
+            starts=with_new(found.starts),
+            stays_off=of.stopped and not boots,
+        )
         if asked.at_once and place is not Place.LIBVIRT:
             words = f"atOnce: instant recovery is not supported for {place}"
             raise bad_request(words, "for=libvirt, or a request without atOnce")
@@ -126,11 +144,16 @@ def _told(name: str, found: StoredPoint, asked: Asked, url: str, right: CopyRigh
     except (RecordError, DefinitionError) as error:
         raise conflict(str(error), "a manual failover: download the disks and create a VM for them") from None
     vm, host = line(of.vm), line(of.host)
+    state = "shut off" if of.stopped else "running"
     first = (
-        f"{vm} must be off on its source host, {host}, where it was running {duration(found.age)} ago. Two "
+        f"{vm} must be off on its source host, {host}, where it was {state} {duration(found.age)} ago. Two "
         "running instances use the same network addresses, and neither sees the other's writes. If you "
         f"cannot reach {host}, disconnect it from power or from the network."
     )
+    if copy.stays_off:
+        recipe_found.differs(
+            "power state", was="shut off", now="defined but not started", change="&bootStopped=1"
+        )
     told = Start(
         point=of.place,
         age=found.age,
@@ -141,5 +164,6 @@ def _told(name: str, found: StoredPoint, asked: Asked, url: str, right: CopyRigh
         commands="\n".join(recipe_found.commands) + "\n",
         until=right.until,
         start=copy.starts[-1],
+        stays_off=copy.stays_off,
     )
     return told, recipe_found.text(first)

@@ -32,6 +32,8 @@ _NETWORK: Final = "default"
 
 _XML: Final = '"$WORK/domain.xml"'
 
+_STAYS_OFF: Final = "echo 'The VM was shut off at this recovery point. To start it, run: virsh start {uuid}'"
+
 _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _VERSION: Final = re.compile(r"-(rhel|ubuntu)?\d.*|-(xenial|bionic|focal|jammy|noble)\b.*")
 
@@ -93,7 +95,7 @@ def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
         *([state.SHOW_PASSWORD] if has_password else []),
         *state.into_libvirt(copy, kept, uuid),
         NOT_STARTED,
-        f"virsh start {uuid}",
+        _STAYS_OFF.format(uuid=uuid) if copy.stays_off else f"virsh start {uuid}",
         ownership.REMOVE_WORK_DIRECTORY,
         *copy.take_over(marked=True),
         *disks_follow,

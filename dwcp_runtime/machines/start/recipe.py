@@ -26,9 +26,12 @@ MISSING_HEADER: Final = "This host lacks:"
 """Released versions of `dwcp recover` and `dwcp move` look for this line."""
 
 _CHECKSUM_FAILED: Final = (
-    "A disk in $PWD does not match this recovery point: it is damaged, or an earlier run downloaded it from "
-    "another recovery point. Remove the disks marked FAILED and run the script again."
+    "A disk in $PWD does not match this recovery point. To download it again, remove the disks marked FAILED "
+    "and run the script again. If that fails too, the recovery point is damaged: request the script for an "
+    "older one with &point=NAME."
 )
+
+_REPLACE_UNVERIFIED: Final = "Replace an unverified download of another recovery point. No VM has used it."
 
 _END: Final = "END_OF_FILE"
 
@@ -50,6 +53,8 @@ class Copy:
     """A token for this copy alone, of letters, digits, `.`, `_` and `-`."""
     starts: Starts = ()
     """The marks that the machine gets, the new one at the end. None: it gets none."""
+    stays_off: bool = False
+    """Define the VM without starting it, because it was shut off at this recovery point."""
 
     @property
     def state(self) -> Mapping[str, StateFile]:
@@ -131,7 +136,13 @@ class Copy:
             'ask -s -o /dev/null "$COPY/SHA256SUMS-qcow2.txt" &',
             *comment("An interrupted download resumes only if the content, identified by $2, is the same."),
             "get() {",
+            *(f"  {each}" for each in comment(_REPLACE_UNVERIFIED)),
+            '  if [ -e "$WORK/$1.unverified" ] && [ "$(cat "$WORK/$1.unverified")" != "$2" ]; then',
+            '    discard "$1"',
+            '    rm -f -- "$WORK/$1".*.part',
+            "  fi",
             '  ! is_ours "$1" || return 0',
+            '  echo "$2" > "$WORK/$1.unverified"',
             '  part="$WORK/$1.$2.part"',
             "  for try in 1 2 3 4 5 6 7 8 9; do",
             r"""    ask -fC - -H "If-Range: \"$2\"" -o "$part" "$COPY/$1" && put "$part" "$1" && return""",
@@ -146,6 +157,7 @@ class Copy:
             f'  echo "{_CHECKSUM_FAILED}" >&2',
             "  exit 1",
             "}",
+            'rm -f -- "$WORK"/*.unverified',
         ]
 
     def take_over(self, *, marked: bool = False) -> list[str]:
