@@ -11,10 +11,11 @@ from typing import Final
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import BAD_INPUT, MISSING_TOOL, ExitCode
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.version import VERSION
 from charts_py.tree.whole_file import replace_file
 from images import architecture, archive, bill_of_materials, debian_mirror
 from images.architecture import ARCHITECTURES
-from images.build import LISTS, ROLES, STATE, Build, image_name, last_commit, project_version
+from images.build import LISTS, ROLES, STATE, Build, image_name, last_commit
 from images.debian_mirror import Mirror
 
 RELEASE_WORDS: Final = "release.txt"
@@ -104,7 +105,7 @@ def _build(options: argparse.Namespace) -> None:
 
 
 def _join(options: argparse.Namespace) -> None:
-    version, digests = project_version(), {}
+    digests = {}
     for role in ROLES:
         try:
             archives = [
@@ -114,7 +115,7 @@ def _join(options: argparse.Namespace) -> None:
             raise UserError(
                 f"{error.filename}: {error.strerror}; pass output directories of `build`"
             ) from error
-        packed, digests[role.image] = archive.joined(archives, image_name(role, version))
+        packed, digests[role.image] = archive.joined(archives, image_name(role, VERSION))
         _write_image(STATE, role.image, packed, digests[role.image])
     _write_words(STATE, digests)
 
@@ -126,7 +127,7 @@ def _write_image(folder: Path, image: str, packed: bytes, digest: str) -> None:
 
 
 def _write_words(folder: Path, digests: Mapping[str, str]) -> None:
-    words = [project_version(), *(f"--digest={image}={digest}" for image, digest in digests.items())]
+    words = [VERSION, *(f"--digest={image}={digest}" for image, digest in digests.items())]
     replace_file(folder / RELEASE_WORDS, "".join(f"{word}\n" for word in words).encode())
 
 

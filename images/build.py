@@ -5,7 +5,6 @@ from __future__ import annotations
 import datetime
 import os
 import sys
-import tomllib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +14,7 @@ from charts_py.contract import names, repository
 from charts_py.contract.access.ports import HEALTH_PATHS
 from charts_py.contract.processes import commands
 from charts_py.contract.program.user_error import MissingToolError, UserError
+from charts_py.contract.version import VERSION, commit_record
 from charts_py.tree.whole_file import replace_file
 from images import (
     architecture,
@@ -70,6 +70,9 @@ STATE: Final = CHECKOUT / ".novacron" / "images"
 TOOLS: Final = CHECKOUT / repository.TOOLS
 LISTS: Final = Path(__file__).with_name("packages")
 
+_UNKNOWN_COMMIT: Final = f"v{VERSION} 1580601600"
+"""For sources without Git history. The time is the fixed one that hatchling gives the files of a wheel."""
+
 ETCD: Final = ("etcd", "etcdutl")
 _ENVIRONMENT: Final = {
     "LANG": "C.UTF-8",
@@ -113,7 +116,6 @@ class Build:
         own = architecture.own()
         if own is None:
             raise MissingToolError("images can only be built on Linux, on amd64 or arm64")
-        version = project_version()
         debian = self._debian(self.architecture)
         interpreter = debian if own is self.architecture else self._debian(own)
         self.say("Python packages")
@@ -136,10 +138,10 @@ class Build:
         etcd_layer, etcd_parts = self._layer("etcd", etcd), self._go_parts()
         for role in ROLES:
             image = archive.image(
-                settings(role, self.architecture, version, self.commit),
+                settings(role, self.architecture, VERSION, self.commit),
                 (*shared, etcd_layer) if role.etcd else shared,
             )
-            name = image_name(role, version)
+            name = image_name(role, VERSION)
             found = [*parts, *etcd_parts] if role.etcd else parts
             bill = bill_of_materials.document(name, image.digest, self.commit.created, found)
             yield Built(role=role, name=name, image=image, bill=bill)
@@ -204,11 +206,6 @@ def settings(role: Role, of: Architecture, version: str, commit: Commit) -> arch
     )
 
 
-def project_version() -> str:
-    """The checkout's version, which is the images' tag."""
-    return str(tomllib.loads((CHECKOUT / "pyproject.toml").read_text())["project"]["version"])
-
-
 def image_name(role: Role, version: str) -> str:
     """What fleet files without a registry call the image, in full."""
     return f"docker.io/{names.PRODUCT}/{role.image}:{version}"
@@ -216,12 +213,10 @@ def image_name(role: Role, version: str) -> str:
 
 def last_commit() -> Commit:
     """The checkout's last commit; its time is SOURCE_DATE_EPOCH where that is set."""
-    # Where NovaCron was installed, it is a file: tools/builder_files.py.
-    noted = CHECKOUT / "commit"
-    told = (
-        noted.read_text() if noted.exists() else output("git", "log", "-1", "--format=%H %ct", cwd=CHECKOUT)
-    )
-    revision, seconds = told.split()
+    record = commit_record()
+    if record is None and (CHECKOUT / ".git").exists():
+        record = output("git", "log", "-1", "--format=%H %ct", cwd=CHECKOUT)  # Raises with Git's reason.
+    revision, seconds = (record or _UNKNOWN_COMMIT).split()
     moment = datetime.datetime.fromtimestamp(
         int(os.environ.get("SOURCE_DATE_EPOCH", seconds)), tz=datetime.UTC
     )

@@ -12,13 +12,14 @@ from typing import Any, Final
 import yaml
 
 from charts_py.contract.settings.images import IMAGES
+from charts_py.contract.version import VERSION
 from tests.page_example import Example, with_novacron
 from tests.repository import GIT, ROOT
 
 FLEET_FILE: Final = "fleet/production.yaml"
 ORIGIN: Final = "https://git.example.com/platform/fleet.git"
 REGISTRY: Final = "registry.example.com/team"
-VERSIONS: Final = ("3.0.0", "3.1.0")
+VERSIONS: Final = (VERSION, "3.2.0")
 """The first one, and that of the upgrade."""
 
 NEEDS: Final = {

@@ -34,5 +34,5 @@ def test_the_first_week_is_followed_word_for_word(tmp_path):
             ann.type(block)
     log = git(origin, "log", "--format=%s").splitlines()
     assert log[:2] == ['Revert "Upgrade"', "Upgrade"]
-    assert "version: 3.0.0" in git(origin, "show", "main:fleet/production.yaml")
+    assert f"version: {VERSIONS[0]}" in git(origin, "show", "main:fleet/production.yaml")
     assert "generated/production/us-east-1" in git(origin, "ls-tree", "-r", "--name-only", "main")

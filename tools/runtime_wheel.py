@@ -1,12 +1,14 @@
-"""What `pip install ./dwcp_runtime` makes: the runtime's part of the whole's wheel, and of its dependencies.
+"""Build hooks of the `novacron-runtime` distribution, which `pip install ./dwcp_runtime` installs.
 
-Most of what the whole installs are Node and cdk8s, which only the generator needs. What
-goes into a wheel, its version and those of its dependencies stand in the checkout's `pyproject.toml`; here is
-chosen what of that is the runtime's. It lies around the folder `dwcp_runtime`, so it takes a checkout.
+It is a subset of `novacron`, without Node.js and cdk8s. The checkout's `pyproject.toml` defines the files,
+the version and the dependencies, and these hooks select the ones that the runtime needs. A source
+distribution contains that part of the checkout in the directory `checkout`.
 """
 
 from __future__ import annotations
 
+import runpy
+import tempfile
 from pathlib import Path
 from typing import Any, Final
 
@@ -28,8 +30,9 @@ OF_ARGO_CD: Final = "charts_py/resources/argocd/"
 """What only Argo CD's files need: it uses more of the generator."""
 
 
-def whole(root: str) -> WheelBuilder:
-    return WheelBuilder(str(Path(root).parent))
+CHECKOUT: Final = Path(__file__).resolve().parents[1]
+BUILD_FILES: Final = ("pyproject.toml", "README.md", "tools/runtime_wheel.py")
+"""The other files of the checkout that these hooks read."""
 
 
 def chosen(requirements: list[str], names: list[str]) -> list[str]:
@@ -42,14 +45,35 @@ def chosen(requirements: list[str], names: list[str]) -> list[str]:
 
 class Files(BuildHookInterface[Any]):
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-        for file in whole(self.root).recurse_included_files():
-            path = file.distribution_path
-            if path.startswith(PARTS) and not path.startswith(OF_ARGO_CD):
-                build_data["force_include"][file.path] = file.distribution_path
+        self._scratch = tempfile.TemporaryDirectory(prefix="novacron-build-")
+        files = {
+            file.distribution_path: file.path
+            for file in WheelBuilder(str(CHECKOUT)).recurse_selected_project_files()
+            if file.distribution_path.startswith(PARTS) and not file.distribution_path.startswith(OF_ARGO_CD)
+        }
+        source = runpy.run_path(str(CHECKOUT / "charts_py/contract/version.py"))
+        if record := source["commit_record"]():
+            files[source["COMMIT_FILE"]] = self._write("commit", f"{record}\n")
+        if self.target_name == "sdist":
+            files |= {name: str(CHECKOUT / name) for name in BUILD_FILES}
+            files = {f"checkout/{name}": path for name, path in files.items()}
+            project = Path(self.root, "pyproject.toml")
+            files[project.name] = self._write(project.name, project.read_text().replace('"../', '"checkout/'))
+            build_data["force_include"].clear()
+        build_data["force_include"].update({path: name for name, path in files.items()})
+
+    def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
+        self._scratch.cleanup()
+
+    def _write(self, name: str, text: str) -> str:
+        file = Path(self._scratch.name, name)
+        file.write_text(text)
+        return str(file)
 
 
 class Facts(MetadataHookInterface):
     def update(self, metadata: dict[str, Any]) -> None:
-        core = whole(self.root).metadata.core
-        metadata["version"] = core.version
-        metadata["dependencies"] = chosen(core.dependencies, self.config["needs"])
+        whole = WheelBuilder(str(CHECKOUT)).metadata
+        metadata["version"] = whole.version
+        metadata["urls"] = whole.core.urls
+        metadata["dependencies"] = chosen(whole.core.dependencies, self.config["needs"])

@@ -25,7 +25,7 @@ jobs:
         with:
           persist-credentials: false
       - name: Check that the tag matches the project version
-        run: grep --line-regexp --fixed-strings "version = \"${GITHUB_REF_NAME#v}\"" pyproject.toml
+        run: grep --line-regexp --fixed-strings "VERSION: Final = \"${GITHUB_REF_NAME#v}\"" charts_py/contract/version.py
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make images
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.commands import ROOT, exit_codes
-from charts_py.contract.program.command_line import installed_version
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.schema.patterns import IMAGE_REGISTRY, SEMVER
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.images import ImagePin, Images
+from charts_py.contract.version import VERSION
 from charts_py.fleet.read import read_fleet
 from charts_py.resources.operator import crds, delivery
 from charts_py.synth.streams import answer
@@ -64,12 +64,7 @@ def _hub(arguments: argparse.Namespace) -> Region:
         # A digest is of its own version, and would win over another one.
         images = images if version in (None, known) else replace(images, operator=ImagePin())
         version = version or known
-    version = version or installed_version()
-    if version is None:
-        raise UserError(
-            "novacron operator: the version of this program is unknown; pass --tag, for example --tag 3.0.0"
-        )
-    return Region(environment="hub", name="hub", cluster="hub", version=version, images=images)
+    return Region(environment="hub", name="hub", cluster="hub", version=version or VERSION, images=images)
 
 
 def _of_fleet(folder: Path) -> tuple[Images, str]:
@@ -102,5 +97,5 @@ def _registry(text: str) -> str:
 
 def _version(text: str) -> str:
     if not matches(SEMVER, text):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a valid version; expected a version such as 3.0.0")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a valid version; expected a version such as 3.1.0")
     return text

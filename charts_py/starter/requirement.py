@@ -8,6 +8,7 @@ from importlib import metadata
 from typing import Final
 
 from charts_py.contract.names import PRODUCT
+from charts_py.contract.version import VERSION
 
 _GIT_EXAMPLE: Final = f"{PRODUCT} @ git+https://HOST/PATH/{PRODUCT}.git@COMMIT"
 
@@ -57,5 +58,4 @@ def requirement(direct_url: str | None, version: str) -> Requirement:
 
 def installed() -> tuple[str, Requirement]:
     """Return the version of the running NovaCron and the requirement for it."""
-    found = metadata.distribution(PRODUCT)
-    return found.version, requirement(found.read_text("direct_url.json"), found.version)
+    return VERSION, requirement(metadata.distribution(PRODUCT).read_text("direct_url.json"), VERSION)

@@ -16,7 +16,6 @@ from tests.repository import Repository
 
 ENVIRONMENT, REGION = "example", "local"
 FILE = f"fleet/{ENVIRONMENT}.yaml"
-VERSION = "3.0.0"
 GATEWAY = f"{names.DWCP_GATEWAY}.{names.NAMESPACE}.svc.{CLUSTER_DOMAIN}:{ports.DWCP_TRANSPORT.number}"
 """Where hosts and other regions reach it, from anywhere in the run's own network."""
 

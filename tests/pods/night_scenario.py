@@ -6,6 +6,7 @@ import re
 import time
 
 from charts_py.contract import names
+from charts_py.contract.version import VERSION
 from tests.e2e.kubectl import is_ready
 from tests.e2e.report import CheckError, Report
 from tests.e2e.wait import until
@@ -13,9 +14,8 @@ from tests.page_example import examples
 from tests.pods import consensus, network
 from tests.pods.consensus import grow, status, until_voters
 from tests.pods.delivery import Delivery
-from tests.pods.fleet import VERSION
 
-NEVER_BUILT = "3.0.9"
+NEVER_BUILT = "3.1.9"
 SEEN_SECONDS = 120
 REVERTED_SECONDS = 240
 BACK_SECONDS = 300

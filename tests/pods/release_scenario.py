@@ -13,15 +13,15 @@ import aiohttp
 
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
+from charts_py.contract.version import VERSION
 from dwcp_runtime.api import tokens
 from tests.e2e.background import background
 from tests.e2e.report import CheckError, Report
 from tests.e2e.wait import answers, until
 from tests.pods import images
 from tests.pods.delivery import Delivery
-from tests.pods.fleet import VERSION
 
-NEW = "3.0.1"
+NEW = "3.1.1"
 ROLL_SECONDS = 300
 TOKEN_SECONDS = 120
 REGION_URL = f"http://{names.API}{http_paths.API_REGION}"

@@ -15,6 +15,7 @@ import yaml
 
 from charts_py.contract import names
 from charts_py.contract.settings.images import IMAGES
+from charts_py.contract.version import VERSION
 from images.build import STATE
 from tests.e2e.apply import apply_definitions
 from tests.e2e.argo import start_argo
@@ -26,7 +27,6 @@ from tests.e2e.wait import answers, until
 from tests.first_week import FLEET_FILE, VERSIONS, Block, Follower, blocks
 from tests.page_example import with_novacron
 from tests.pods import images
-from tests.pods.fleet import VERSION
 from tests.pods.node import PAUSE
 from tests.pods.release_scenario import REGION_URL, TOKEN_SECONDS
 from tests.pods.site import Site, volume

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from charts_py.contract import labels, names
+from charts_py.contract.version import VERSION
 from tests.e2e.delivery_clusters import installed
 from tests.e2e.kubectl import Object, condition
 from tests.e2e.report import CheckError, Report
 from tests.e2e.wait import until
 from tests.pods import images
 from tests.pods.delivery import what_is_wrong
-from tests.pods.fleet import VERSION
 from tests.pods.site import Site, volume
 
 PLATFORM, REGION = "small", "local"
-NEWER = "3.0.1"
+NEWER = "3.1.1"
 SECONDS = 600
 VOLUMES = 5
 """As a provisioner would make them for claims of the default size."""

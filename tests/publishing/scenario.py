@@ -11,9 +11,10 @@ from typing import Final
 
 import yaml
 
+from charts_py.contract.version import VERSION
 from charts_py.fleet.release import IMAGES
 from images.architecture import own as architecture_of_this_machine
-from images.build import ROLES, STATE, project_version
+from images.build import ROLES, STATE
 from tests.e2e.kubectl import run
 from tests.e2e.machine import BINARIES, CHECKOUT
 from tests.e2e.processes import Supervisor
@@ -25,7 +26,7 @@ from tests.repository import GIT, git, write_program
 OWNER: Final = "Acme"
 ARCHITECTURES: Final = ("amd64", "arm64")
 BUILD_SECONDS: Final = 3600
-BRANCH: Final = f"deploy-v{project_version()}"
+BRANCH: Final = f"deploy-v{VERSION}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -87,7 +88,7 @@ def _environment(folder: Path, registry: Registry) -> dict[str, str]:
         "GH_TOLD": str(folder / "gh"),
         "GITHUB_ACTOR": USER,
         "GITHUB_REPOSITORY_OWNER": OWNER,
-        "GITHUB_REF_NAME": f"v{project_version()}",
+        "GITHUB_REF_NAME": f"v{VERSION}",
         "REGISTRY_HOST": registry.host,
         "SIGNING": f"--yes --key {keys}/cosign.key --signing-config {keys}/signing.json",
     }
@@ -115,7 +116,7 @@ def _check_out(place: Place) -> None:
 def _look(place: Place) -> None:
     for role in ROLES:
         name = f"{place.registry.host}/{OWNER.lower()}/novacron/{role.image}"
-        raw = _ask(place, "skopeo", "inspect", "--raw", f"docker://{name}:{project_version()}")
+        raw = _ask(place, "skopeo", "inspect", "--raw", f"docker://{name}:{VERSION}")
         entries = json.loads(raw)["manifests"]
         found = sorted(each["platform"]["architecture"] for each in entries)
         if found != sorted(ARCHITECTURES):

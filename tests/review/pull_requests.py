@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.version import VERSION
 from tests.repository import ROOT, Repository, git
 from tests.review.mutations import SHOP
 from tests.synth_inside import ended
@@ -34,7 +35,7 @@ def commit(repository: Repository) -> None:
 
 
 def _version_bump(repository: Repository) -> None:
-    repository.change(FLEET, "version: 3.0.0", "version: 3.1.0")
+    repository.change(FLEET, f"version: {VERSION}", "version: 3.2.0")
 
 
 def _new_region(repository: Repository) -> None:

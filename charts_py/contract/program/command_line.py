@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import argparse
-import contextlib
+import sys
 from collections.abc import Sequence
-from typing import Any, Final, NoReturn
+from typing import Any, NoReturn
 
-from charts_py.contract import names
+from charts_py.contract import version
 from charts_py.contract.program.exit_code import ExitCode, exit_code_lines
 from charts_py.contract.program.user_error import UserError
-
-_DISTRIBUTIONS: Final = (names.PRODUCT, f"{names.PRODUCT}-runtime")
-"""An environment has one of them: the whole, or the runtime alone."""
 
 
 class CommandParser(argparse.ArgumentParser):
@@ -48,23 +45,17 @@ class _HelpFormatter(argparse.HelpFormatter):
 
 
 class _ShowVersion(argparse.Action):
-    """argparse's own action wants to be told the version before anybody asks, and looking it up takes longer
-    than all the rest of reading a command line."""
+    """Prints `PROGRAM VERSION`, and the commit where it is known.
+
+    The commit goes to standard error, because scripts parse standard output as exactly those two words.
+    """
 
     def __init__(self, option_strings: Sequence[str], dest: str, help: str) -> None:
         super().__init__(option_strings, dest=argparse.SUPPRESS, nargs=0, help=help)
 
     def __call__(self, parser: argparse.ArgumentParser, *_: object) -> NoReturn:
         program = parser.prog.partition(" ")[0]
-        print(f"{program} {installed_version() or '(source checkout, not installed)'}")
+        print(f"{program} {version.VERSION}", flush=True)
+        if record := version.commit_record():
+            print(f"commit {record.split()[0]}", file=sys.stderr)
         parser.exit()
-
-
-def installed_version() -> str | None:
-    """That of the distribution; None in a source folder that is not installed."""
-    import importlib.metadata
-
-    for distribution in _DISTRIBUTIONS:
-        with contextlib.suppress(importlib.metadata.PackageNotFoundError):
-            return importlib.metadata.version(distribution)
-    return None

@@ -1,10 +1,9 @@
-import importlib.metadata
-
 import pytest
 
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import BAD_INPUT, ExitCode
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.version import VERSION
 
 
 @pytest.fixture
@@ -32,7 +31,7 @@ def test_help_ends_with_an_example_and_the_exit_codes(parser, capsys):
 
 @pytest.mark.parametrize("words", [["--version"], ["run", "--version"]])
 def test_a_program_and_each_of_its_commands_tell_the_same_version(parser, words, capsys):
-    assert printed(parser, words, capsys) == f"tool {importlib.metadata.version('novacron')}\n"
+    assert printed(parser, words, capsys) == f"tool {VERSION}\n"
 
 
 @pytest.mark.parametrize(
