@@ -11,6 +11,10 @@ MOST_BYTES: Final = 4 << 20
 """The longest answer that is read. An agent's 320 own transfers take about 400 kB, 1000 names of files at
 most 3 MB."""
 
+MAX_LISTING_BYTES: Final = 64 << 20
+"""The longest response of the replica store that is read. A VM with as many recovery points as the store
+retains takes about 40 MB."""
+
 
 class TooLongError(aiohttp.ClientError):
     """An answer of more than MOST_BYTES."""
@@ -18,12 +22,12 @@ class TooLongError(aiohttp.ClientError):
 
 async def body(answer: aiohttp.ClientResponse, most: int = MOST_BYTES) -> bytes:
     """The whole body. Raises TooLongError."""
-    found = await answer.content.read(most + 1)
+    found = bytearray(await answer.content.read(most + 1))
     while len(found) <= most and (more := await answer.content.read(most)):
         found += more
     if len(found) > most:
         raise TooLongError(f"more than {most} bytes")
-    return found
+    return bytes(found)
 
 
 def why(error: Exception) -> str:

@@ -214,7 +214,7 @@ def vm(found: VmWithPoints) -> str:
     if newest is not None:
         path = f"{http_paths.API_VMS}/{quote(found.name, safe='')}/start"
         lines.append(f"Failover script: GET {path}?for={newest.hypervisor}")
-    return "\n".join(lines) + "\n"
+    return "\n".join(map(line, lines)) + "\n"
 
 
 def _frozen(point: Point) -> str:

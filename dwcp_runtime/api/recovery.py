@@ -56,6 +56,9 @@ class Machine:
     """The reason why the VM has no recovery point, or why its latest one is overdue."""
     takeover: Begun | None
     """The committed failover. Null if the VM has not been failed over."""
+    problem: str | None = None
+    """What is wrong with the VM's stored data, such as an unreadable record. `why` includes it. Other VMs are
+    not affected."""
 
 
 class Recovery(Struct, frozen=True, kw_only=True):

@@ -96,7 +96,7 @@ class Store:
             ) as answer,
         ):
             self._clocks.hear("the store", answer.headers)
-            body = await http_answer.body(answer)
+            body = await http_answer.body(answer, http_answer.MAX_LISTING_BYTES)
         if answer.status // 100 != 2:
             raise self._refusal(answer.status, answer.headers.get("Retry-After"), body)
         # What is a region to our clients, agents call a peer. In a text the quotes have backslashes.

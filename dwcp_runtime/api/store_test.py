@@ -119,7 +119,8 @@ async def test_a_download_without_a_length_is_none_of_a_store():
         assert (await place.ask("/v1/vms/web-1/points/x/vda", token=ADMIN.token))[0] == 502
 
 
-async def test_something_else_that_answers_there_is_told_from_a_store():
+async def test_something_else_that_answers_there_is_told_from_a_store(monkeypatch):
+    monkeypatch.setattr("dwcp_runtime.api.http_answer.MAX_LISTING_BYTES", 4 << 20)
     unreadable = "cannot parse the replica store's response: "
     answers = {
         "the replica store responded with HTTP 500": web.Response(status=500),

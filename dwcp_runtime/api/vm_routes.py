@@ -113,7 +113,7 @@ def add(routes: Routes, store: Store, region: str) -> None:
         query.wishes()
         point = query.point
         if point is None:
-            _, machine = await store.ask("GET", _stored_as(name), VmWithPoints)
+            _, machine = await store.ask("GET", _stored_as(name), Vm)
             if machine.newest is None:
                 words = f"{name!r} has no recovery point to fail over to: {machine.why}"
                 raise conflict(words, "another region that has a recovery point")

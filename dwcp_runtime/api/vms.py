@@ -97,6 +97,9 @@ class Vm(Struct, frozen=True, kw_only=True):
     """The number of complete recovery points."""
     late: int
     """The number of diverged recovery points that the old source has sent since the failover."""
+    problem: str | None = None
+    """What is wrong with the VM's stored data, such as an unreadable record. `why` includes it. Other VMs are
+    not affected."""
     remarks: tuple[str, ...] = ()
     """Notes for operators, one sentence each. They include `why`."""
     runbook: str | None = None

@@ -9,7 +9,7 @@ import time
 from collections.abc import Hashable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
@@ -21,6 +21,7 @@ from dwcp_runtime.machines.recovery_points.machines import Machine
 from dwcp_runtime.machines.recovery_points.reading import next_to_read, read_disk
 from dwcp_runtime.machines.recovery_points.reason import Coming, due
 from dwcp_runtime.machines.recovery_points.record import Disk, PointsError
+from dwcp_runtime.node_agent.confinement import confined
 from dwcp_runtime.process import logs
 from dwcp_runtime.transport.progress import FINAL, Progress, State
 
@@ -89,9 +90,9 @@ class CopyWatch:
             is_late = time.monotonic() - begin >= _PART_SECONDS
             if known is not None and known.change == changes[vm] and is_late:
                 self._looked[vm] = known
-            elif (machine := machines.find(self._folder, vm)) is not None:
+            elif loaded := confined(self._folder, vm, lambda each: (each, _figures(each)), _unreadable):
+                machine, figures = loaded
                 found.append(machine)
-                figures = _figures(machine)
                 self._looked[vm] = _Looked(at=time.monotonic(), change=changes[vm], figures=figures)
         figures_of_all = [self._looked[vm].figures for vm in there if vm in self._looked]
         return figures_of_all, next_to_read(found, datetime.now(UTC))
@@ -134,6 +135,11 @@ def _figures(machine: Machine) -> Figures:
         newest=None if newest is None else newest.as_of.timestamp(),
         due=None if ends is None else ends.timestamp(),
     )
+
+
+def _unreadable(empty: Machine, _problem: str) -> tuple[Machine, Figures]:
+    """A VM whose data cannot be read is overdue, so that an alert names it."""
+    return empty, replace(_figures(empty), due=time.time())
 
 
 def coming_points(transfers: Iterable[Progress]) -> dict[str, Coming]:

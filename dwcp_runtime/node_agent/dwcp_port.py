@@ -43,8 +43,10 @@ async def open_port(
         is_host = name in known.hosts and name not in known.names
         peer = known.names.get(name) or (name if is_host else arrival.channel.peer)
         owner = known.owner(name) if name else None
+        # A peer region replicates the VMs of a whole cluster under one name.
+        keeper = PointKeeper(owner) if is_host else PointKeeper(owner, max_vms=None)
         await incoming.serve(
-            arrival.channel, peer, welcomed=arrival.welcome, only_points=is_host, keeper=PointKeeper(owner)
+            arrival.channel, peer, welcomed=arrival.welcome, only_points=is_host, keeper=keeper
         )
 
     return await listen(

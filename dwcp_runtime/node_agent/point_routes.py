@@ -30,6 +30,7 @@ from dwcp_runtime.machines.recovery_points.folder import (
     Point,
     disk_file,
     handles,
+    machine,
     tag,
     thin_file,
 )
@@ -39,7 +40,7 @@ from dwcp_runtime.machines.recovery_points.reason import Coming, double
 from dwcp_runtime.machines.recovery_points.record import Disk, PointsError
 from dwcp_runtime.machines.recovery_points.seal import use
 from dwcp_runtime.machines.recovery_points.thin_disk import ThinDisk
-from dwcp_runtime.node_agent import disk_checksums, file_response, thin_disks, told_copies
+from dwcp_runtime.node_agent import confinement, disk_checksums, file_response, thin_disks, told_copies
 from dwcp_runtime.node_agent.copy_watch import coming_points
 from dwcp_runtime.node_agent.disk_checksums import DiskChecksums, Reading
 from dwcp_runtime.node_agent.peers import Peers
@@ -129,10 +130,11 @@ class PointRoutes:
     def _machines(self, after: str, coming: dict[str, Coming]) -> list[dict[str, Any]]:
         now = datetime.now(UTC)
         known = marks.read_all(self._folder)
-        return [
-            told_copies.machine(each, coming.get(each.vm), self._double(each, known), now)
-            for each in islice(self._all(after), MOST_LISTED)
-        ]
+
+        def describe(each: Machine) -> dict[str, Any]:
+            return told_copies.machine(each, coming.get(each.vm), self._double(each, known), now)
+
+        return list(islice(self._entries(describe, after), MOST_LISTED))
 
     def _double(self, machine: Machine, known: Marks) -> str | None:
         peers = self._peers()
@@ -140,18 +142,24 @@ class PointRoutes:
 
     async def _show(self, request: web.Request) -> web.Response:
         """One of them, with all its copies."""
-        found, now = await self._found(request), datetime.now(UTC)
-        coming = coming_points(self._transfers()).get(found.vm)
+        vm, now = await self._existing_vm(request), datetime.now(UTC)
+        coming = coming_points(self._transfers()).get(vm)
         known = await asyncio.to_thread(marks.read_all, self._folder)
-        summary = await asyncio.to_thread(told_copies.machine, found, coming, self._double(found, known), now)
+
+        def describe(found: Machine) -> dict[str, Any]:
+            summary = told_copies.machine(found, coming, self._double(found, known), now)
+            return summary | told_copies.points(found, now)
+
+        described = await asyncio.to_thread(confinement.entry, self._folder, vm, describe)
+        if described is None:
+            raise _no_such_vm(vm)
         held = await asyncio.to_thread(told_copies.drill, self._folder)
-        points = await asyncio.to_thread(told_copies.points, found, now)
-        return web.json_response({**summary, **points} | ({"drill": held} if held else {}))
+        return web.json_response(described | ({"drill": held} if held else {}))
 
     async def _forget(self, request: web.Request) -> web.Response:
         """Forgets it: 204, or 409 while a copy is on its way."""
         self._admit(request)
-        vm = (await self._found(request)).vm
+        vm = await self._existing_vm(request)
         coming = coming_points(self._transfers()).get(vm)
         if coming is not None and coming.running:
             raise conflict(
@@ -276,7 +284,7 @@ class PointRoutes:
 
     def _recovery(self) -> dict[str, Any]:
         now, wanted = datetime.now(UTC), self._wanted()
-        told = [told_copies.in_order(each, wanted, now) for each in self._all()]
+        told = self._entries(lambda each: told_copies.in_order(each, wanted, now))
         machines = sorted(told, key=lambda each: (each["group"], each["name"]))
         return {"machines": machines, "drill": told_copies.drill(self._folder)}
 
@@ -298,19 +306,31 @@ class PointRoutes:
             words = f"a JSON object such as {example}"
             raise bad_request(f"invalid request body: {error}", words) from None
 
-    def _all(self, after: str = "") -> Iterator[Machine]:
-        """By name. One may go meanwhile."""
+    def _entries(
+        self, describe: Callable[[Machine], dict[str, Any]], after: str = ""
+    ) -> Iterator[dict[str, Any]]:
+        """Describe the VMs in order of name. A VM that is deleted meanwhile is skipped."""
         names = (vm for vm in handles(self._folder) if vm > after)
-        return (found for vm in names if (found := machines.find(self._folder, vm)) is not None)
+        return filter(None, (confinement.entry(self._folder, vm, describe) for vm in names))
+
+    async def _existing_vm(self, request: web.Request) -> str:
+        """Return the requested VM's name without reading its data, which may be unreadable."""
+        vm = request.match_info["vm"]
+        with suppress(PointsError):
+            if await asyncio.to_thread(machine(self._folder, vm).is_dir):
+                return vm
+        raise _no_such_vm(vm)
 
     async def _found(self, request: web.Request) -> Machine:
         vm = request.match_info["vm"]
-        found = await asyncio.to_thread(machines.find, self._folder, vm)
+        try:
+            found = await asyncio.to_thread(machines.find, self._folder, vm)
+        except Exception as error:
+            raise conflict(
+                confinement.failure(vm, error), "another region that has a recovery point"
+            ) from None
         if found is None:
-            raise not_found(
-                f"VM {vm[:200]!r} has no recovery points in this region",
-                f"a VM listed by GET {http_paths.DWCP_POINTS}",
-            )
+            raise _no_such_vm(vm)
         return found
 
     async def _found_point(self, request: web.Request) -> Point:
@@ -347,6 +367,13 @@ class PointRoutes:
                 f"disk {name} in recovery point {point.path.name} cannot be served as a thin image: {error}"
             )
             raise conflict(words, f"download the raw disk {name} instead") from None
+
+
+def _no_such_vm(vm: str) -> HttpError:
+    return not_found(
+        f"VM {vm[:200]!r} has no recovery points in this region",
+        f"a VM listed by GET {http_paths.DWCP_POINTS}",
+    )
 
 
 @asynccontextmanager

@@ -18,7 +18,7 @@ import msgspec
 from yarl import URL
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.api.http_answer import MOST_BYTES, body, why
+from dwcp_runtime.api.http_answer import MAX_LISTING_BYTES, body, why
 from dwcp_runtime.api.recovery import Machine
 from dwcp_runtime.api.store import below
 from dwcp_runtime.encoding.file_blocks import file_digests
@@ -201,7 +201,9 @@ class Region:
         except msgspec.DecodeError as error:
             raise NotNowError(f"{self._url} did not respond like the NovaCron API: {error}") from None
 
-    async def _read(self, method: str, path: str, sent: object = None, *, most: int = MOST_BYTES) -> bytes:
+    async def _read(
+        self, method: str, path: str, sent: object = None, *, most: int = MAX_LISTING_BYTES
+    ) -> bytes:
         try:
             async with self._asked(method, path, json=sent) as answer:
                 text = await body(answer, most)

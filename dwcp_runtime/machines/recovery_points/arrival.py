@@ -11,7 +11,7 @@ from typing import Final
 
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, Bytes
 from dwcp_runtime.encoding.file_blocks import next_data
-from dwcp_runtime.machines.recovery_points import record, state_files
+from dwcp_runtime.machines.recovery_points import admission, limits, record, state_files
 from dwcp_runtime.machines.recovery_points.folder import (
     LATE,
     Arriving,
@@ -46,16 +46,27 @@ class PointKeeper:
     """Keeps the machines that an `owner` brings, as a receiver asks: see `Keeper`. None: nobody has to prove
     who he is."""
 
-    def __init__(self, owner: Owner | None) -> None:
+    def __init__(self, owner: Owner | None, *, max_vms: int | None = limits.MAX_VMS_PER_HOST) -> None:
         self.owner = owner
+        self._max_vms = max_vms
+        self._sent_as: dict[str, str] = {}
+        """The names under which this connection sent VMs, by their handles."""
+
+    def check_size(self, sent: str, size: int) -> None:
+        if _part(without_uuid(sent)[0]).disk is None:
+            try:
+                admission.check_size(size)
+            except record.RecordError as error:
+                raise DwcpError(ErrorCode.LIMIT, str(error)) from error
 
     def name(self, folder: Path, sent: str) -> str:
         name, uuid = without_uuid(sent)
         part = _part(name)
         try:
-            handle = place(folder, Brought(name=part.vm, uuid=uuid, owner=self.owner))
+            handle = place(folder, Brought(name=part.vm, uuid=uuid, owner=self.owner), max_vms=self._max_vms)
         except PointsError as error:
             raise DwcpError(ErrorCode.BAD_NAME, str(error)) from error
+        self._sent_as[handle] = part.vm
         return name_to_send(handle, part.disk)
 
     def stage(self, folder: Path, name: str) -> Path:
@@ -74,7 +85,9 @@ class PointKeeper:
 
     def target(self, folder: Path, name: str, done: Path) -> TargetFile:
         part = _part(name)
-        return (_Record if part.disk is None else _Disk)(folder, name.split("/"), done, part)
+        if part.disk is None:
+            return _Record(folder, name.split("/"), done, part, sent_as=self._sent_as.get(part.vm, part.vm))
+        return _Disk(folder, name.split("/"), done, part)
 
 
 def _part(name: str) -> Arriving:
@@ -138,9 +151,11 @@ class _Disk(TargetFile):
 class _Record(TargetFile):
     """The record of the point that is on its way. With it the point is complete."""
 
-    def __init__(self, folder: Path, parts: Sequence[str], done: Path, part: Arriving) -> None:
+    def __init__(
+        self, folder: Path, parts: Sequence[str], done: Path, part: Arriving, *, sent_as: str
+    ) -> None:
         super().__init__(folder, parts, done)
-        self._root, self._vm = folder, part.vm
+        self._root, self._vm, self._sent_as = folder, part.vm, sent_as
 
     def put(self, part: Path, file: int, mode: int, journal: Journal, digests: Bytes) -> None:
         """Have the point take its place. DwcpError if the disks are not those of the record."""
@@ -149,6 +164,7 @@ class _Record(TargetFile):
                 super().put(part, file, mode, journal, digests)
                 text = self.path.read_bytes()
                 found = record.read(text)
+                admission.check_record(found, sent_as=self._sent_as)
                 for each in found.state:
                     state_files.content(text, each)
                 sealed = seal(self._root, self._vm, found, dict(self._known(found)))

@@ -19,9 +19,9 @@ from typing import Final, TypeAlias
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement, register_namespace
 
-from dwcp_runtime.machines.recovery_points import proxmox_config
+from dwcp_runtime.machines.recovery_points import limits, proxmox_config
 from dwcp_runtime.machines.recovery_points.proxmox_config import notes
-from dwcp_runtime.machines.recovery_points.record import Record
+from dwcp_runtime.machines.recovery_points.record import Record, is_disk_name
 
 Starts: TypeAlias = tuple[str, ...]
 """Marks, the last start's at the end. None: nobody has started a copy, or not with a mark."""
@@ -44,6 +44,16 @@ _NEW_AT_EACH_START: Final = frozenset({"containerDisk", "emptyDisk", "ephemeral"
 
 _ON_PVC: Final = frozenset({"persistentVolumeClaim", "dataVolume"})
 
+_MALFORMED: Final = (
+    ElementTree.ParseError,
+    ValueError,
+    LookupError,
+    TypeError,
+    AttributeError,
+    RecursionError,
+)
+"""What reading a definition raises if it does not have the hypervisor's structure."""
+
 register_namespace("novacron", NAMESPACE)
 
 
@@ -59,7 +69,7 @@ def joined(*some: Iterable[str]) -> Starts:
 
 def starts_of(record: Record) -> Starts:
     """As the host tells them, which may write there what it likes."""
-    with suppress(ValueError, TypeError, ElementTree.ParseError):
+    with suppress(*_MALFORMED):
         if record.hypervisor == "qemu":
             words = json.loads(record.definition)
             texts = [_IN_WORDS.findall(value) for option, value in pairwise(words) if _is_smbios(option)]
@@ -108,7 +118,7 @@ def in_words(starts: Starts) -> str:
 
 def uuid_of(record: Record) -> str | None:
     """As the definition has it."""
-    with suppress(ValueError, KeyError, TypeError, ElementTree.ParseError):
+    with suppress(*_MALFORMED):
         if record.hypervisor == "kubevirt":
             return str(json.loads(record.definition)["metadata"]["uid"])
         if record.hypervisor == "proxmox":
@@ -131,9 +141,9 @@ def left_out(record: Record) -> tuple[str, ...]:
 @lru_cache(maxsize=1000)
 def disks_without_copy(hypervisor: str, definition: str, copied: Collection[str]) -> tuple[str, ...]:
     """The hard disks of a definition but for those."""
-    names: Iterable[str] = ()
+    names: Iterable[object] = ()
     # A host may write there what it likes.
-    with suppress(ElementTree.ParseError, ValueError, KeyError, TypeError, AttributeError):
+    with suppress(*_MALFORMED):
         if hypervisor == "proxmox":
             names = proxmox_config.disks(proxmox_config.options(definition))
         elif hypervisor == "libvirt":
@@ -148,4 +158,5 @@ def disks_without_copy(hypervisor: str, definition: str, copied: Collection[str]
             claimed = {each["name"] for each in spec["volumes"] if _ON_PVC.intersection(each)}
             shares = spec["domain"]["devices"].get("filesystems") or ()
             names += [each["name"] for each in shares if each["name"] in claimed]
-    return tuple(each for each in names if each not in copied)
+    missing = [each for each in names if isinstance(each, str) and each not in copied]
+    return tuple(each if is_disk_name(each) else "?" for each in missing[: limits.MAX_DISKS])

@@ -24,7 +24,7 @@ What is on its way out has a name that begins with `.removed`.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -246,6 +246,25 @@ def read_point(path: Path) -> Point | None:
     if (beside := _remembered.get(path.parent)) is not None:
         beside[path.name] = note.st_ino, note.st_mtime_ns, point
     return point
+
+
+def unreadable_points(folder: Path, vm: str, *, readable: Iterable[Point]) -> Iterator[tuple[Path, str]]:
+    """Yield the recovery points that `points` omits because their metadata cannot be read, with the cause."""
+    home = machine(folder, vm)
+    # A diverged recovery point never has the name of a regular one.
+    known = {point.path.name for point in readable}
+    for place in (home, home / LATE):
+        with suppress(FileNotFoundError, NotADirectoryError):
+            for path in sorted(path for path in place.iterdir() if path.name not in known):
+                if not _PLACE.fullmatch(path.name):
+                    continue
+                try:
+                    record.read((path / RECORD).read_bytes())
+                    Sealed.read((path / SEALED).read_bytes())
+                except (OSError, ValueError) as error:
+                    # Retention may have removed it since the listing.
+                    if path.exists():
+                        yield path, getattr(error, "strerror", None) or str(error)
 
 
 def _points(place: Path) -> list[Point]:

@@ -20,6 +20,7 @@ from dwcp_runtime.machines.recovery_points.identity import (
     Brought,
     Mark,
     Marks,
+    Owner,
     Traces,
     find,
     is_known,
@@ -63,31 +64,43 @@ def read_all(folder: Path) -> Marks:
     return {handle: read(folder, handle) for handle in handles(folder)}
 
 
-def place(folder: Path, brought: Brought) -> str:
+def place(folder: Path, brought: Brought, *, max_vms: int | None = None) -> str:
     """The handle of the machine of which a part arrives; it has a folder and a mark from now on. PointsError
-    for a name that no machine can have here, OSError."""
+    for a name that no machine can have here, or for a new VM whose host already has `max_vms`. OSError."""
     encoded(brought.name)
     # Nearly always it is where it was, or the one that is called so. Then nobody has to look at all machines.
     handle = _placed.get((folder, brought), brought.name)
     mark = read(folder, handle)
     if mark is None or not is_known(brought, mark) or brought.mark(mark) != mark:
-        handle = _look(folder, brought)
+        handle = _look(folder, brought, max_vms)
         if len(_placed) >= _MOST_REMEMBERED:
             _placed.clear()
         _placed[folder, brought] = handle
     return handle
 
 
-def _look(folder: Path, brought: Brought) -> str:
+def _look(folder: Path, brought: Brought, max_vms: int | None) -> str:
     (folder / POINTS).mkdir(parents=True, exist_ok=True)
     with held(folder):
         marks = read_all(folder)
         handle = find(brought, marks, lambda handle: _traces(folder, handle))
         if handle is None:
+            if max_vms is not None and brought.owner is not None:
+                _check_quota(brought.owner, marks, max_vms)
             return _add(folder, brought)
         if (after := brought.mark(marks[handle])) != marks[handle]:
             write_synced(machine(folder, handle) / MARK, _text(after))
         return handle
+
+
+def _check_quota(owner: Owner, marks: Marks, max_vms: int) -> None:
+    """The hosts of a group share their quotas, because VMs migrate between them."""
+    count = sum(mark is not None and mark.owner in owner.names for mark in marks.values())
+    if count >= max_vms * len(owner.names):
+        raise PointsError(
+            f"{owner.name} cannot add a VM: the replica store accepts at most {max_vms} VMs per host. Delete "
+            "the VMs that you no longer need with DELETE /v1/vms/NAME"
+        )
 
 
 def _add(folder: Path, brought: Brought) -> str:

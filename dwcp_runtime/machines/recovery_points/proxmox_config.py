@@ -15,7 +15,7 @@ from uuid import UUID, uuid5
 
 from dwcp_runtime.machines.start.qemu_options import parts
 
-_OPTION: Final = re.compile(r"([a-z][a-z_]*\d*):\s*(.*?)\s*")
+_OPTION: Final = re.compile(r"([a-z][a-z_]*\d*):(.*)")
 _DISK: Final = re.compile(r"(?:ide|sata|scsi|virtio)\d+")
 
 _FREEZES: Final = ("freeze-fs", "freeze-fs-on-backup", "guest-fsfreeze")
@@ -33,7 +33,7 @@ def first_part(text: str) -> str:
 
 def options(text: str) -> Mapping[str, str]:
     found = map(_OPTION.fullmatch, first_part(text).splitlines())
-    return {each[1]: each[2] for each in found if each}
+    return {each[1]: each[2].strip() for each in found if each}
 
 
 def notes(text: str) -> str:

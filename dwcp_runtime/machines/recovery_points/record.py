@@ -16,6 +16,7 @@ import msgspec
 from msgspec import Meta
 
 from dwcp_runtime.encoding.block_digest import Bytes, root
+from dwcp_runtime.machines.recovery_points import limits
 
 FORMAT: Final = 1
 """Of the record and of the folder around it."""
@@ -116,14 +117,19 @@ def write(record: Record, *, contents: Mapping[str, str] | None = None) -> bytes
 
 
 def read(text: bytes) -> Record:
-    """RecordError if it is none, or of a later version. Fields that a later version added are left out."""
+    """RecordError if it is none, or of a later version. Fields that a later version added are left out.
+
+    Texts, the interval and the retention are clamped to `limits`.
+    """
     try:
         later = msgspec.json.decode(text, type=_Head).format != FORMAT
         record = None if later else msgspec.json.decode(text, type=Record)
-    except ValueError as error:
-        raise RecordError(f"invalid recovery point record: {error}") from error
+    except (ValueError, RecursionError) as error:
+        cause = limits.truncate(str(error), limits.MAX_NAME_LENGTH)
+        raise RecordError(f"invalid recovery point record: {cause}") from error
     if record is None:
         raise RecordError("the recovery point record has a newer format; upgrade this receiver")
+    record = _clamped(record)
     if len({each.name for each in record.disks}) != len(record.disks):
         raise RecordError("the disks of a recovery point must have unique names")
     if not _INSTANTS[0] <= record.instant < _INSTANTS[1]:
@@ -132,6 +138,19 @@ def read(text: bytes) -> Record:
             f"{record.host} with NTP"
         )
     return replace(record, instant=record.instant.astimezone(UTC))
+
+
+def _clamped(record: Record) -> Record:
+    every, reason = record.every_seconds, record.not_frozen_why
+    return replace(
+        record,
+        vm=limits.truncate(record.vm, limits.MAX_NAME_LENGTH),
+        host=limits.truncate(record.host, limits.MAX_NAME_LENGTH),
+        hypervisor=limits.truncate(record.hypervisor, limits.MAX_NAME_LENGTH),
+        not_frozen_why=reason and limits.truncate(reason, limits.MAX_MESSAGE_LENGTH),
+        every_seconds=every and min(every, limits.MAX_INTERVAL_SECONDS),
+        keep=limits.clamp_keep(record.keep, disks=len(record.disks)),
+    )
 
 
 def is_disk_name(name: str) -> bool:

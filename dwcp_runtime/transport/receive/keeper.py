@@ -16,6 +16,9 @@ class Keeper(Protocol):
     """Keeps what one peer brings to `folder`, which a receiver serves. What isn't his is a DwcpError
     `bad-name`."""
 
+    def check_size(self, sent: str, size: int) -> None:
+        """Raise DwcpError `limit` if the part is too large. Called before any of its content is received."""
+
     def name(self, folder: Path, sent: str) -> str:
         """The name here of a part that was `sent` under another one. Blocks. OSError."""
 

@@ -243,6 +243,7 @@ class Receiver:
         # Before it is in any list: a name may be made to do harm where it is shown.
         components(wanted.name)
         if kept_by := keeper_of(wanted, keeper):
+            kept_by.check_size(wanted.name, wanted.size)
             try:
                 name = await asyncio.to_thread(kept_by.name, self._shared.folder, wanted.name)
             except OSError as error:

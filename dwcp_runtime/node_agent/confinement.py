@@ -1,0 +1,86 @@
+"""Confine unreadable stored data to its own VM, so that listings and metrics still cover all other VMs."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from functools import lru_cache
+from pathlib import Path
+from typing import Any, TypeVar
+
+from dwcp_runtime.machines.recovery_points import limits, machines, marks
+from dwcp_runtime.machines.recovery_points.folder import unreadable_points
+from dwcp_runtime.machines.recovery_points.machines import Machine
+from dwcp_runtime.machines.recovery_points.takeover import Sides
+from dwcp_runtime.process import logs
+
+_T = TypeVar("_T")
+_log = logs.logger("points")
+
+
+def confined(
+    folder: Path, vm: str, view: Callable[[Machine], _T], fallback: Callable[[Machine, str], _T]
+) -> _T | None:
+    """Return `view` of the stored VM, or None if there is no such VM.
+
+    If loading the VM or `view` fails, return `fallback` of a VM without recovery points and the problem.
+    """
+    try:
+        found = machines.find(folder, vm)
+        return None if found is None else view(found)
+    except Exception as error:
+        # Any error counts: the data came from a host, possibly through a release that checked less.
+        problem = failure(vm, error)
+    empty = Machine(vm=vm, mark=marks.read(folder, vm), points=(), takeover=None, sides=Sides())
+    return fallback(empty, problem)
+
+
+def entry(folder: Path, vm: str, describe: Callable[[Machine], dict[str, Any]]) -> dict[str, Any] | None:
+    """Return the VM's entry in a response, with the field `problem`. None if there is no such VM.
+
+    The problem is repeated in `why`, which is what older clients show.
+    """
+
+    def view(found: Machine) -> dict[str, Any]:
+        described, problem = describe(found), _record_problem(folder, found)
+        why = "; ".join(filter(None, (described["why"], problem))) or None
+        return described | {"why": why, "problem": problem}
+
+    def fallback(empty: Machine, problem: str) -> dict[str, Any]:
+        return describe(empty) | {"why": problem, "problem": problem}
+
+    return confined(folder, vm, view, fallback)
+
+
+def failure(vm: str, error: Exception) -> str:
+    """Log an error that a VM's stored data caused, and describe it for administrators."""
+    cause = limits.truncate(f"{type(error).__name__}: {error}", limits.MAX_MESSAGE_LENGTH)
+    _log_once(vm, cause)
+    return (
+        f"the stored data of VM {vm!r} cannot be read ({cause}); repair its directory in the replica store, "
+        "or send DELETE to /v1/vms/NAME and replicate the VM again"
+    )
+
+
+@lru_cache(maxsize=1024)
+def _log_once(vm: str, cause: str) -> None:
+    """Every listing and every refresh of the metrics meets the same error again."""
+    logs.event(_log, "vm-unreadable", level=logging.ERROR, vm=vm, error=cause)
+
+
+def _record_problem(folder: Path, found: Machine) -> str | None:
+    unreadable = unreadable_points(folder, found.vm, readable=found.points)
+    if (first := next(unreadable, None)) is not None:
+        path, cause = first
+        return (
+            f"recovery point {path.name} of VM {found.vm!r} cannot be read "
+            f"({limits.truncate(cause, limits.MAX_MESSAGE_LENGTH)}); it is not used, so repair or remove "
+            f"{path.relative_to(folder)} in the replica store"
+        )
+    newest = found.newest
+    if newest is not None and newest.record.vm not in (found.vm, found.mark and found.mark.name):
+        return (
+            f"the latest recovery point of VM {found.vm!r} is named {newest.record.vm!r}, and a failover "
+            "starts it under that name; unless the VM was just renamed, check its host"
+        )
+    return None
