@@ -79,7 +79,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     return True
 
 
-PACKAGES = {"qemu-img": "qemu-utils"}
+PACKAGES = {"qemu-img": "qemu-utils", "qemu-nbd": "qemu-utils", "systemd-analyze": "systemd"}
 """Debian's, of programs that are called otherwise."""
 
 

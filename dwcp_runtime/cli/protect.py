@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import argparse
 import os
-import shutil
-import sys
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import ExitCode
-from dwcp_runtime.cli import exit_codes, quantities, say, tls_options, transfer_options
+from dwcp_runtime.cli import exit_codes, quantities, say, systemd_unit, tls_options, transfer_options
 from dwcp_runtime.cli.program import add_aliases, add_options, user_errors
 from dwcp_runtime.cli.target import address
 from dwcp_runtime.transport.send.request import SendRequest
@@ -20,6 +17,7 @@ from dwcp_runtime.transport.wire.capabilities import Capability
 
 STATE: Final = Path("/var/lib/dwcp-protect")
 
+DEFAULT_EVERY: Final = "60s"
 LEAST_EVERY_SECONDS: Final = 1.0
 MOST_EVERY_SECONDS: Final = 30 * 24 * 3600.0
 
@@ -89,7 +87,8 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         {
             "--qmp PATH": "QMP socket of a QEMU process that libvirt does not manage",
             "--every DURATION": "replication interval, for example 30s, 5m or 2h; determines the RPO "
-            "(default: %(default)s)",
+            f"(default: {DEFAULT_EVERY}). With --once, pass the interval at which you run the command, so "
+            "that the receiver reports a missed run as overdue",
             "--keep N": (
                 "number of recent recovery points to retain, in addition to the receiver's own retention "
                 "policy (default: %(default)s)"
@@ -108,7 +107,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             ),
         },
     )
-    parser.set_defaults(every="60s", keep="24")
+    parser.set_defaults(keep="24")
     tls_options.add(parser)
     parser.add_argument(
         "--peer", metavar="NAME", help="name to expect in the receiver's certificate (default: HOST)"
@@ -135,9 +134,18 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
 
 def _run(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.cli import protect_all, protect_run
+    from dwcp_runtime.machines.recovery_points.folder import encoded
+    from dwcp_runtime.machines.recovery_points.record import PointsError
 
-    with user_errors(ValueError):
+    with user_errors(ValueError, PointsError):
         vm, receiver = _words(arguments)
+        if not arguments.all:
+            encoded(vm)
+        if arguments.unit and arguments.once:
+            raise ValueError(
+                "--unit cannot be combined with --once, because systemd would restart the command every "
+                "5 seconds. Omit --once, and set the interval with --every"
+            )
         without = _without(arguments)
         if "/" in receiver:
             raise ValueError(
@@ -145,7 +153,10 @@ def _run(arguments: argparse.Namespace) -> int:
             )
         where = address(receiver)
         every = quantities.seconds(
-            arguments.every, least=LEAST_EVERY_SECONDS, most=MOST_EVERY_SECONDS, option="--every/--interval"
+            DEFAULT_EVERY if arguments.every is None else arguments.every,
+            least=LEAST_EVERY_SECONDS,
+            most=MOST_EVERY_SECONDS,
+            option="--every/--interval",
         )
         if not arguments.keep.isdecimal() or int(arguments.keep) < 1:
             raise ValueError(f"invalid value {arguments.keep!r} for --keep: expected a number of at least 1")
@@ -164,18 +175,16 @@ def _run(arguments: argparse.Namespace) -> int:
             tls=tls_options.used_folder(arguments),
             qmp=arguments.qmp and Path(arguments.qmp),
             every=None if arguments.once else every,
+            once_every=every if arguments.once and arguments.every is not None else None,
             keep=int(arguments.keep),
             state=Path(arguments.state or _state()),
             as_json=arguments.json,
             without_tpm=arguments.without_tpm,
             without=without,
         )
-    if arguments.unit:
-        program = shutil.which(sys.argv[0]) or sys.argv[0]
-        words = [each for each in sys.argv[1:] if each != "--unit"]
-        what = "all VMs" if arguments.all else f"VM {vm}"
-        say.out(unit(what, str(where), [program, *words], folder=str(Path.cwd())))
-        return exit_codes.OK
+        if arguments.unit:
+            say.out(_unit("all VMs" if arguments.all else f"VM {vm}", str(where)))
+            return exit_codes.OK
     return protect_all.run(options) if arguments.all else protect_run.run(options)
 
 
@@ -209,19 +218,16 @@ def _state() -> Path:
     return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state") / STATE.name
 
 
-_PLAIN: Final = frozenset("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:=@,+[]")
-
-
-def unit(what: str, receiver: str, command: Sequence[str], *, folder: str) -> str:
-    """What to write to `/etc/systemd/system/`: it runs `command` in `folder`."""
+def _unit(what: str, receiver: str) -> str:
+    """Return a systemd service that runs this command. ValueError if no unit can express it."""
     return f"""\
 [Unit]
-Description=Replication of {_escaped(what)} to {_escaped(receiver)}
+Description={systemd_unit.setting(f"Replication of {what} to {receiver}")}
 Wants=network-online.target
 After=network-online.target libvirtd.service virtqemud.service pve-cluster.service
 
 [Service]
-{runs(command, folder)}
+{systemd_unit.current_command(unit_has_value=False)}
 Restart=always
 RestartSec=5
 # Exit code 2 means an invalid argument, which a restart cannot fix.
@@ -234,21 +240,3 @@ IOWeight=20
 [Install]
 WantedBy=multi-user.target
 """
-
-
-def runs(command: Sequence[str], folder: str) -> str:
-    """The lines of a service that say so."""
-    return f"ExecStart={' '.join(map(_word, command))}\nWorkingDirectory={_escaped(folder)}"
-
-
-def _word(word: str) -> str:
-    """As systemd reads it back: systemd.service(5), COMMAND LINES."""
-    escaped = _escaped(word).replace("$", "$$")
-    if word and set(word) <= _PLAIN:
-        return escaped
-    return '"' + escaped.replace("\\", "\\\\").replace('"', '\\"') + '"'
-
-
-def _escaped(text: str) -> str:
-    """Without the specifiers of systemd.unit(5)."""
-    return text.replace("%", "%%")

@@ -66,6 +66,8 @@ class ProtectOptions:
     keep: int
     state: Path
     as_json: bool
+    once_every: float | None = None
+    """With `--once`: the seconds between two runs, if the user has specified them."""
     without_tpm: bool = False
     without: Sequence[str] = ()
     """Patterns of what is left out: disks of one machine, or machines and `NAME:DISK` of all."""
@@ -160,12 +162,13 @@ def ended(work: asyncio.Future[Any], options: ProtectOptions) -> int:
 
 def protector_of(options: ProtectOptions, memory: Path, teller: Teller) -> Protector:
     """That of the machine by whose name `options` call the copies."""
+    interval = options.every or options.once_every
     return Protector(
         _machine(options),
         Protection(
             vm=options.request.name,
             host=platform.node(),
-            every_seconds=round(options.every) if options.every else None,
+            every_seconds=round(interval) if interval else None,
             keep=options.keep,
         ),
         options.request,

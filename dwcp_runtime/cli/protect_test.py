@@ -1,11 +1,15 @@
 import json
-import shlex
 
 import pytest
 
 from dwcp_runtime.cli import exit_codes
 from dwcp_runtime.cli.dwcp import main
-from dwcp_runtime.cli.protect import unit
+from dwcp_runtime.machines.protect.protector_test import Machine
+from dwcp_runtime.machines.recovery_points.folder import newest
+from dwcp_runtime.transport.conftest import ends
+from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+
+__all__ = ["ends"]
 
 
 @pytest.fixture
@@ -60,23 +64,16 @@ def test_the_unit_of_all_machines_says_so(words, monkeypatch, capsys):
     assert '--except "test-*"' in text
 
 
-def command(text):
-    (line,) = (each for each in text.splitlines() if each.startswith("ExecStart="))
-    return line.removeprefix("ExecStart=")
-
-
-def test_a_unit_runs_the_command_where_it_was_typed():
-    words = ["/opt/dwcp", "protect", "web-1", "[fd00::1]:8888", "--every", "60"]
-    text = unit("web-1", "[fd00::1]:8888", words, folder="/root")
-    assert command(text) == "/opt/dwcp protect web-1 [fd00::1]:8888 --every 60"
-    assert "WorkingDirectory=/root\n" in text
-    assert "Restart=always\n" in text
-
-
-@pytest.mark.parametrize("name", ["web 1", 'a"b', "a\\b", "ä", ""])
-def test_words_reach_the_program_as_they_are(name):
-    assert shlex.split(command(unit("x", "there", ["dwcp", name], folder="/"))) == ["dwcp", name]
-
-
-def test_what_systemd_would_replace_is_escaped():
-    assert command(unit("x", "there", ["dwcp", "50%", "$HOME"], folder="/")) == 'dwcp "50%%" "$$HOME"'
+@pytest.mark.parametrize(
+    ("options", "recorded"),
+    [(["--once"], None), (["--once", "--every", "1h"], 3600), (["--once", "--every", "60s"], 60)],
+)
+async def test_once_records_interval_only_if_it_was_given(ends, protect, monkeypatch, options, recorded):
+    machine = Machine(vda=MIN_BLOCK)
+    monkeypatch.setattr("dwcp_runtime.cli.protect_run._machine", lambda *_: machine)
+    monkeypatch.setattr("dwcp_runtime.cli.tls_options.dialling", lambda *_: ends.dial)
+    runs = []
+    monkeypatch.setattr("dwcp_runtime.cli.protect_run.run_async", runs.append)
+    protect(*options)
+    assert await runs[0] == exit_codes.OK
+    assert newest(ends.folder, "web-1").record.every_seconds == recorded

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import argparse
-import shutil
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import ExitCode
-from dwcp_runtime.cli import drill, exit_codes, protect, say
+from dwcp_runtime.cli import drill, exit_codes, say, systemd_unit
 from dwcp_runtime.cli.program import add_aliases, add_options, user_errors
 
 _IMAGES: Final = "/var/lib/libvirt/images"
@@ -162,21 +160,11 @@ def _run(arguments: argparse.Namespace) -> int:
                 "their data would diverge. Shut down the source VMs, then confirm that with "
                 "--old-side-is-off"
             )
-    if arguments.unit:
-        program = Path(shutil.which(sys.argv[0]) or sys.argv[0]).absolute()
-        runs = protect.runs([str(program), *_without_unit(sys.argv[1:])], str(Path.cwd()))
-        say.out(_UNITS[arguments.unit].format(runs=runs))
-        return exit_codes.OK
+        if arguments.unit:
+            runs = systemd_unit.current_command(unit_has_value=True)
+            say.out(_UNITS[arguments.unit].format(runs=runs))
+            return exit_codes.OK
     return recover_run.run(options)
-
-
-def _without_unit(words: Sequence[str]) -> Iterator[str]:
-    given = iter(words)
-    for word in given:
-        if word == "--unit":
-            next(given, None)
-        elif not word.startswith("--unit="):
-            yield word
 
 
 def _images(folder: Path | None) -> Path:
