@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Iterable
 from functools import lru_cache
 from typing import Final, TypeAlias
 
@@ -35,10 +36,18 @@ def zero_digest(length: int) -> bytes:
 def root(size: int, block_size: int, digests: Bytes) -> bytes:
     """What stands for a whole file: BLAKE3 of `size u64 || block_size u32 || digests` (big-endian).
     ValueError where there are too few or too many digests."""
+    return root_of_parts(size, block_size, [digests])
+
+
+def root_of_parts(size: int, block_size: int, parts: Iterable[Bytes]) -> bytes:
+    """Like `root`, for digests that come in several parts."""
+    hashed, found = blake3(_ROOT_HEADER.pack(size, block_size)), 0
+    for part in parts:
+        hashed.update(part)
+        found += memoryview(part).nbytes
     expected = -(-size // block_size) * DIGEST_BYTES
-    found = memoryview(digests).nbytes
     if found != expected:
         raise ValueError(
             f"a file of {size} bytes in blocks of {block_size} has {expected} bytes of digests, not {found}"
         )
-    return blake3(_ROOT_HEADER.pack(size, block_size)).update(digests).digest(ROOT_BYTES)
+    return hashed.digest(ROOT_BYTES)

@@ -16,11 +16,10 @@ from pathlib import Path
 from queue import SimpleQueue
 from typing import Final, TypeAlias
 
-import numpy as np
 from blake3 import blake3
-from numpy.typing import NDArray
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, root, zero_digest
+from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, zero_digest
+from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.encoding.pages import PAGE, joined
 from dwcp_runtime.machines.protect.nbd import ALLOCATION, DIRTY, ZERO, Extent, NbdError
 from dwcp_runtime.machines.protect.view import DiskReader, ViewedDisk
@@ -29,13 +28,13 @@ from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.send.request import Since
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK, MAX_ENTRIES
-from dwcp_runtime.transport.wire.runs import Run
+from dwcp_runtime.transport.wire.runs import Run, merged
 
-FORMAT: Final = 1
+FORMAT: Final = 2
+"""Of the state file. Its digests are run-length encoded: see `DigestTable.pack`."""
 
-_UNKNOWN: Final = bytes(DIGEST_BYTES)
-
-Blocks: TypeAlias = "NDArray[np.bool_]"
+_DENSE_FORMAT: Final = 1
+"""Earlier releases wrote 16 bytes for every block."""
 
 Range: TypeAlias = tuple[int, int]
 """Bytes from a start to an end."""
@@ -44,35 +43,24 @@ NEAR_BYTES: Final = 64 << 20
 """Between two writes: a question about more than both costs less than another one."""
 
 
-def blocks_with(digest: bytes, digests: bytes) -> Blocks:
-    words = np.frombuffer(digests, dtype=np.uint64).reshape(-1, DIGEST_BYTES // 8)
-    found: Blocks = (words == np.frombuffer(digest, dtype=np.uint64)).all(axis=1)
-    return found
-
-
-def runs_of(blocks: Blocks) -> list[Run]:
-    edges = np.flatnonzero(np.diff(blocks, prepend=False, append=False))
-    return [(begin, end - begin) for begin, end in edges.reshape(-1, 2).tolist()]
-
-
 @dataclass(frozen=True, kw_only=True)
 class KnownBlocks:
-    """The digests of a disk's blocks as of the last view; zeros for one that is not known."""
+    """The digests of a disk's blocks as of the last view; `UNKNOWN` for one that is not known."""
 
     size: int
     block_size: int
-    digests: bytes
+    digests: DigestTable
 
     def without(self, written: Iterable[Range]) -> KnownBlocks:
         """What is still known after these bytes were written to."""
-        left = bytearray(self.digests)
+        left = self.digests.copy()
         for start, end in written:
             first, last = start // self.block_size, -(-end // self.block_size)
-            left[first * DIGEST_BYTES : last * DIGEST_BYTES] = _UNKNOWN * (last - first)
-        return replace(self, digests=bytes(left))
+            left.fill(first, last - first, UNKNOWN)
+        return replace(self, digests=left)
 
     def unknown(self) -> list[Run]:
-        return runs_of(blocks_with(_UNKNOWN, self.digests))
+        return self.digests.runs_with(UNKNOWN)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -90,7 +78,7 @@ class Memory:
             for name, known in self.known.items()
         ]
         head = json.dumps({"format": FORMAT, "mark": self.mark, "uuid": self.uuid, "disks": disks}).encode()
-        text = b"\n".join([head, b"".join(known.digests for known in self.known.values())])
+        text = b"\n".join([head, b"".join(known.digests.pack() for known in self.known.values())])
         write_synced(path, text + blake3(text).digest(DIGEST_BYTES))
 
     def of(self, uuid: str | None) -> Memory:
@@ -110,17 +98,20 @@ class Memory:
         text, seal = content[:-DIGEST_BYTES], content[-DIGEST_BYTES:]
         if blake3(text).digest(DIGEST_BYTES) != seal:
             raise ValueError
-        head, _, digests = text.partition(b"\n")
+        head, _, body = text.partition(b"\n")
         facts = json.loads(head)
-        if facts["format"] != FORMAT:
+        if facts["format"] not in (FORMAT, _DENSE_FORMAT):
             raise ValueError
-        known = {}
+        known, rest = {}, memoryview(body)
         for disk in facts["disks"]:
-            length = -(-disk["size"] // disk["block_size"]) * DIGEST_BYTES
+            count = -(-disk["size"] // disk["block_size"])
+            if facts["format"] == _DENSE_FORMAT:
+                digests, rest = DigestTable.of(rest[: count * DIGEST_BYTES]), rest[count * DIGEST_BYTES :]
+            else:
+                digests, rest = DigestTable.unpack(rest, count)
             known[disk["name"]] = KnownBlocks(
-                size=disk["size"], block_size=disk["block_size"], digests=digests[:length]
+                size=disk["size"], block_size=disk["block_size"], digests=digests
             )
-            digests = digests[length:]
         return cls(mark=facts["mark"], uuid=facts.get("uuid"), known=known)
 
 
@@ -176,7 +167,7 @@ class DiskSource(BlockSource):
             self.known = known.without(written)
             unknown = self.known.unknown()
             if not known.unknown() and len(unknown) <= MAX_ENTRIES:
-                before = root(known.size, known.block_size, known.digests)
+                before = known.digests.root(known.size, known.block_size)
                 within = Written(written, size=self.size).within
                 self.since = Since(root=before, changes=unknown, written=within)
         self.written = sum(end - start for start, end in written)
@@ -190,26 +181,23 @@ class DiskSource(BlockSource):
     def transfer_id(self, name: str, block_size: int) -> bytes:
         return blake3(f"{self._moment} {self.size} {block_size} {name}".encode()).digest(16)
 
-    def known_digests(self, block_size: int) -> bytes | None:
+    def known_digests(self, block_size: int) -> DigestTable | None:
         return self.known.digests if self.known and self.known.block_size == block_size else None
 
     def holes(self, block_size: int) -> Iterator[Run]:
         """Also blocks that were zero at the last view and are still so."""
-        return iter(runs_of(self._zero_blocks(block_size)))
-
-    def _zero_blocks(self, block_size: int) -> Blocks:
-        if (digests := self.known_digests(block_size)) is not None:
-            zero = blocks_with(zero_digest(block_size), digests)
-        else:
-            zero = np.zeros(-(-self.size // block_size), dtype=np.bool_)
+        digests = self.known_digests(block_size)
+        runs = [] if digests is None else digests.runs_with(zero_digest(block_size))
         for start, end in self._zeros:
-            last = len(zero) if end == self.size else end // block_size
-            zero[-(-start // block_size) : last] = True
-        return zero
+            first = -(-start // block_size)
+            last = -(-end // block_size) if end == self.size else end // block_size
+            if last > first:
+                runs.append((first, last - first))
+        return merged(sorted(runs))
 
     def stored_bytes(self) -> int:
         block_size = self.known.block_size if self.known else DEFAULT_BLOCK
-        return max(0, self.size - int(self._zero_blocks(block_size).sum()) * block_size)
+        return max(0, self.size - sum(count for _, count in self.holes(block_size)) * block_size)
 
     def is_hole(self, offset: int, length: int) -> bool:
         at = bisect_right(self._zeros, (offset, self.size)) - 1

@@ -1,10 +1,13 @@
 import pytest
 
 from dwcp_runtime.encoding.block_digest import digest
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.pages import PAGE, joined
 from dwcp_runtime.machines.protect.disk_source import NEAR_BYTES, KnownBlocks, Memory, Written
 
-MEMORY = Memory(mark="m1", known={"vda": KnownBlocks(size=25, block_size=10, digests=b"\n" * 48)})
+MEMORY = Memory(
+    mark="m1", known={"vda": KnownBlocks(size=25, block_size=10, digests=DigestTable.of(b"\n" * 48))}
+)
 
 
 @pytest.mark.parametrize("damage", [lambda text: text[:-1], lambda text: b"x" + text, lambda text: b""])
@@ -18,7 +21,8 @@ def test_a_damaged_memory_counts_as_none(tmp_path, damage):
 
 
 def test_a_block_is_known_until_a_byte_of_it_is_written():
-    known = KnownBlocks(size=45, block_size=10, digests=b"".join(digest(b"%d" % each) for each in range(5)))
+    digests = DigestTable.of(b"".join(digest(b"%d" % each) for each in range(5)))
+    known = KnownBlocks(size=45, block_size=10, digests=digests)
     assert known.unknown() == []
     assert known.without([(10, 11)]).unknown() == [(1, 1)]
     assert known.without([(0, 10), (19, 21), (40, 45)]).unknown() == [(0, 3), (4, 1)]

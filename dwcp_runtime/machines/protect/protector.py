@@ -10,7 +10,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, NoReturn
 
-from dwcp_runtime.encoding.block_digest import root
 from dwcp_runtime.machines.errors import MachineError, NotNowError
 from dwcp_runtime.machines.protect.disk_source import DiskSource, KnownBlocks, Memory, TextSource
 from dwcp_runtime.machines.protect.view import RunningMachine, View
@@ -111,13 +110,13 @@ class PointSender:
                 await self._finish(sender, carries=True)
             finally:
                 known = KnownBlocks(size=source.size, block_size=sender.block_size, digests=sender.digests)
-                if known.digests and self.known is not None:
+                if known.digests.count and self.known is not None:
                     self.known[source.name] = known
         return Disk(
             name=source.name,
             size=source.size,
             block_size=known.block_size,
-            root=root(source.size, known.block_size, known.digests).hex(),
+            root=known.digests.root(source.size, known.block_size).hex(),
             encrypted=any(each.encrypted for each in self._view.disks if each.name == source.name),
         )
 

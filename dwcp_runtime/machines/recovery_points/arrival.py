@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, Bytes
-from dwcp_runtime.encoding.file_blocks import next_data
+from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.machines.recovery_points import admission, limits, record, state_files
 from dwcp_runtime.machines.recovery_points.folder import (
     LATE,
@@ -18,16 +17,19 @@ from dwcp_runtime.machines.recovery_points.folder import (
     PreviousDisk,
     arriving,
     blocks_file,
+    disk_file,
     name_to_send,
+    points,
     previous_disk,
     without_uuid,
 )
 from dwcp_runtime.machines.recovery_points.identity import Brought, Owner
+from dwcp_runtime.machines.recovery_points.inheritance import inherit, write_digests
 from dwcp_runtime.machines.recovery_points.marks import place
 from dwcp_runtime.machines.recovery_points.record import PointsError
 from dwcp_runtime.machines.recovery_points.seal import held_next, seal
-from dwcp_runtime.machines.recovery_points.shared_blocks import share
-from dwcp_runtime.process.synced_file import write_synced
+from dwcp_runtime.machines.recovery_points.shared_blocks import can_share
+from dwcp_runtime.process.synced_file import sync_folder
 from dwcp_runtime.transport.receive.earlier_run import OpenedStage, StageFiles, open_part, opened
 from dwcp_runtime.transport.receive.journal import Journal, StageIdentity
 from dwcp_runtime.transport.receive.staging import stage_of
@@ -37,9 +39,6 @@ from dwcp_runtime.transport.wire.frames import Outcome
 
 _LATE: Final = b"the VM has failed over and now runs elsewhere"
 """Why a point is not the newest, for who sent it."""
-
-_COPY_BYTES: Final = 64 << 20
-"""Copied at a time, so that a transfer that ends doesn't wait for a large disk."""
 
 
 class PointKeeper:
@@ -103,7 +102,9 @@ def _part(name: str) -> Arriving:
 class _Disk(TargetFile):
     def __init__(self, folder: Path, parts: Sequence[str], done: Path, part: Arriving) -> None:
         super().__init__(folder, parts, done)
-        self._known = self.path.with_name(blocks_file(str(part.disk)))
+        self._blocks_name = blocks_file(str(part.disk))
+        self._known = self.path.with_name(self._blocks_name)
+        self._base_digests: Path | None = None
         self._before = partial(previous_disk, folder, part.vm, str(part.disk))
         self._held = partial(held_next, folder, part.vm)
 
@@ -117,35 +118,92 @@ class _Disk(TargetFile):
                 source = os.open(previous.path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
             except OSError:
                 return open_part(stage)
-        with os.fdopen(source, "rb"):
-            stage.part.unlink(missing_ok=True)
-            with opened(stage.part, os.O_RDWR | os.O_CREAT | os.O_EXCL) as file:
-                per_block = previous.block_size
-                _copy(source, file, previous.size, lambda done: stage.on_progress(done // per_block))
-                os.ftruncate(file, stage.identity.size)
-                block_map = stage.new_map()
-                block_map.take_over(previous.digests, size=previous.size)
+            self._base_digests = previous.path.with_name(self._blocks_name)
+            with ExitStack() as on_failure:
+                on_failure.callback(os.close, source)
+                stage.part.unlink(missing_ok=True)
                 # Only what comes is noted: a stage that is taken up later begins with the same disk.
                 stage.begin_journal()
-                return OpenedStage(file=file, block_map=block_map, inherits=True)
+                block_map = stage.new_map()
+                is_linked = _is_unchanged(previous, stage) and self._link(previous, stage)
+                on_failure.pop_all()
+        if is_linked:
+            # The descriptor is read-only, and a published stage refuses writes.
+            block_map.take_over(previous.digests, size=previous.size)
+            return OpenedStage(file=source, block_map=block_map, inherits=True, published=True)
+        with os.fdopen(source, "rb"), opened(stage.part, os.O_RDWR | os.O_CREAT | os.O_EXCL) as file:
+            try:
+                digests = inherit(previous, source, file, stage.on_progress)
+                os.ftruncate(file, stage.identity.size)
+            except BaseException:
+                # The next attempt starts over, so a partial copy would only take up space.
+                stage.part.unlink(missing_ok=True)
+                raise
+            block_map.take_over(digests, size=previous.size)
+            return OpenedStage(file=file, block_map=block_map, inherits=True)
+
+    def _link(self, previous: PreviousDisk, stage: StageFiles) -> bool:
+        """Make `previous` the disk of the next recovery point without copying it. Returns False if the caller
+        has to clone or copy it. A clone is preferred, because a stray write to it harms no other point."""
+        if previous.path == self.path:
+            return True
+        if can_share(stage.part.parent):
+            return False
+        self.path.parent.mkdir(mode=0o755, exist_ok=True)
+        sync_folder(self.path.parent.parent)
+        self._known.unlink(missing_ok=True)
+        self.path.unlink(missing_ok=True)
+        # A crash must not leave one version's digests next to another version's disk.
+        sync_folder(self.path.parent)
+        try:
+            os.link(previous.path, self.path)
+            os.link(previous.path.with_name(self._blocks_name), self._known)
+        except OSError:
+            # For example, the file system has no hard links, or the file has too many.
+            self.path.unlink(missing_ok=True)
+            return False
+        sync_folder(self.path.parent)
+        return True
 
     def _arrived(self, identity: StageIdentity) -> PreviousDisk | None:
         """The disk that an earlier try has brought, if no point was made of it."""
-        with suppress(OSError):
-            size, digests = self.path.stat().st_size, self._known.read_bytes()
+        with suppress(OSError, ValueError):
+            status = self.path.stat()
+            # For a hard link, only the recovery point's seal shows whether the file is still intact.
+            if status.st_nlink > 1:
+                return None
+            digests = DigestTable.read(self._known)
             # Where only one block size fits, it is this one: all are powers of two.
-            if len(digests) == DIGEST_BYTES * -(-size // identity.block_size):
+            if digests.count == -(-status.st_size // identity.block_size):
                 return PreviousDisk(
-                    path=self.path, digests=digests, size=size, block_size=identity.block_size
+                    path=self.path, digests=digests, size=status.st_size, block_size=identity.block_size
                 )
         return None
 
-    def put(self, part: Path, file: int, mode: int, journal: Journal, digests: Bytes) -> None:
+    def put(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
         """The digests stay beside it, and never those of another content."""
         with self._held():
-            self._known.unlink(missing_ok=True)
-            super().put(part, file, mode, journal, digests)
-            write_synced(self._known, bytes(digests))
+            new = self._known.with_name(f".{self._known.name}.new")
+            new.parent.mkdir(mode=0o755, exist_ok=True)
+            sync_folder(new.parent.parent)
+            try:
+                write_digests(new, digests, similar=self._base_digests)
+                self._known.unlink(missing_ok=True)
+                super().put(part, file, mode, journal, digests)
+                new.replace(self._known)
+            finally:
+                new.unlink(missing_ok=True)
+            sync_folder(new.parent)
+
+
+def _is_unchanged(previous: PreviousDisk, stage: StageFiles) -> bool:
+    """Whether the sender reports that the disk still has exactly the content of `previous`."""
+    return (
+        stage.unchanged_root is not None
+        and previous.size == stage.identity.size
+        and previous.digests.root(previous.size, previous.block_size) == stage.unchanged_root
+        and not previous.digests.runs_with(UNKNOWN)
+    )
 
 
 class _Record(TargetFile):
@@ -157,7 +215,7 @@ class _Record(TargetFile):
         super().__init__(folder, parts, done)
         self._root, self._vm, self._sent_as = folder, part.vm, sent_as
 
-    def put(self, part: Path, file: int, mode: int, journal: Journal, digests: Bytes) -> None:
+    def put(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
         """Have the point take its place. DwcpError if the disks are not those of the record."""
         try:
             with held_next(self._root, self._vm):
@@ -167,7 +225,8 @@ class _Record(TargetFile):
                 admission.check_record(found, sent_as=self._sent_as)
                 for each in found.state:
                     state_files.content(text, each)
-                sealed = seal(self._root, self._vm, found, dict(self._known(found)))
+                self._distrust_damaged_links(found)
+                sealed = seal(self._root, self._vm, found, {})
         except (PointsError, record.RecordError) as error:
             if isinstance(error.__cause__, OSError):
                 raise error.__cause__ from error
@@ -175,25 +234,13 @@ class _Record(TargetFile):
         if sealed.parent.name == LATE:
             self.outcomes = [(0, Outcome.REFUSED, _LATE)]
 
-    def _known(self, found: record.Record) -> Iterator[tuple[str, bytes]]:
-        """The digests that were kept with the disks. A disk without them is read."""
+    def _distrust_damaged_links(self, found: record.Record) -> None:
+        """Have `seal` read each disk that is a hard link to one that was damaged since it was linked."""
         for disk in found.disks:
-            with suppress(OSError):
-                digests = self.path.with_name(blocks_file(disk.name)).read_bytes()
-                if disk.consists_of(digests):
-                    yield disk.name, digests
-
-
-def _copy(source: int, file: int, size: int, on_progress: Callable[[int], None]) -> None:
-    """Holes stay holes."""
-    if share(source, file):
-        return
-    position = 0
-    while position < size:
-        position, end = next_data(source, position, size)
-        while position < end:
-            count = os.copy_file_range(source, file, min(end - position, _COPY_BYTES), position, position)
-            if not count:
-                return
-            position += count
-            on_progress(position)
+            path = self.path.with_name(disk_file(disk.name))
+            if not path.exists() or path.stat().st_nlink == 1:
+                continue
+            for point in points(self._root, self._vm):
+                with suppress(FileNotFoundError):
+                    if path.samefile(point.disk(disk.name)) and disk.name in point.damage():
+                        path.with_name(blocks_file(disk.name)).unlink()

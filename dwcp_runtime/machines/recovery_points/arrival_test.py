@@ -5,7 +5,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest, root
+from dwcp_runtime.encoding.block_digest import digest
+from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.encoding.file_blocks import file_digests
 from dwcp_runtime.machines.recovery_points import record, shared_blocks
 from dwcp_runtime.machines.recovery_points.arrival import PointKeeper
@@ -29,12 +30,12 @@ class ChangedDisk(Source):
 
     def __init__(self, path, known, changed):
         super().__init__(path)
-        self.known, self.changed, self.were_read = bytearray(known), changed, set()
+        self.known, self.changed, self.were_read = known.copy(), changed, set()
 
     def known_digests(self, block_size):
         for index in self.changed:
-            self.known[index * DIGEST_BYTES : (index + 1) * DIGEST_BYTES] = bytes(DIGEST_BYTES)
-        return bytes(self.known)
+            self.known.fill(index, 1, UNKNOWN)
+        return self.known
 
     def read(self, offset, into):
         self.were_read.add(offset // MIN_BLOCK)
@@ -45,7 +46,7 @@ class Machine:
     """A machine with one disk whose points go to `ends`."""
 
     def __init__(self, ends, folder):
-        self.ends, self.digests, self.points = ends, b"", 0
+        self.ends, self.digests, self.points = ends, None, 0
         self.path, self.text = folder / "vda", folder / "record"
         image(self.path, BLOCKS * MIN_BLOCK + 5)
 
@@ -71,7 +72,7 @@ class Machine:
     async def send_record(self, *, digests=None):
         self.points += 1
         size = self.path.stat().st_size
-        whole = root(size, MIN_BLOCK, digests or self.digests).hex()
+        whole = (digests or self.digests).root(size, MIN_BLOCK).hex()
         found = record.Record(
             vm="web-1",
             instant=NOON + timedelta(minutes=self.points),
@@ -133,7 +134,7 @@ async def test_a_disk_that_grew_keeps_what_it_had(ends, tmp_path, cloning):
     await vm.copy()
     with vm.path.open("ab") as file:
         file.write(random_bytes(3 * MIN_BLOCK, seed=3))
-    vm.digests = b""
+    vm.digests = None
     done = await vm.copy()
     # The block that was the last and short one is another now.
     assert done.durable - done.resumed == 3 * MIN_BLOCK + 5
@@ -150,7 +151,7 @@ async def test_a_copy_that_somebody_wrote_to_is_no_beginning_for_the_next_one(en
 async def test_a_record_of_other_disks_makes_no_point(ends, tmp_path):
     vm = Machine(ends, tmp_path)
     await vm.send_disk()
-    done = await vm.send_record(digests=bytes(len(vm.digests)))
+    done = await vm.send_record(digests=DigestTable(vm.digests.count))
     assert (done.code, "vda" in done.error) == (ErrorCode.ROOT_MISMATCH.label, True)
     assert newest(ends.folder, "web-1") is None
 

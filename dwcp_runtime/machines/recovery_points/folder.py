@@ -18,6 +18,7 @@
         starts.json                   which side of the machine goes on: see `takeover`
         late/20261222T071500.000Z/    complete, from another side
 
+A disk and its digests can be hard links to those of other points, so nothing may write to them in place.
 What is on its way out has a name that begins with `.removed`.
 """
 
@@ -33,6 +34,7 @@ from sys import intern
 from typing import Final
 from urllib.parse import quote, unquote
 
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.machines.recovery_points import record
 from dwcp_runtime.machines.recovery_points.record import Disk, PointsError, Record, Sealed, state_of
 from dwcp_runtime.transport import target_name
@@ -109,8 +111,8 @@ class Point:
 @dataclass(frozen=True, kw_only=True)
 class PreviousDisk:
     path: Path
-    digests: bytes
-    """Of its blocks, one after the other: see `encoding.block_digest`."""
+    digests: DigestTable
+    """`UNKNOWN` marks a block that the next recovery point must not inherit."""
     size: int
     block_size: int
 
@@ -219,13 +221,19 @@ def previous_disk(folder: Path, vm: str, disk: str) -> PreviousDisk | None:
         return None
     last = arrived[-1]
     for each in last.record.disks:
-        if each.name == disk:
-            with suppress(OSError):
-                digests = (last.path / blocks_file(disk)).read_bytes()
-                if each.consists_of(digests):
-                    return PreviousDisk(
-                        path=last.disk(disk), digests=digests, size=each.size, block_size=each.block_size
-                    )
+        if each.name == disk and (digests := stored_digests(last.path, each)) is not None:
+            return PreviousDisk(
+                path=last.disk(disk), digests=digests, size=each.size, block_size=each.block_size
+            )
+    return None
+
+
+def stored_digests(directory: Path, disk: Disk) -> DigestTable | None:
+    """Read the block digests of `disk` in a recovery point's directory. None if missing or damaged."""
+    with suppress(OSError, ValueError):
+        digests = DigestTable.read(directory / blocks_file(disk.name))
+        if digests.root(disk.size, disk.block_size).hex() == disk.root:
+            return digests
     return None
 
 

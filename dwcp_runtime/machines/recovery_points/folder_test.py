@@ -51,7 +51,7 @@ def test_the_next_point_begins_with_the_disk_that_arrived_last(store):
     place = store.seal(1)
     found = previous_disk(store.folder, "web-1", "vda")
     assert (found.path, found.size, found.block_size) == (place / "vda.raw", 2 * BLOCK, BLOCK)
-    assert found.digests == digest(b"1" * BLOCK) * 2
+    assert bytes(found.digests) == digest(b"1" * BLOCK) * 2
     assert previous_disk(store.folder, "web-1", "vdc") is None
 
 

@@ -33,6 +33,7 @@ from dwcp_runtime.machines.recovery_points.folder import (
     machine,
     points,
     read_point,
+    stored_digests,
 )
 from dwcp_runtime.machines.recovery_points.history import Arrived, superfluous, told
 from dwcp_runtime.machines.recovery_points.record import Disk, DiskSeal, PointsError, Record, Sealed, state_of
@@ -48,8 +49,9 @@ def seal(
     folder: Path, vm: str, record: Record, digests: Mapping[str, Bytes], *, now: datetime | None = None
 ) -> Path:
     """Give the point in `next` its place, and remove those that neither the record nor the store's history
-    keeps. A disk without `digests` is read. If the point has its place already, as when a sender comes back
-    that did not hear of it, nothing changes. PointsError, and then there is no new point."""
+    keeps. A disk without `digests` or a digest file is read. If the point has its place already, as when a
+    sender comes back that did not hear of it, nothing changes. PointsError, and then there is no new
+    point."""
     home = machine(folder, vm)
     try:
         place = _sealed_before(home, record)
@@ -152,7 +154,8 @@ def _complete(place: Path, record: Record, digests: Mapping[str, Bytes]) -> None
     """Have in `place` all that belongs to the point but the note of its state, and nothing else."""
     checked = {disk.name: _checked(place, disk, digests.get(disk.name)) for disk in record.disks}
     for name, of_blocks in checked.items():
-        write_synced(place / blocks_file(name), bytes(of_blocks))
+        if of_blocks is not None:
+            write_synced(place / blocks_file(name), bytes(of_blocks))
     if not _has_record(place, record):
         write_synced(place / RECORD, records.write(record))
     own = {RECORD, *map(disk_file, checked), *map(blocks_file, checked)}
@@ -162,8 +165,9 @@ def _complete(place: Path, record: Record, digests: Mapping[str, Bytes]) -> None
             path.unlink()
 
 
-def _checked(place: Path, disk: Disk, digests: Bytes | None) -> Bytes:
-    """The digests of a disk that is the one of the record, and on the storage."""
+def _checked(place: Path, disk: Disk, digests: Bytes | None) -> Bytes | None:
+    """Check a disk against the record and flush it. Returns its digests, or None if its digest file has
+    them already."""
     path = place / disk_file(disk.name)
     state = state_of(path)
     if state is None:
@@ -172,9 +176,9 @@ def _checked(place: Path, disk: Disk, digests: Bytes | None) -> Bytes:
         raise PointsError(
             f"disk {disk.name} has {state.size} bytes, but the recovery point record specifies {disk.size}"
         )
-    if digests is None:
+    if digests is None and stored_digests(place, disk) is None:
         digests = file_digests(path, disk.block_size)
-    if not disk.consists_of(digests):
+    if digests is not None and not disk.consists_of(digests):
         raise PointsError(
             f"disk {disk.name} does not match the recovery point record; the next sync sends both again"
         )

@@ -1,5 +1,5 @@
 """The blocks of a stage: which are stored and which durable, what they contain, who writes them now.
-Memory only: 18 bytes a block.
+Memory only: 2 bytes a block, and 16 more for a block that is not a hole.
 
 Worker threads call it at once; its numbers change under one lock.
 """
@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, Bytes, root
+from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.transport.receive.journal import Record
 from dwcp_runtime.transport.wire.runs import Run, merged, portions, sifted
 
@@ -32,7 +32,7 @@ class BlockMap:
         self.durable_blocks = 0
         self.unsynced = 0
         """Bytes written since the last sync."""
-        self._digests = bytearray(DIGEST_BYTES * self.blocks)
+        self._digests = DigestTable(self.blocks)
         self._stored = bytearray(self.blocks)
         self._durable = bytearray(self.blocks)
         self._records: list[Record] = []
@@ -56,11 +56,11 @@ class BlockMap:
     def _entries(self, on_disk: bytes) -> Iterator[tuple[int, bytes]]:
         index = on_disk.find(1)
         while index >= 0:
-            yield index, bytes(self._digests[index * DIGEST_BYTES : (index + 1) * DIGEST_BYTES])
+            yield index, self._digests.get(index)
             index = on_disk.find(1, index + 1)
 
     def root(self) -> bytes:
-        return root(self.size if self.ends is None else self.ends, self.block_size, self._digests)
+        return self._digests.root(self.size if self.ends is None else self.ends, self.block_size)
 
     def take_up(self, start: int, good: bytes, content: bytes) -> None:
         """An earlier run left those of the blocks from `start` on that have a 1 in `good`."""
@@ -69,7 +69,7 @@ class BlockMap:
         self.missing -= more
         self.durable_blocks += more
         self._stored[start:end] = self._durable[start:end] = good
-        self._digests[start * DIGEST_BYTES : end * DIGEST_BYTES] = content * len(good)
+        self._digests.fill(start, len(good), content)
 
     def end(self, size: int) -> None:
         """The file has only `size` bytes, the last block is filled up, and none after it ever came."""
@@ -78,15 +78,21 @@ class BlockMap:
             self.size = self.blocks * self.block_size
             for known in (self._stored, self._durable):
                 del known[self.blocks :]
-            del self._digests[self.blocks * DIGEST_BYTES :]
+            self._digests.resize(self.blocks)
             self.missing = self._stored.count(0)
 
-    def take_over(self, digests: Bytes, *, size: int) -> None:
-        """Note that the file begins as another one of `size` bytes, whose blocks have these digests."""
+    def take_over(self, digests: DigestTable, *, size: int) -> None:
+        """Note that the file begins as another one of `size` bytes, whose blocks have these digests.
+        Blocks whose digest is `UNKNOWN` stay missing."""
         same = self.blocks if size == self.size else min(size, self.size) // self.block_size
-        self._digests[: same * DIGEST_BYTES] = digests[: same * DIGEST_BYTES]
+        self._digests = digests.copy()
+        self._digests.resize(same)
+        unknown = self._digests.runs_with(UNKNOWN)
+        self._digests.resize(self.blocks)
         self._stored[:same] = self._durable[:same] = b"\x01" * same
         self.missing, self.durable_blocks = self.blocks - same, same
+        for run in unknown:
+            self.await_again(*run)
 
     def await_again(self, start: int, count: int) -> None:
         """Other content of these blocks will come."""
@@ -96,7 +102,7 @@ class BlockMap:
             self._stored[start : start + count] = self._durable[start : start + count] = bytes(count)
 
     @property
-    def digests(self) -> Bytes:
+    def digests(self) -> DigestTable:
         return self._digests
 
     @contextmanager
@@ -117,7 +123,7 @@ class BlockMap:
         """Whether each block of a run is stored with this digest, and not being written over."""
         if self._stored.find(0, start, start + count) >= 0:
             return False
-        return self._digests[start * DIGEST_BYTES : (start + count) * DIGEST_BYTES] == content * count
+        return self._digests.all_are(start, count, content)
 
     def unlike(self, start: int, count: int, content: bytes) -> Iterator[Run]:
         """The parts of a run that are not stored with this digest, looked for while they are taken."""
@@ -152,7 +158,7 @@ class BlockMap:
             self.missing -= self._stored.count(0, start, start + count)
             for first, many in portions(start, count, PORTION_BLOCKS) if count > 1 else ((start, 1),):
                 self._stored[first : first + many] = b"\x01" * many
-                self._digests[first * DIGEST_BYTES : (first + many) * DIGEST_BYTES] = content * many
+            self._digests.fill(start, count, content)
 
     def take_unsynced(self) -> list[Record]:
         """What was stored since this was last called: to be synced, then given to `mark_durable`."""

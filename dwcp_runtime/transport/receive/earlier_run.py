@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.encoding.block_digest import digest, zero_digest
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import next_block
 from dwcp_runtime.process.synced_file import sync_folder
 from dwcp_runtime.transport.receive import journal
@@ -43,6 +44,8 @@ class StageFiles:
     """Whether zeros take room on the disk, too."""
     on_progress: Callable[[int], None]
     """Told how many blocks were verified so far; what it raises ends the opening."""
+    unchanged_root: bytes | None = None
+    """The root of an earlier version of the file, if the sender reports that no block has changed since."""
 
     def new_map(self) -> BlockMap:
         return BlockMap(size=self.identity.size, block_size=self.identity.block_size)
@@ -125,7 +128,7 @@ def open_in_place(path: Path, stage: StageFiles) -> OpenedStage:
             digests += digest(os.pread(file, min(step, before - position), position))
             stage.on_progress(position // step)
         block_map = stage.new_map()
-        block_map.take_over(digests, size=before)
+        block_map.take_over(DigestTable.of(digests), size=before)
         os.ftruncate(file, stage.identity.size)
         # The next try reads it again: nothing else tells how far this one came.
         stage.begin_journal()

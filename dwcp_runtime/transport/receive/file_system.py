@@ -9,15 +9,22 @@ import re
 import stat
 from collections.abc import Iterable
 from contextlib import suppress
+from itertools import groupby
 from pathlib import Path
 from typing import Final
 
+from dwcp_runtime.encoding.page_buffer import ThreadBuffer
 from dwcp_runtime.encoding.pages import PAGE, may_have_zero_pages, zero_pages
 from dwcp_runtime.transport.extended_attributes import keep_acl
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 _LIBC: Final = ctypes.CDLL(None, use_errno=True)
 _FOLDER: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+
+_PUNCH_HOLE: Final = 0x01 | 0x02
+"""FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE: see fallocate(2)."""
+
+_old_content: Final = ThreadBuffer()
 
 
 def write_all(file: int, data: bytes | memoryview, at: int) -> None:
@@ -40,6 +47,47 @@ def write_around_zeros(file: int, data: memoryview, at: int) -> None:
     edges = np.flatnonzero(content[1:] != content[:-1]) * PAGE
     for begin, end in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
         write_all(file, data[begin:end], at + begin)
+
+
+def write_changed_pages(file: int, data: memoryview, at: int) -> None:
+    """Write only the pages of `data` that differ from the file's, and deallocate those that became zeros.
+
+    In a cloned file, the other pages keep sharing their disk space with the original.
+    """
+    old = _old_content.view(len(data))
+    try:
+        is_readable = os.preadv(file, [old], at) == len(data)
+    except OSError:
+        # Overwriting is the repair for an unreadable sector.
+        is_readable = False
+    if not is_readable:
+        write_all(file, data, at)
+        return
+    zeros = bytes(PAGE)
+
+    def compare(offset: int) -> tuple[bool, bool]:
+        page = data[offset : offset + PAGE].tobytes()
+        return page != old[offset : offset + PAGE].tobytes(), page == zeros
+
+    for (has_changed, is_zero), pages in groupby(range(0, len(data), PAGE), compare):
+        offsets = list(pages)
+        run, start = data[offsets[0] : offsets[-1] + PAGE], at + offsets[0]
+        if has_changed and not (is_zero and punch_hole(file, start, len(run))):
+            write_all(file, run, start)
+
+
+def punch_hole(file: int, at: int, length: int) -> bool:
+    """Deallocate a range, which then reads as zeros. Returns False if the file system cannot.
+
+    Raises OSError for any other failure.
+    """
+    while _LIBC.fallocate(file, _PUNCH_HOLE, ctypes.c_int64(at), ctypes.c_int64(length)):
+        number = ctypes.get_errno()
+        if number in (errno.EOPNOTSUPP, errno.ENOSYS):
+            return False
+        if number != errno.EINTR:
+            raise OSError(number, os.strerror(number))
+    return True
 
 
 def sync_file_system(path: Path) -> None:

@@ -11,7 +11,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, Bytes, digest
+from dwcp_runtime.encoding.block_digest import digest
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.transport import file_version
 from dwcp_runtime.transport.file_version import Origin, Version
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -58,7 +59,7 @@ class GuardedPlace:
         with suppress(OSError):
             os.setxattr(file, NOTE, json.dumps(fields).encode())
 
-    def check(self, size: int, digests: Bytes | None = None) -> str | None:
+    def check(self, size: int, digests: DigestTable | None = None) -> str | None:
         """The tag of the file that may be replaced; None where there is none. Blocks. As long as the
         `digests` of the new file are not known, its content may be the same. DwcpError `precondition`."""
         replaces = self.origin.replaces
@@ -98,11 +99,10 @@ class GuardedPlace:
             return self.noted.stat().st_mtime_ns >= self.path.stat().st_mtime_ns
         return False
 
-    def _has(self, digests: Bytes) -> bool:
-        wanted = memoryview(digests)
+    def _has(self, digests: DigestTable) -> bool:
         with self.path.open("rb") as file:
-            for at in range(0, len(wanted), DIGEST_BYTES):
-                if digest(file.read(self.block_size)) != wanted[at : at + DIGEST_BYTES]:
+            for index in range(digests.count):
+                if digest(file.read(self.block_size)) != digests.get(index):
                     return False
             return not file.read(1)
 

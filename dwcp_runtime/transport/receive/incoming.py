@@ -1,8 +1,8 @@
 """One file on its way in: the control connection, the syncs, and the end.
 
 Memory: one buffer of a block for each stream, two for each processor and two more, as far as the budget of
-all transfers has them; a stream without one waits. 18 bytes a block of the file, one more while HAVE is said,
-and 16 for each page of `MAX_ANSWERED`.
+all transfers has them; a stream without one waits. Up to 18 bytes a block of the file, one more while HAVE is
+said, and 16 for each page of `MAX_ANSWERED`.
 """
 
 from __future__ import annotations

@@ -27,7 +27,13 @@ from dwcp_runtime.encoding.pages import PAGE, fingerprints
 from dwcp_runtime.transport.file_version import Origin
 from dwcp_runtime.transport.receive import journal
 from dwcp_runtime.transport.receive.earlier_run import OpenedStage, StageFiles
-from dwcp_runtime.transport.receive.file_system import disk_error, write_all, write_around_zeros
+from dwcp_runtime.transport.receive.file_system import (
+    disk_error,
+    punch_hole,
+    write_all,
+    write_around_zeros,
+    write_changed_pages,
+)
 from dwcp_runtime.transport.receive.journal import Journal, StageIdentity
 from dwcp_runtime.transport.receive.keeper import Keeper, keeper_of
 from dwcp_runtime.transport.receive.target_file import TargetFile
@@ -165,6 +171,7 @@ class Staging:
                     is_synced=not isinstance(wanted, Unpack),
                     has_all_stored=Wish.PREALLOCATE in wishes,
                     on_progress=on_progress,
+                    unchanged_root=since.root if since and not since.changes else None,
                 )
                 held.callback(files.journal.close)
                 with suppress(OSError):
@@ -232,10 +239,18 @@ class Staging:
         for first, many in self.block_map.unlike(start, count, content):
             self._refuse_if_published()
             index = self._next_written(first, first + many)
+            if self._inherits and index < first + many and self._deallocate(first, many):
+                index = first + many
             while index < first + many:
                 self._write(index, memoryview(bytes(length)))
                 index = self._next_written(index + 1, first + many)
             self.block_map.note(first, many, content, 0)
+
+    def _deallocate(self, start: int, count: int) -> bool:
+        """Turn a run of blocks into a hole. Returns False if the file system cannot."""
+        self.block_map.await_again(start, count)
+        with self._writing:
+            return punch_hole(self._file, start * self.wanted.block_size, count * self.wanted.block_size)
 
     def _refuse_if_published(self) -> None:
         """Others see the file, so nothing is written into it. The sender comes back and begins a new stage.
@@ -251,7 +266,7 @@ class Staging:
     def _write(self, index: int, data: memoryview) -> None:
         in_hole = self._fresh and self.block_map.next_stored(index, index + 1) > index
         self.block_map.write_over(index)
-        write = write_around_zeros if in_hole else write_all
+        write = write_changed_pages if self._inherits else write_around_zeros if in_hole else write_all
         with self._writing:
             write(self._file, data, index * self.wanted.block_size)
 

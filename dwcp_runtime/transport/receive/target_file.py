@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.encoding.block_digest import Bytes
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.transport import reach
 from dwcp_runtime.transport.file_version import Origin
 from dwcp_runtime.transport.receive.earlier_run import (
@@ -153,7 +153,7 @@ class TargetFile:
         guard.check(size)
         self._guard = guard
 
-    def put(self, part: Path, file: int, mode: int, journal: Journal, digests: Bytes) -> None:
+    def put(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
         """Give `part`, open as `file`, its name. Whole or not at all, also across a power cut."""
         if self.in_place:
             os.fsync(file)
@@ -178,7 +178,7 @@ class TargetFile:
             os.close(here)
 
     @contextmanager
-    def _held_for(self, file: int, digests: Bytes) -> Iterator[None]:
+    def _held_for(self, file: int, digests: DigestTable) -> Iterator[None]:
         """While what lies there may be replaced, and nobody else replaces it. DwcpError `precondition`."""
         while self._guard is not None:
             there = self._guard.check(os.fstat(file).st_size, digests)

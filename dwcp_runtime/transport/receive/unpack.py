@@ -14,7 +14,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, Bytes, digest
+from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import file_root, read_into
 from dwcp_runtime.transport import bundle, extended_attributes, removal
 from dwcp_runtime.transport.bundle import Content, Entry, Head, unsayable
@@ -96,7 +97,7 @@ class BundleTarget(TargetFile):
         """A bundle that comes again is unpacked again: files that are there cost little."""
         return open_part(stage)
 
-    def put(self, part: Path, file: int, mode: int, journal: Journal, digests: Bytes) -> None:
+    def put(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
         # Not closed here: the traceback of an error still refers to parts of it.
         self.unpack(memoryview(mmap.mmap(file, 0, access=mmap.ACCESS_READ)))
         part.unlink()

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, zero_digest
+from dwcp_runtime.encoding.block_digest import zero_digest
 from dwcp_runtime.encoding.encoded import Codec, Encoded
 from dwcp_runtime.encoding.encoder import BlockEncoder
 from dwcp_runtime.process import processors
@@ -209,7 +209,7 @@ class BlockFeed:
         last = start + count - 1
         length = self._file.length(last)
         whole = zero_digest(self._file.block_size)
-        self._file.digests[start * DIGEST_BYTES : last * DIGEST_BYTES] = whole * (count - 1)
+        self._file.digests.fill(start, count - 1, whole)
         self._file.set_digest(last, zero_digest(length))
         encoded = Encoded(codec=Codec.ZERO, raw_length=length, digest=zero_digest(length), parts=())
         return Ready(start=start, count=count, encoded=encoded, buffer=None)

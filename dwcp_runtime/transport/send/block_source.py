@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 
-from dwcp_runtime.encoding.block_digest import Bytes
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.transport.wire.runs import Run
 
 
@@ -21,12 +21,11 @@ class BlockSource(ABC):
     def transfer_id(self, name: str, block_size: int) -> bytes:
         """16 bytes that are the same only for the same content under the same name."""
 
-    def known_digests(self, block_size: int) -> bytes | None:
-        """The digests of all blocks in order, as far as they are known without reading, and zeros for the
-        others. None where nothing is known."""
+    def known_digests(self, block_size: int) -> DigestTable | None:
+        """The digests that are known without reading, or None if there are none."""
         return None
 
-    def check_unchanged(self, sent: Bytes, block_size: int) -> None:  # noqa: B027
+    def check_unchanged(self, sent: DigestTable, block_size: int) -> None:  # noqa: B027
         """DwcpError `source-changed` if it was written to since it was opened, and what was sent may be of
         several moments. `sent` has the digests of all blocks."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES
+from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.encoding.encoded import Encoded
 from dwcp_runtime.transport.progress import BlockTally
 from dwcp_runtime.transport.send.block_schedule import BlockSchedule
@@ -13,13 +13,13 @@ from dwcp_runtime.transport.wire.runs import Run
 
 
 class FileState:
-    """The schedule, the digests known so far (16 bytes a block) and the counters of one transfer. Bytes."""
+    """The schedule, the digests known so far and the counters of one transfer. Bytes."""
 
     def __init__(self, *, size: int, block_size: int) -> None:
         self.size = size
         self.block_size = block_size
         self.schedule = BlockSchedule(-(-size // block_size))
-        self.digests = bytearray(DIGEST_BYTES * self.schedule.count)
+        self.digests = DigestTable(self.schedule.count)
         self.durable = 0
         """Bytes that the receiver has on disk."""
         self.gained = 0
@@ -48,7 +48,7 @@ class FileState:
     def grow(self, size: int) -> None:
         """There are more whole blocks by now, which come to so many bytes."""
         more = size // self.block_size - self.schedule.count
-        self.digests.extend(bytes(DIGEST_BYTES * more))
+        self.digests.resize(self.digests.count + more)
         self.size = size
         # From now on threads take them.
         self.schedule.extend(more)
@@ -107,8 +107,8 @@ class FileState:
 
     def digest(self, index: int) -> bytes | None:
         """None while the block was never read."""
-        found = bytes(self.digests[index * DIGEST_BYTES : (index + 1) * DIGEST_BYTES])
-        return found if any(found) else None
+        found = self.digests.get(index)
+        return None if found == UNKNOWN else found
 
     def set_digest(self, index: int, digest: bytes) -> None:
-        self.digests[index * DIGEST_BYTES : (index + 1) * DIGEST_BYTES] = digest
+        self.digests.fill(index, 1, digest)

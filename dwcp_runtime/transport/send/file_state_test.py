@@ -30,4 +30,4 @@ def test_a_thread_may_take_a_block_as_soon_as_there_are_more(monkeypatch):
     monkeypatch.setattr(file.schedule, "extend", taken_at_once)
     file.grow(2 * MIN_BLOCK)
     assert lengths == [MIN_BLOCK]
-    assert file.digests == b"0123456789abcdef" + bytes(16)
+    assert bytes(file.digests) == b"0123456789abcdef" + bytes(16)

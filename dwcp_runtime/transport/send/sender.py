@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.process import processors, traces
 from dwcp_runtime.transport import spans
 from dwcp_runtime.transport.connection.dial import Dial
@@ -71,9 +72,9 @@ class Sender:
         return self._lifetime.error
 
     @property
-    def digests(self) -> bytes:
-        """Of all blocks in order, as far as they are known; zeros for the others."""
-        return bytes(self._file.digests)
+    def digests(self) -> DigestTable:
+        """The digests of all blocks, as far as they are known."""
+        return self._file.digests.copy()
 
     @property
     def block_size(self) -> int:
@@ -167,7 +168,8 @@ class Sender:
         check_size(self._request.name, size=source.size, block_size=block_size)
         self._file = FileState(size=source.size, block_size=block_size)
         self._file.schedule.growing = isinstance(source, PipeSource)
-        self._file.digests[:] = source.known_digests(block_size) or self._file.digests
+        if (known := source.known_digests(block_size)) is not None:
+            self._file.digests = known.copy()
         self._transfer = source.transfer_id(self._request.name, block_size)
 
     def _open_baseline(self, path: Path) -> None:

@@ -11,7 +11,6 @@ from concurrent.futures import Executor
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
-from dwcp_runtime.encoding.block_digest import root
 from dwcp_runtime.encoding.encoded import ResendReason
 from dwcp_runtime.encoding.encoder import BlockEncoder
 from dwcp_runtime.process import traces
@@ -383,7 +382,7 @@ class SendSession:
         """Say FINISH ahead of the acknowledgements: the receiver publishes a round trip earlier."""
         self.streams.finishing = True
         # A block that goes again is read again, perhaps after this look at the source.
-        sent = bytes(self._file.digests)
+        sent = self._file.digests.copy()
         await self._loop.run_in_executor(
             self._threads, self._source.check_unchanged, sent, self._file.block_size
         )
@@ -391,7 +390,7 @@ class SendSession:
         if isinstance(self._source, PipeSource):
             size = self._source.length
             await connection.send(frames.Ends(size=size))
-        self._root = root(size, self._file.block_size, sent)
+        self._root = sent.root(size, self._file.block_size)
         await connection.send(frames.Finish(root=self._root))
 
     async def _receive(self, connection: ControlConnection, feed: BlockFeed) -> None:

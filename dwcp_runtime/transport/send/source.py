@@ -15,7 +15,8 @@ from typing import Final
 
 from blake3 import blake3
 
-from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, Bytes, digest
+from dwcp_runtime.encoding.block_digest import digest
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import holes, next_stored, read_into, stored_bytes
 from dwcp_runtime.transport.reach import RefusedError, check_open
 from dwcp_runtime.transport.send.block_source import BlockSource
@@ -131,7 +132,7 @@ class Source(BlockSource):
         )
         return blake3(facts + name.encode()).digest(16)
 
-    def check_unchanged(self, sent: Bytes, block_size: int) -> None:
+    def check_unchanged(self, sent: DigestTable, block_size: int) -> None:
         try:
             _sync(self._file)
         except OSError as error:
@@ -143,7 +144,7 @@ class Source(BlockSource):
                 "that writes to it and send it again; only the changes will be transferred",
             )
 
-    def _has_only_grown(self, sent: Bytes, block_size: int) -> bool:
+    def _has_only_grown(self, sent: DigestTable, block_size: int) -> bool:
         """Whether it has more now, and what was sent is still there, such as in a log: read twice without a
         difference, it was all there at the moment between."""
         if self._is_device or os.fstat(self._file).st_size <= self.size:
@@ -151,7 +152,7 @@ class Source(BlockSource):
         for place, offset in enumerate(range(0, self.size, block_size)):
             block = memoryview(bytearray(min(block_size, self.size - offset)))
             self.read(offset, block)
-            if digest(block) != sent[place * DIGEST_BYTES : (place + 1) * DIGEST_BYTES]:
+            if digest(block) != sent.get(place):
                 return False
         return True
 

@@ -10,6 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.transport.send.source import Source
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
@@ -39,7 +40,7 @@ def test_a_block_is_a_hole_exactly_where_the_runs_of_holes_say_so(sparse):
 def changed(source):
     """Whether the source says that it was written to."""
     try:
-        source.check_unchanged(b"", MIN_BLOCK)
+        source.check_unchanged(DigestTable(), MIN_BLOCK)
     except DwcpError as error:
         assert error.code is ErrorCode.SOURCE_CHANGED
         return True
