@@ -24,11 +24,26 @@ VARIABLES: Final = "nvram.fd"
 
 PASSWORD_FILE: Final = "display-password"
 
+VIRTIO_SCSI: Final = "virtio-scsi-pci"
+SCSI_CONTROLLERS: Final = (VIRTIO_SCSI, "lsi53c895a", "lsi53c810", "megasas", "mptsas1068", "pvscsi")
+"""By their names in QEMU."""
+
+NIC_MODELS: Final = frozenset(
+    {"e1000", "e1000-82544gc", "e1000-82545em", "e1000e", "i82551", "i82557b", "i82559er", "igb", "ne2k_isa"}
+    | {"ne2k_pci", "pcnet", "rtl8139", "tulip", "virtio", "vmxnet3"}
+)
+"""The models that a VM keeps under QEMU and libvirt."""
+
+MAX_NICS: Final = 256
+_MAX_PROCESSORS: Final = 8192
+_MAX_MEBIBYTES: Final = 1 << 28
+_MAX_MESSAGE: Final = 300
+
 _SYSTEM: Final = "qemu-system-"
 _OUTSIDE_OF_PATH: Final = "/usr/libexec/qemu-kvm"
 """The only one that Red Hat's distributions have."""
 
-_FILE: Final = re.compile(r"[A-Za-z0-9_][^/:]{0,99}")
+_FILE: Final = re.compile(r"[A-Za-z0-9_][^/:,=]{0,99}")
 _COPY_S_OWN: Final = (".qcow2", ".part", ".raw", ".xml", ".json", ".txt")
 _FIRMWARE: Final = re.compile(r"/usr/share/(?:[\w+-]+/+){1,3}[\w+-][\w.+-]*\.(?:fd|bin|rom)")
 
@@ -36,12 +51,27 @@ _FIRMWARE: Final = re.compile(r"/usr/share/(?:[\w+-]+/+){1,3}[\w+-][\w.+-]*\.(?:
 class DefinitionError(ValueError):
     """The definition of a machine can't be read; the message says why."""
 
+    def __init__(self, message: str) -> None:
+        super().__init__(shortened(message))
+
+
+def shortened(text: str) -> str:
+    """Cut text that quotes a VM configuration to a length that suits a message."""
+    return text if len(text) <= _MAX_MESSAGE else f"{text[: _MAX_MESSAGE - 3]}..."
+
 
 @dataclass(frozen=True, kw_only=True)
 class HardDisk:
     name: str
     bus: str = "virtio"
-    """`virtio`, `scsi`, `sata`, `ide` or `nvme`."""
+    """`virtio`, `scsi`, `sata`, `ide`, `nvme` or `usb`."""
+    scsi_controller: str = VIRTIO_SCSI
+    """The controller's name in QEMU. It applies only to the `scsi` bus."""
+    serial: str | None = None
+    shareable: bool = False
+    """Whether other VMs could write to the same disk."""
+    boot_index: int | None = None
+    """The firmware tries disks and network interfaces in ascending order of this number."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,6 +81,7 @@ class Nic:
     mac: str | None = None
     model: str = "virtio"
     """`virtio`, or what QEMU calls it, such as `e1000`."""
+    boot_index: int | None = None
 
     def __post_init__(self) -> None:
         if not _WORD.fullmatch(self.model) or (self.mac is not None and not _MAC.fullmatch(self.mac)):
@@ -94,17 +125,26 @@ class Hardware:
     chipset: str = "q35"
     """`q35` or `pc`, and for other architectures what QEMU calls it."""
     uefi: bool = False
+    secure_boot: bool = False
     emulated: bool = False
     """Whether its processors are software, as where the host can't lend its own."""
     disks: tuple[HardDisk, ...]
+    """In the order in which the guest finds them."""
     nics: tuple[Nic, ...] = ()
     boot: Boot | None = None
-    """None: it boots from its first disk."""
+    """None: the firmware boots it."""
 
     def __post_init__(self) -> None:
         if self.architecture not in ARCHITECTURES or not _WORD.fullmatch(self.chipset):
             words = f"architecture {self.architecture!r} and machine type {self.chipset!r}"
             raise DefinitionError(f"the VM configuration has {words}, which QEMU does not support")
+        for what, count, least, most in (
+            ("MiB of memory", self.mebibytes, 1, _MAX_MEBIBYTES),
+            ("CPUs", self.processors, 1, _MAX_PROCESSORS),
+            ("network interfaces", len(self.nics), 0, MAX_NICS),
+        ):
+            if not least <= count <= most:
+                raise DefinitionError(f"the VM configuration has {count} {what}; expected {least} to {most}")
 
 
 @dataclass(frozen=True, kw_only=True)

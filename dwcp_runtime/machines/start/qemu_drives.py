@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from dwcp_runtime.machines.recovery_points.folder import thin_file
 from dwcp_runtime.machines.start.hardware import VARIABLES, DefinitionError, is_firmware
+from dwcp_runtime.machines.start.limits import number
 from dwcp_runtime.machines.start.qemu_options import Option, joined, plain
 from dwcp_runtime.machines.start.qemu_parts import BLOCK_NODE, Parts, kept_of_drive
 
@@ -16,6 +17,9 @@ _EMPTY: Final = frozenset({"ide-cd", "scsi-cd", "floppy"})
 
 _FLASH: Final = "pflash"
 
+_MAX_LAYERS: Final = 16
+"""Block nodes between a flash chip and its file. There are usually two."""
+
 
 def here(
     options: Sequence[Option], disks: Sequence[str], parts: Parts, *, has_variables: bool
@@ -23,7 +27,7 @@ def here(
     """By its place in the command line, what each option that is about drives becomes. None: it is left out,
     and `parts` names it. `has_variables`: those of UEFI are here. DefinitionError."""
     found: dict[int, Option | None] = dict(_copied(options, disks))
-    there = {name for name, at in _drives(options) if at in found}
+    there = {None, *(name for name, at in _drives(options) if at in found)}
     flash = {
         plain(node): key
         for option in options
@@ -66,11 +70,9 @@ def here(
             there.add(given.get("id", ""))
             found[at] = Option("drive", joined(kept))
     for at, option in enumerate(options):
-        if option.name == "device" and (given := option.parts("driver")).get("drive", None) not in {
-            None,
-            *there,
-        }:
+        if option.name == "device" and (given := option.parts("driver")).get("drive") not in there:
             del given["drive"]
+            given.setdefault("driver", "")
             empty = Option("device", joined(given, "driver")) if given["driver"] in _EMPTY else None
             name = plain(given.get("id", given["driver"]))
             found[at] = parts.taken(empty) if empty else parts.left(f"disk {name} (not replicated)")
@@ -80,35 +82,53 @@ def here(
 def _written_chips(options: Sequence[Option], flash: Mapping[str, str]) -> Iterator[tuple[str, int]]:
     """Flash chips that the machine writes to, with their places in the command line: the last one has the
     variables of UEFI. `flash` has those that are block nodes."""
-    number = 0
+    count = 0
     for at, option in enumerate(options):
         given = option.parts("driver") if option.name in ("drive", "blockdev") else {}
         if option.name == _FLASH or given.get("if") == _FLASH:
-            chip = f"{_FLASH}{given.get('unit', number)}"
-            number += 1
+            chip = f"{_FLASH}{given.get('unit', count)}"
+            count += 1
         elif option.name != "blockdev" or not (chip := flash.get(plain(given.get("node-name")), "")):
             continue
         if "on" not in (plain(given.get(key)) for key in ("readonly", "read-only")):
             yield chip, at
 
 
-def _all(options: Sequence[Option], name: str) -> Iterator[dict[str, Any]]:
+def _all(options: Sequence[Option], name: str) -> Iterator[dict[str, str]]:
     return (option.parts("driver") for option in options if option.name == name)
+
+
+def locate(options: Sequence[Option], disks: Sequence[str]) -> dict[str, tuple[str, int]]:
+    """Return the name and the position of each disk's drive. Disks that have none are omitted."""
+    drives = dict(_drives(options))
+    attached = [found for found in _all(options, "device") if "drive" in found]
+    devices = {found["id"]: found["drive"] for found in attached if "id" in found}
+    taken = {devices.get(disk, disk) for disk in disks}
+    in_use = {found["drive"] for found in attached if found.get("driver") not in _EMPTY}
+    free = (
+        name
+        for name, at in drives.items()
+        if name not in taken
+        and not name.startswith(_FLASH)
+        and (name in in_use or options[at].name != "blockdev")
+    )
+    located = {}
+    for disk in disks:
+        named = devices.get(disk, disk)
+        drive = named if named in drives else next(free, None)
+        if drive is not None:
+            located[disk] = (drive, drives[drive])
+    return located
 
 
 def _copied(options: Sequence[Option], disks: Sequence[str]) -> Iterator[tuple[int, Option]]:
     """The options that had a disk, with that of the copy."""
-    drives = dict(_drives(options))
-    devices = {
-        found["id"]: found["drive"] for found in _all(options, "device") if {"id", "drive"} <= found.keys()
-    }
-    taken = {devices.get(disk, disk) for disk in disks}
-    free = iter([name for name in drives if name not in taken and not name.startswith(_FLASH)])
+    located, seen = locate(options, disks), set()
     for disk in disks:
-        drive = devices.get(disk, disk)
-        if drive not in drives and (drive := next(free, "")) not in drives:
+        if disk not in located or located[disk] in seen:
             raise DefinitionError(f"the VM configuration has no disk {disk}")
-        at = drives[drive]
+        seen.add(located[disk])
+        drive, at = located[disk]
         given, file = options[at], thin_file(disk)
         if given.name == "blockdev":
             yield at, _block(drive, file, given.parts("driver"), kind="qcow2")
@@ -123,15 +143,13 @@ def _block(node: str, file: str, found: Mapping[str, Any], *, kind: str) -> Opti
     return Option("blockdev", joined(new | {key: found[key] for key in BLOCK_NODE if key in found}))
 
 
-def _file_behind(nodes: Mapping[str, Mapping[str, Any]], node: str) -> str:
+def _file_behind(nodes: Mapping[str, Mapping[str, str]], node: str) -> str:
     """The file of a block node, whatever layers are between."""
-    for _ in nodes:
+    for _ in range(_MAX_LAYERS):
         found = nodes.get(node, {})
-        below = found.get("file")
-        if not isinstance(below, str):
-            inner = below if isinstance(below, dict) else {}
-            return plain(found.get("filename") or found.get("file.filename") or inner.get("filename", ""))
-        node = below
+        if "file" not in found:
+            return found.get("filename") or found.get("file.filename", "")
+        node = found["file"]
     return ""
 
 
@@ -148,7 +166,7 @@ def _drives(options: Sequence[Option]) -> Iterator[tuple[str, int]]:
             if found.get("media") == "cdrom":
                 continue
             kind = found.get("if", "ide")
-            number = numbers[kind] = numbers.get(kind, -1) + 1
-            number = int(found.get("index", found.get("unit", number)))
-            own = f"{kind}{number // 2}-hd{number % 2}" if kind in ("ide", "scsi") else f"{kind}{number}"
+            numbers[kind] = numbers.get(kind, -1) + 1
+            index = number(found.get("index", found.get("unit", str(numbers[kind]))))
+            own = f"{kind}{index // 2}-hd{index % 2}" if kind in ("ide", "scsi") else f"{kind}{index}"
             yield found.get("id", own), at

@@ -10,14 +10,23 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final
 
+from dwcp_runtime.machines.start.disks import sharing_lost
 from dwcp_runtime.machines.start.hardware import PASSWORD_FILE, file_here, is_firmware, words
-from dwcp_runtime.machines.start.qemu_options import ALONE, Option, joined, plain
+from dwcp_runtime.machines.start.qemu_options import ALONE, ENABLED, Option, is_key, joined, plain
 
 _HERE: Final = "127.0.0.1"
 
-_WORDS: Final = words("boot-menu cpu global k m numa rtc smp uuid vga watchdog watchdog-action")
-"""Their values are words and numbers of the machine's own. What is global is a property of any device, also
-of those that are left out: none has a path."""
+_WORDS: Final = words("boot-menu cpu k m numa rtc smp uuid vga watchdog watchdog-action")
+"""Their values are words and numbers of the machine's own."""
+
+_FILE_PROPERTIES: Final = words("pcap romfile")
+"""Device properties that name a file. QEMU resolves a name without a slash in the VM's directory, which may
+hold the files of other VMs. It reads `romfile`, and overwrites `pcap`."""
+
+_GLOBAL_VALUE: Final = re.compile(
+    r"on|off|true|false|yes|no|auto|discard|delay|slew|0x[0-9a-fA-F]+|\d+[kKMGT]?"
+)
+"""`-global` reaches devices that are not listed here, so only values that are clearly not file names pass."""
 
 _KEYS: Final[Mapping[str, tuple[str, frozenset[str]]]] = {
     name: (first, words(keys))
@@ -115,6 +124,8 @@ class Parts:
         self._lost = lost
         self._needs = needs
         self._writes = writes
+        self._reported = set(lost)
+        self._needed = set(needs)
         self._display_password = display_password
         self._rules: Mapping[str, Callable[[Option], Option | None]] = {
             **dict.fromkeys(_WORDS, self._word),
@@ -125,6 +136,7 @@ class Parts:
             **dict.fromkeys(("kernel", "initrd", "dtb", "bios", "pflash"), self._file),
             "M": lambda option: self._keyed(Option("machine", option.value)),
             "append": lambda option: option,
+            "global": self._global,
             "usbdevice": self._usb,
             "chardev": self._chardev,
             "device": self._device,
@@ -147,7 +159,8 @@ class Parts:
 
     def left(self, what: str) -> Option | None:
         """Name what is left out."""
-        if what not in self._lost:
+        if what not in self._reported:
+            self._reported.add(what)
             self._lost.append(what)
         return None
 
@@ -158,7 +171,7 @@ class Parts:
         kept = {
             key: plain(value)
             for key, value in found.items()
-            if key in keys and not isinstance(value, (dict, list)) and (free or "/" not in plain(value))
+            if key in keys and is_key(key) and (free or "/" not in plain(value))
         }
         if left := [key for key in found if key not in kept]:
             self.left(f"{what}: {', '.join(left)}")
@@ -166,6 +179,22 @@ class Parts:
 
     def _word(self, option: Option) -> Option | None:
         return option if "/" not in (option.value or "") else self.left(f"-{option.name}")
+
+    def _global(self, option: Option) -> Option | None:
+        found = option.parts()
+        if found.keys() == {"driver", "property", "value"}:
+            name, value = f"{found['driver']}.{found['property']}", found["value"]
+        elif len(found) == 1:
+            ((name, value),) = found.items()
+        else:
+            return self.left("-global")
+        if (
+            not is_key(name)
+            or name.rpartition(".")[2] in _FILE_PROPERTIES
+            or not _GLOBAL_VALUE.fullmatch(value)
+        ):
+            return self.left(f"-global {name}")
+        return Option("global", joined(found))
 
     def _usb(self, option: Option) -> Option | None:
         own = option.value in ("tablet", "mouse", "keyboard")
@@ -185,7 +214,8 @@ class Parts:
     def file(self, path: str, otherwise: str) -> str:
         """Firmware lies where packages put it. All else has to be in the folder of the copy."""
         found = path if is_firmware(path) else file_here(path, otherwise)
-        if found not in self._needs:
+        if found not in self._needed:
+            self._needed.add(found)
             self._needs.append(found)
         return found
 
@@ -243,7 +273,11 @@ class Parts:
         if not _DEVICES.fullmatch(driver):
             return self.left(f"-device {driver}")
         # Each of them has dozens of properties. What they name lies in the machine, but for a file.
-        kept = self.only(f"-device {driver}", found, [key for key in found if key != "romfile"])
+        kept = self.only(
+            f"-device {driver}", found, {key for key in found if "." not in key} - _FILE_PROPERTIES
+        )
+        if kept.get("share-rw") in ENABLED:
+            self.left(sharing_lost(kept.get("id") or kept.get("drive", driver)))
         return Option("device", joined(kept, "driver"))
 
     def _network(self, option: Option) -> Option:
@@ -285,7 +319,7 @@ class Parts:
         where = (option.value or "").partition(",")[0]
         host, colon, number = where.rpartition(":")
         if where == "none":
-            return option
+            return Option("vnc", where)
         if where.startswith("unix:"):
             return Option("vnc", f"unix:{self._local(where, 'vnc')}")
         if not colon or not number.isdecimal():
@@ -312,5 +346,5 @@ def kept_of_drive(found: Mapping[str, Any]) -> dict[str, str]:
     return {
         key: plain(value)
         for key, value in found.items()
-        if (key in _DRIVE or key.startswith("throttling.")) and "/" not in plain(value)
+        if (key in _DRIVE or key.startswith("throttling.")) and is_key(key) and "/" not in plain(value)
     }

@@ -15,12 +15,14 @@ from dwcp_runtime.machines.recovery_points.definition import Starts, uuid_of
 from dwcp_runtime.machines.recovery_points.folder import encoded, tag, thin_file
 from dwcp_runtime.machines.recovery_points.record import Record, StateFile
 from dwcp_runtime.machines.start import ownership
-from dwcp_runtime.machines.start.hardware import Difference
+from dwcp_runtime.machines.start.hardware import Difference, shortened
 
-KERNEL_LOST: Final = "direct kernel boot (the VM boots from its first disk)"
+KERNEL_LOST: Final = "direct kernel boot (the VM boots from its disks)"
 
 VARIABLES_LOST: Final = "UEFI variables (the VM boots from the first disk that it finds)"
 TPM_LOST: Final = "TPM state, such as disk encryption keys (have the recovery keys ready)"
+SECURE_BOOT_LOST: Final = "Secure Boot (the VM starts with it turned off)"
+OTHER_SETTINGS_LOST: Final = "all other settings of the source VM"
 
 MISSING_HEADER: Final = "This host lacks:"
 """Released versions of `dwcp recover` and `dwcp move` look for this line."""
@@ -183,7 +185,7 @@ class Recipe:
     """Logs, sockets and other files that a standalone QEMU creates in the VM's directory."""
 
     def differs(self, what: str, *, was: str, now: str, change: str) -> None:
-        self.differences.append(Difference(what=what, was=was, now=now, change=change))
+        self.differences.append(Difference(what=what, was=shortened(was), now=shortened(now), change=change))
 
     def text(self, first: str) -> str:
         """All of it as a script that explains itself. `first` has to be true before."""
@@ -217,10 +219,11 @@ def command(words: Iterable[Sequence[str]]) -> list[str]:
 
 def file(path: str, content: str) -> list[str]:
     """Write `content`, unexpanded, to `path`. The shell expands `path`, so the caller must quote it."""
-    end = _END
-    while end in content.splitlines():
+    end, lines = _END, content.splitlines()
+    taken = set(lines)
+    while end in taken:
         end += "_"
-    return [f"cat > {path} <<'{end}'", *content.splitlines(), end]
+    return [f"cat > {path} <<'{end}'", *lines, end]
 
 
 def found_first(needs: Sequence[str], checks: Iterable[str] = ()) -> list[str]:
