@@ -92,6 +92,14 @@ def add(routes: Routes, store: Store, region: str) -> None:
         _, found = await store.ask("GET", below(_stored_as(name), point), PointWithRecord)
         return as_json(found)
 
+    @routes.add("DELETE", _POINT, GONE)
+    async def delete_point(request: web.BaseRequest, name: str, point: str) -> web.Response:
+        """Delete one recovery point. Returns 409 for the VM's last good recovery point, and for an hour after
+        its disks were last read, because a failover may still need them."""
+        await store.ask("DELETE", below(_stored_as(name), point), NoneType)
+        logs.event(_log, "recovery-point-deleted", name=name, point=point, by=request[CALLER].name)
+        return web.Response(status=HTTPStatus.NO_CONTENT)
+
     @routes.add("GET", f"{_POINT}/SHA256SUMS.txt", _SUMS)
     async def sha256_sums(_request: web.BaseRequest, name: str, point: str) -> web.StreamResponse:
         """Get the checksums of the raw disk images. The format is that of `sha256sum -c`. The first request

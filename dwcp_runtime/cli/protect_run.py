@@ -200,6 +200,7 @@ class Teller:
         self._vm = vm
         self._as_json = as_json
         self._late: str | None = None
+        self._retention_fits = True
         self._lasting: Sequence[str] = ()
 
     def begun(self, view: View, memory: Memory) -> None:
@@ -220,6 +221,11 @@ class Teller:
         if aside != self._late and aside is not None:
             tell(f"{record.vm}: {aside}")
         self._late = aside
+        cost = found.retention_cost
+        fits = cost is None or cost.fits
+        if cost is not None and (fits or self._retention_fits):
+            tell(f"{record.vm}: {'' if fits else 'warning: '}{cost.describe(size)}")
+        self._retention_fits = fits
         self._out(
             point=record.place,
             instant=record.instant.isoformat(timespec="milliseconds"),

@@ -110,6 +110,7 @@ class PointRoutes:
             web.post(one + "/takeover", self._take_over),
             web.delete(one + "/takeover", self._give_back),
             web.get(one + "/{point}", self._show_point),
+            web.delete(one + "/{point}", self._delete_point),
             web.get(disk, self._disk),
             web.get(disk + "/sha256", self._sha256),
             web.get(http_paths.DWCP_RECOVERY, self._show_recovery),
@@ -170,6 +171,17 @@ class PointRoutes:
         logs.event(_log, "recovery-points-deleted", vm=vm, remote=request.remote)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
+    async def _delete_point(self, request: web.Request) -> web.Response:
+        """Delete one recovery point. Returns 409 for the last good one, and while its disks are in use."""
+        self._admit(request)
+        point = await self._found_point(request)
+        await self._changed(
+            lambda: machines.delete_point(self._folder, point.vm, point.path.name),
+            allowed="another recovery point",
+        )
+        logs.event(_log, "recovery-point-deleted", vm=point.vm, point=point.path.name, remote=request.remote)
+        return web.Response(status=HTTPStatus.NO_CONTENT)
+
     async def _take_over(self, request: web.Request) -> web.Response:
         """Notes who runs a copy: `{"by": "ann"}`, and `point` if it is not the newest."""
         self._admit(request)
@@ -193,11 +205,13 @@ class PointRoutes:
         logs.event(_log, "failover-reverted", vm=vm, remote=request.remote)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
-    async def _changed(self, change: Callable[[], Any]) -> Any:
+    async def _changed(
+        self, change: Callable[[], Any], *, allowed: str = "one of the listed recovery points"
+    ) -> Any:
         try:
             return await asyncio.to_thread(change)
         except PointsError as error:
-            raise conflict(str(error), "one of the listed recovery points") from None
+            raise conflict(str(error), allowed) from None
         except OSError as error:
             words = f"cannot modify the recovery point directory: {error.strerror}"
             raise conflict(words, "make the directory writable for the agent") from None

@@ -33,6 +33,13 @@ def only_for_points(name: str) -> str:
     )
 
 
+def no_space_advice(name: str) -> str:
+    """What to do when there is no space for the file `name`."""
+    if name.startswith(f"{POINTS}/"):
+        return "Lower `--keep`, delete recovery points or enlarge the replica store's volume"
+    return "Free some space and send it again"
+
+
 def components(name: str, *, stored: bool = False) -> tuple[str, ...]:
     """Relative to the folder that the receiver serves. DwcpError `bad-name` for what could lie outside of it
     or in the receiver's own. A file that is `stored` may have control characters in its name, which no new

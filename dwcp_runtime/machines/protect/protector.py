@@ -13,8 +13,11 @@ from typing import Final, NoReturn
 from dwcp_runtime.machines.errors import MachineError, NotNowError
 from dwcp_runtime.machines.protect.disk_source import DiskSource, KnownBlocks, Memory, TextSource
 from dwcp_runtime.machines.protect.view import RunningMachine, View
+from dwcp_runtime.machines.recovery_points.capacity import RetentionCost
+from dwcp_runtime.machines.recovery_points.definition import starts_of
 from dwcp_runtime.machines.recovery_points.folder import name_to_send
 from dwcp_runtime.machines.recovery_points.record import Disk, Record
+from dwcp_runtime.machines.recovery_points.retention_request import RetentionRequest
 from dwcp_runtime.machines.recovery_points.state_files import described, written
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import greet
@@ -28,6 +31,7 @@ from dwcp_runtime.transport.send.request import FEW_BYTES, SendRequest, Since
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
+from dwcp_runtime.transport.wire.frames import Outcome
 
 DISKS_AT_A_TIME: Final = 4
 """Each transfer spends a few round trips on its beginning and end."""
@@ -73,8 +77,13 @@ class PointSender:
         """Bytes of the disks that may differ from the last view."""
         self.late: str | None = None
         """Why the receiver has put the point aside; None: it is the newest there."""
+        self.retention_cost: RetentionCost | None = None
+        """Reported by a receiver without reflinks for the first recovery point, and while it does not fit."""
         # A receiver without the capability would refuse the name.
         self._told_uuid = view.uuid if Capability.UUID in request.needs else None
+        self._retention: RetentionRequest | None = None
+        if Capability.RETENTION in request.needs:
+            self._retention = RetentionRequest.of(protection.keep, starts_of(self._record(())))
         self._joint = JointProgress(name=protection.vm, peer=request.peer)
         self._begin = asyncio.get_running_loop().time()
 
@@ -100,7 +109,11 @@ class PointSender:
         text = TextSource(await asyncio.to_thread(written, found, self._view.kept.contents))
         sender = self._sender(None, text, count=text.size)
         await self._finish(sender, carries=False)
-        self.late = next((said.decode(errors="replace") for _, _, said in sender.outcomes), None)
+        for _, outcome, detail in sender.outcomes:
+            if outcome is Outcome.CHANGED:
+                self.retention_cost = RetentionCost.decode(detail)
+            else:
+                self.late = detail.decode(errors="replace")
         return found
 
     async def _send_disk(self, source: DiskSource, limit: asyncio.Semaphore) -> Disk:
@@ -123,9 +136,10 @@ class PointSender:
     def _sender(
         self, disk: str | None, source: BlockSource, *, count: int, since: Since | None = None
     ) -> Sender:
+        name = name_to_send(self._protection.vm, disk, uuid=self._told_uuid)
         request = replace(
             self._request.with_streams_for(count),
-            name=name_to_send(self._protection.vm, disk, uuid=self._told_uuid),
+            name=name if self._retention is None else self._retention.add_to(name),
             source=lambda: source,
             since=since if since and self._before[str(disk)].block_size == self._request.block_size else None,
             by_control=count <= FEW_BYTES and not self._is_limited(),
@@ -172,6 +186,7 @@ class Copied:
     progress: Progress
     late: str | None
     """Why the receiver has put it aside; None: it is the newest there."""
+    retention_cost: RetentionCost | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -255,7 +270,8 @@ class Protector:
         try:
             # The machine is left alone while nobody would take a copy.
             known = await self._reach(line)
-            request = replace(self.request, line=line, needs=self.request.needs | known & Capability.UUID)
+            optional = known & (Capability.UUID | Capability.RETENTION)
+            request = replace(self.request, line=line, needs=self.request.needs | optional)
             return await self._copy_by(request, began)
         finally:
             await line.shut()
@@ -283,6 +299,7 @@ class Protector:
             written=sender.written,
             progress=sender.progress(),
             late=sender.late,
+            retention_cost=sender.retention_cost,
         )
         self.reports.copied(copied)
         return copied

@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
-from dwcp_runtime.machines.recovery_points import admission, limits, record, state_files
+from dwcp_runtime.machines.recovery_points import admission, limits, reclaim, record, state_files
+from dwcp_runtime.machines.recovery_points.capacity import retention_cost
 from dwcp_runtime.machines.recovery_points.folder import (
     LATE,
     Arriving,
@@ -27,6 +28,7 @@ from dwcp_runtime.machines.recovery_points.identity import Brought, Owner
 from dwcp_runtime.machines.recovery_points.inheritance import inherit, write_digests
 from dwcp_runtime.machines.recovery_points.marks import place
 from dwcp_runtime.machines.recovery_points.record import PointsError
+from dwcp_runtime.machines.recovery_points.retention_request import RetentionRequest, split_request
 from dwcp_runtime.machines.recovery_points.seal import held_next, seal
 from dwcp_runtime.machines.recovery_points.shared_blocks import can_share
 from dwcp_runtime.process.synced_file import sync_folder
@@ -47,19 +49,22 @@ class PointKeeper:
 
     def __init__(self, owner: Owner | None, *, max_vms: int | None = limits.MAX_VMS_PER_HOST) -> None:
         self.owner = owner
+        self._retention: RetentionRequest | None = None
+        """That of the part that was named last. A keeper serves one connection, so one part at a time."""
         self._max_vms = max_vms
         self._sent_as: dict[str, str] = {}
         """The names under which this connection sent VMs, by their handles."""
 
     def check_size(self, sent: str, size: int) -> None:
-        if _part(without_uuid(sent)[0]).disk is None:
+        if _part(without_uuid(split_request(sent)[0])[0]).disk is None:
             try:
                 admission.check_size(size)
             except record.RecordError as error:
                 raise DwcpError(ErrorCode.LIMIT, str(error)) from error
 
     def name(self, folder: Path, sent: str) -> str:
-        name, uuid = without_uuid(sent)
+        name, self._retention = split_request(sent)
+        name, uuid = without_uuid(name)
         part = _part(name)
         try:
             handle = place(folder, Brought(name=part.vm, uuid=uuid, owner=self.owner), max_vms=self._max_vms)
@@ -85,8 +90,26 @@ class PointKeeper:
     def target(self, folder: Path, name: str, done: Path) -> TargetFile:
         part = _part(name)
         if part.disk is None:
-            return _Record(folder, name.split("/"), done, part, sent_as=self._sent_as.get(part.vm, part.vm))
+            return _Record(
+                folder,
+                name.split("/"),
+                done,
+                part,
+                sent_as=self._sent_as.get(part.vm, part.vm),
+                reports_cost=self._retention is not None,
+            )
         return _Disk(folder, name.split("/"), done, part)
+
+    def make_room(self, folder: Path, name: str) -> None:
+        part = _part(name)
+        if part.disk is not None:
+            # The recovery point may fit even if nothing can be removed.
+            with suppress(OSError):
+                reclaim.apply_retention(folder, part.vm, self._retention)
+
+    def on_no_space(self, folder: Path, name: str) -> None:
+        with suppress(OSError):
+            reclaim.recover_from_full_volume(folder, _part(name).vm)
 
 
 def _part(name: str) -> Arriving:
@@ -210,10 +233,19 @@ class _Record(TargetFile):
     """The record of the point that is on its way. With it the point is complete."""
 
     def __init__(
-        self, folder: Path, parts: Sequence[str], done: Path, part: Arriving, *, sent_as: str
+        self,
+        folder: Path,
+        parts: Sequence[str],
+        done: Path,
+        part: Arriving,
+        *,
+        sent_as: str,
+        reports_cost: bool,
     ) -> None:
         super().__init__(folder, parts, done)
         self._root, self._vm, self._sent_as = folder, part.vm, sent_as
+        self._reports_cost = reports_cost
+        """False for older senders, which take every outcome to mean that the recovery point has diverged."""
 
     def put(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
         """Have the point take its place. DwcpError if the disks are not those of the record."""
@@ -225,6 +257,7 @@ class _Record(TargetFile):
                 admission.check_record(found, sent_as=self._sent_as)
                 for each in found.state:
                     state_files.content(text, each)
+                is_first = not points(self._root, self._vm)
                 self._distrust_damaged_links(found)
                 sealed = seal(self._root, self._vm, found, {})
         except (PointsError, record.RecordError) as error:
@@ -233,6 +266,10 @@ class _Record(TargetFile):
             raise DwcpError(ErrorCode.ROOT_MISMATCH, str(error)) from error
         if sealed.parent.name == LATE:
             self.outcomes = [(0, Outcome.REFUSED, _LATE)]
+        elif self._reports_cost:
+            cost = retention_cost(self._root, points(self._root, self._vm))
+            if cost is not None and (is_first or not cost.fits):
+                self.outcomes = [(0, Outcome.CHANGED, cost.encode())]
 
     def _distrust_damaged_links(self, found: record.Record) -> None:
         """Have `seal` read each disk that is a hard link to one that was damaged since it was linked."""

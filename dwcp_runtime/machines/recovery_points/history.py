@@ -8,6 +8,7 @@ its place, so whoever sends many could wipe what came earlier on that day. The f
 
 from __future__ import annotations
 
+import errno
 import logging
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -28,6 +29,7 @@ _log = logs.logger("points")
 _told: Final[dict[Path, History]] = {}
 _unsaid: Final[dict[Path, int]] = {}
 """Daily copies of the stores for which nobody said how many."""
+_reflinks: Final[dict[Path, bool]] = {}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -116,10 +118,23 @@ def told(folder: Path) -> History:
     return history if history.keep_daily is not None else replace(history, keep_daily=_days(folder, history))
 
 
+def has_reflinks(folder: Path) -> bool:
+    """Whether files in the replica store in `folder` can share blocks. Raises OSError."""
+    if folder not in _reflinks:
+        _reflinks[folder] = can_share(folder / POINTS)
+    return _reflinks[folder]
+
+
 def _days(folder: Path, history: History) -> int:
     """A store that was sized for what its hosts ask for must not run full by an update."""
     if folder not in _unsaid:
-        _unsaid[folder] = DAYS if can_share(folder / POINTS) else 0
+        try:
+            _unsaid[folder] = DAYS if has_reflinks(folder) else 0
+        except OSError as error:
+            if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+                raise
+            # The volume is too full even for the probe. Pruning must still work, so assume the longer policy.
+            return DAYS
         if not _unsaid[folder] and history == History():
             logs.event(
                 _log,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
@@ -13,7 +13,7 @@ from dwcp_runtime.machines.recovery_points.definition import Starts, joined, sta
 from dwcp_runtime.machines.recovery_points.folder import LATE, Point, machine, newest_of, points
 from dwcp_runtime.machines.recovery_points.identity import Mark
 from dwcp_runtime.machines.recovery_points.record import PointsError
-from dwcp_runtime.machines.recovery_points.seal import held, remove
+from dwcp_runtime.machines.recovery_points.seal import USED_SECONDS, held, held_next, in_use, remove
 from dwcp_runtime.machines.recovery_points.takeover import Sides, Takeover
 
 
@@ -101,6 +101,43 @@ def give_back(folder: Path, vm: str) -> None:
     """No copy runs any more that was started from here: what comes next is the newest. OSError."""
     with held(folder):
         takeover.end(machine(folder, vm))
+
+
+def deletion_refusal(points: Sequence[Point], target: Point) -> str | None:
+    """Why `target`, one of a VM's `points`, must stay for the VM to be recoverable. None if it need not."""
+    others = [point for point in points if point.path != target.path]
+    good = [point for point in others if not point.damage()]
+    if not others:
+        return "it is the VM's only recovery point"
+    # A diverged recovery point is no substitute for a current one.
+    if not target.damage() and not any(target.late or not point.late for point in good):
+        return "it is the VM's last good recovery point"
+    return None
+
+
+def delete_point(folder: Path, vm: str, name: str) -> None:
+    """Delete one recovery point, if it exists. Raises PointsError if it has to stay, and OSError.
+
+    A running sync that is based on it is not affected, because the sync already has the disk open.
+    """
+    # Pruning and other deletions wait, so two of them cannot each rely on the point that the other removes.
+    with held_next(folder, vm):
+        stored = points(folder, vm)
+        target = next((point for point in stored if point.path.name == name), None)
+        if target is None:
+            return
+        refused = f"cannot delete recovery point {name} of {vm!r}"
+        if reason := deletion_refusal(stored, target):
+            raise PointsError(
+                f"{refused}: {reason}. Wait for the next recovery point, or delete the VM with all its "
+                "recovery points"
+            )
+        if in_use(target.path):
+            raise PointsError(
+                f"{refused}: a failover or a download may still need it. Try again "
+                f"{USED_SECONDS / 60:.0f} minutes after its disks were last read"
+            )
+        remove(target.path)
 
 
 def forget(folder: Path, vm: str) -> None:

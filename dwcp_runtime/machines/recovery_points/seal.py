@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 import shutil
@@ -68,15 +69,16 @@ def seal(
     return place
 
 
-def prune(folder: Path, vm: str, *, keep: int, late: bool) -> None:
+def prune(folder: Path, vm: str, *, keep: int, late: bool, separately: bool = False) -> None:
     """Remove what neither the last `keep` nor the store's history has, and nobody gets disks of. `late` says
-    which side has sent the copy for which others go. OSError."""
+    which side has sent the copy for which others go. With `separately`, the recovery points of the other side
+    are left alone even if there was no failover. OSError."""
     home = machine(folder, vm)
     for place in (folder / POINTS, home, home / LATE):
         # What somebody was about to remove, and could not.
         for path in place.glob(f"{_REMOVED}*"):
             shutil.rmtree(path, ignore_errors=True)
-    apart = late or takeover.read(home).sides.apart
+    apart = separately or late or takeover.read(home).sides.apart
     found = {point.path.name: point for point in points(folder, vm) if not apart or point.late == late}
     arrived = [_arrived(point) for point in found.values()]
     for each in superfluous(arrived, keep=keep, history=told(folder)):
@@ -88,7 +90,7 @@ def _arrived(point: Point) -> Arrived:
         place=point.path.name,
         at=point.sealed.arrived,
         good=not point.damage(),
-        used=_in_use(point.path),
+        used=in_use(point.path),
     )
 
 
@@ -98,7 +100,8 @@ def use(point: Path) -> None:
     (point / USED).touch()
 
 
-def _in_use(point: Path) -> bool:
+def in_use(point: Path) -> bool:
+    """Whether a disk of the recovery point was read within the last `USED_SECONDS`."""
     try:
         # The clock may have been set back since.
         return abs(time.time() - (point / USED).stat().st_mtime) < USED_SECONDS
@@ -109,7 +112,13 @@ def _in_use(point: Path) -> bool:
 def remove(path: Path) -> None:
     """Remove a folder: at once for everybody who looks, whatever happens meanwhile. OSError."""
     removed = path.with_name(_REMOVED + uuid4().hex)
-    path.rename(removed)
+    try:
+        path.rename(removed)
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
+        # On a full volume, even the new name may not fit. A half-removed recovery point counts as damaged.
+        shutil.rmtree(path)
     sync_folder(path.parent)
     shutil.rmtree(removed, ignore_errors=True)
 

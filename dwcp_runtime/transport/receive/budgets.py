@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable
 from pathlib import Path
 
+from dwcp_runtime.transport.target_name import no_space_advice
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
@@ -79,7 +80,7 @@ class DiskSpace:
             raise DwcpError(
                 ErrorCode.NO_SPACE,
                 f"no space for {name}: it needs {needed} more bytes, but the receiver's disk has {free} "
-                f"free{others}. Free some space and send it again. Partial transfers are stored in "
+                f"free{others}. {no_space_advice(name)}. Partial transfers are stored in "
                 f"{self._folder}",
             )
         self._claims[transfer] = left

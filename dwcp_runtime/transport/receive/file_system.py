@@ -16,6 +16,7 @@ from typing import Final
 from dwcp_runtime.encoding.page_buffer import ThreadBuffer
 from dwcp_runtime.encoding.pages import PAGE, may_have_zero_pages, zero_pages
 from dwcp_runtime.transport.extended_attributes import keep_acl
+from dwcp_runtime.transport.target_name import no_space_advice
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 _LIBC: Final = ctypes.CDLL(None, use_errno=True)
@@ -161,7 +162,7 @@ def disk_error(error: OSError, name: str) -> DwcpError:
             return DwcpError(
                 ErrorCode.NO_SPACE,
                 f"no space left for {name}; the partial file was removed to leave space for other "
-                "transfers. Free some space and send it again",
+                f"transfers. {no_space_advice(name)}",
             )
         case errno.ELOOP | errno.ENOTDIR:
             return DwcpError(

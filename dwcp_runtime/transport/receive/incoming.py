@@ -24,7 +24,7 @@ from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.progress import BlockTally, Progress, State
 from dwcp_runtime.transport.receive.block_sink import BlockSink, Stored
 from dwcp_runtime.transport.receive.budgets import BufferQuota, DiskSpace
-from dwcp_runtime.transport.receive.keeper import Keeper
+from dwcp_runtime.transport.receive.keeper import Keeper, keeper_of
 from dwcp_runtime.transport.receive.known_images import KnownImages
 from dwcp_runtime.transport.receive.known_pages import KnownPages
 from dwcp_runtime.transport.receive.stage_work import StageWork
@@ -138,7 +138,7 @@ class IncomingTransfer:
                 # streams were closed, and could fail with that error instead.
                 await self._connection.report(error)
         finally:
-            await asyncio.shield(self._close())
+            await asyncio.shield(self._close_and_reclaim())
             self._streams.pool.close()
             self._quota.close()
             self.ended.set()
@@ -331,6 +331,14 @@ class IncomingTransfer:
                 )
             )
 
+    async def _close_and_reclaim(self) -> None:
+        await self._close()
+        error = self._lifetime.error
+        if error is not None and error.code is ErrorCode.NO_SPACE:
+            with suppress(DwcpError):
+                if keeper := keeper_of(self._wanted, self._keeper):
+                    await asyncio.to_thread(keeper.on_no_space, self._shared.folder, self._wanted.name)
+
     async def _close(self) -> None:
         """Wait for the workers, keep what they stored, let go of streams and files."""
         self._work.stop(DwcpError(ErrorCode.CLOSED, "the transfer has finished"))
@@ -347,7 +355,7 @@ class IncomingTransfer:
         try:
             error = self._lifetime.error
             full = error is not None and error.code is ErrorCode.NO_SPACE
-            if full and (self._fits or not self._resumed):
+            if not staging.is_resumable or (full and (self._fits or not self._resumed)):
                 # Else a full disk would stay full, and nobody could send anything. What an earlier run has
                 # brought stays if the rest doesn't fit at the start: others may need the room only for now.
                 await self._loop.run_in_executor(None, staging.discard)

@@ -28,6 +28,12 @@ class Keeper(Protocol):
     def target(self, folder: Path, name: str, done: Path) -> TargetFile:
         """What it begins with, and what happens when it is whole."""
 
+    def make_room(self, folder: Path, name: str) -> None:
+        """Remove expired recovery points before anything is written for the part. Blocks."""
+
+    def on_no_space(self, folder: Path, name: str) -> None:
+        """Clean up after the part failed for lack of space and its stage was closed. Blocks."""
+
 
 def keeper_of(wanted: Open, keeper: Keeper | None) -> Keeper | None:
     """The `keeper` if he has the say of what is opened. DwcpError `bad-name` if he would have it and there is

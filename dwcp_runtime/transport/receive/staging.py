@@ -10,11 +10,13 @@ Methods that touch blocks are called from worker threads.
 
 from __future__ import annotations
 
+import errno
 import os
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -71,6 +73,13 @@ def _identity(wanted: Open, wishes: Wish) -> StageIdentity:
         kind = f"//{wanted.transfer.hex()}"
     name_hash = blake3(f"{wanted.name}{kind}".encode()).digest()
     return StageIdentity(wanted.transfer, wanted.size, wanted.block_size, name_hash)
+
+
+def _remove_if_no_space(files: StageFiles, _type: object, error: object, _traceback: object) -> None:
+    """Exit callback that frees the space of a stage that filled the disk while it was being opened."""
+    if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT):
+        files.part.unlink(missing_ok=True)
+        files.journal.remove()
 
 
 class OwnPages:
@@ -143,6 +152,8 @@ class Staging:
         wishes = wanted.wishes if isinstance(wanted, Put) else NO_WISHES
         try:
             kept_by = keeper_of(wanted, keeper)
+            if kept_by is not None:
+                kept_by.make_room(folder, wanted.name)
             base = kept_by.stage(folder, wanted.name) if kept_by else stage_of(folder, wanted.name)
             done = base.with_suffix(".done")
             target: TargetFile
@@ -174,6 +185,7 @@ class Staging:
                     unchanged_root=since.root if since and not since.changes else None,
                 )
                 held.callback(files.journal.close)
+                held.push(partial(_remove_if_no_space, files))
                 with suppress(OSError):
                     os.setxattr(journal_path, STAGED_NAME, wanted.name.encode())
                 opened = target.open(files)
@@ -200,6 +212,11 @@ class Staging:
                 )
             self.block_map.await_again(start, count)
         return True
+
+    @property
+    def is_resumable(self) -> bool:
+        """False for a stage that began as the previous disk: the next attempt starts from that disk again."""
+        return not self._inherits
 
     def own_pages(self, index: int) -> OwnPages | None:
         """What a block has before its new content comes; None where the stage began with nothing."""

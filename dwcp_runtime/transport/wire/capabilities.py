@@ -44,6 +44,9 @@ class Capability(IntFlag):
     """A host may ask the receiver for its next certificate."""
     LINKS = 32768
     """A bundle may give a file that is there another name."""
+    RETENTION = 65536
+    """The sender may request its retention in the names of a recovery point's files. The receiver then prunes
+    first, and reports what that retention costs."""
 
 
 ONE_FILE: Final = (
