@@ -10,6 +10,7 @@ import pytest
 import zstandard
 
 from charts_py.contract.processes.commands import HEALTH_SCRIPT, USER_ID
+from charts_py.contract.version import VERSION
 from images import architecture, archive
 from images.build import STATE, Build, last_commit
 from images.python_files import IMPORT_ALL
@@ -89,11 +90,18 @@ def test_every_module_of_the_runtime_finds_what_it_imports(consensus):
 @needs_root
 @pytest.mark.parametrize(
     "command",
-    [*(f"{each} --version" for each in ("dwcp-runtime", "dwcp", "etcd", "curl")), "etcdutl version", "ls /"],
+    ["etcd --version", "curl --version", "etcdutl version", "ls /"],
 )
 def test_the_programs_of_the_guide_and_of_the_tree_run(consensus, command):
     done = run(consensus, *command.split())
     assert (done.returncode, done.stderr) == (0, "")
+
+
+@needs_root
+@pytest.mark.parametrize("program", ["dwcp", "dwcp-runtime"])
+def test_version_in_an_image_includes_the_commit(consensus, program):
+    done = run(consensus, program, "--version")
+    assert (done.stdout, done.stderr) == (f"{program} {VERSION}\n", f"commit {last_commit().revision}\n")
 
 
 @needs_root

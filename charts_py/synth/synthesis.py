@@ -21,6 +21,7 @@ from charts_py.synth.git_folder import git_folder, with_folder
 from charts_py.synth.progress import Progress
 from charts_py.synth.run import Request, SynthResult
 from charts_py.synth.tree import Tree, build_tree
+from charts_py.tree import generator_version
 from charts_py.tree.checks.severity import warning_lines
 from charts_py.tree.checks.waivers import ending
 from charts_py.tree.finding import Finding
@@ -30,6 +31,8 @@ from charts_py.tree.remarks import images, of_images, of_policies
 
 
 def synthesise(request: Request, progress: Progress, wait_for_cdk8s: Callable[[], None]) -> SynthResult:
+    # First, because the fleet files might use keys that only the newer version knows.
+    generator_version.refuse_downgrade(request.root)
     write_cache_file(request.root / EDITOR_SCHEMA, fleet_schema_text().encode())
     fleet = request.root / "fleet"
     sources, unusable = (
@@ -89,9 +92,11 @@ def _publish(request: Request, progress: Progress, tree: Tree, outcome: SynthRes
         outcome.foreign += [f"{unit}/{path}" for path in made.foreign]
     if request.check_only:
         outcome.differences = [difference for made in plans.values() for difference in made.differences]
+        outcome.differences += generator_version.differences(request.root)
     else:
         outcome.warnings += warnings(request.root, plans.values())
         apply(request.root, list(plans.values()))
+        generator_version.record(request.root)
     if ARGOCD in every and ARGOCD not in plans and every[ARGOCD].differences:
         outcome.warnings.append(ARGOCD_KEPT)
     return plans.keys() == every.keys() and not outcome.unusable and not outcome.differences
@@ -99,7 +104,8 @@ def _publish(request: Request, progress: Progress, tree: Tree, outcome: SynthRes
 
 def _published_units(root: Path) -> set[str]:
     folder = root / GENERATED
-    environments = sorted(entry.name for entry in folder.iterdir()) if folder.is_dir() else []
+    entries = folder.iterdir() if folder.is_dir() else ()
+    environments = sorted(entry.name for entry in entries if not entry.is_file())
     return {unit for name in environments for unit in find_units(root, f"{GENERATED}/{name}")}
 
 

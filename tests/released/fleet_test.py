@@ -6,6 +6,7 @@ from fnmatch import fnmatch
 
 import pytest
 
+from charts_py.tree.generator_version import VERSION_FILE
 from tests.released.data import unpack
 from tests.repository import ROOT, Repository, differing
 
@@ -104,7 +105,7 @@ def test_the_released_lists_of_own_files_say_what_may_go_and_foreign_files_stay(
     assert repository.novacron("synth", "--check").returncode == 1
     done = repository.novacron("synth")
     assert done.returncode == 0, done.stdout + done.stderr
-    left = repository.published()
+    left = repository.published().keys() - {VERSION_FILE}
     assert {path.split("/")[1] for path in left if path.startswith("generated/")} == {"example", "staging"}
     assert [path for path in left if path.startswith("generated/staging/")] == [
         foreign.relative_to(repository.root).as_posix()
