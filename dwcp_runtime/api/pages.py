@@ -11,7 +11,8 @@ from charts_py.contract.program.terminal import line
 from dwcp_runtime.api.images import Images, Replications
 from dwcp_runtime.api.recovery import Drill, Machine, Recovery
 from dwcp_runtime.api.region_now import Agents, Consensus, Link, RegionNow, Transfers
-from dwcp_runtime.api.vms import Point, Vm, Vms, VmWithPoints
+from dwcp_runtime.api.vms import Capacity, Point, Retention, Vm, Vms, VmWithPoints
+from dwcp_runtime.machines.recovery_points.capacity import RetentionCost
 
 _UNKNOWN: Final = "-"
 _TIMES: Final = ((1, "s"), (60, "min"), (3600, "h"), (86400, "days"))
@@ -140,7 +141,10 @@ def vms(found: Vms) -> str:
         for each in found.vms
     ]
     lines = [f"VMs: {len(found.vms)}{' and more' if found.next else ''}"]
-    lines += _table(("NAME", "LATEST RECOVERY POINT", "AGE", "QUIESCED", "SOURCE", "REGION", "NOTES"), rows)
+    lines += _table(
+        ("NAME", "LATEST RECOVERY POINT", "AGE", "TARGET RPO", "QUIESCED", "SOURCE", "REGION", "NOTES"), rows
+    )
+    lines += _capacity(found.capacity)
     if found.next:
         lines.append(f"Next page: GET {http_paths.API_VMS}?after={quote(found.next, safe='')}")
     if found.drill is not None:
@@ -188,8 +192,22 @@ def _sender(found: Vm) -> str | None:
 def _newest(found: Vm) -> tuple[str | None, ...]:
     newest = found.newest
     if newest is None:
-        return None, None, None
-    return f"{newest.instant:{_WHEN}}", duration(newest.age), _frozen(newest)
+        return None, None, None, None
+    return f"{newest.instant:{_WHEN}}", duration(newest.age), _target_rpo(newest), _frozen(newest)
+
+
+def _target_rpo(newest: Point) -> str | None:
+    return None if newest.every is None or newest.stopped else duration(newest.every)
+
+
+def _capacity(capacity: Capacity | None) -> Iterator[str]:
+    if capacity is not None:
+        yield f"Replica store: {_size(capacity.used)} used, {_size(capacity.free)} free"
+
+
+def retention_summary(retention: Retention) -> str:
+    cost = RetentionCost(retention.point_bytes, retention.keep, retention.history, retention.available_bytes)
+    return cost.describe(_size)
 
 
 def vm(found: VmWithPoints) -> str:
@@ -197,7 +215,12 @@ def vm(found: VmWithPoints) -> str:
     copies = (
         "no recovery point" if newest is None else f"the latest recovery point is {duration(newest.age)} old"
     )
+    if newest is not None and (target := _target_rpo(newest)):
+        copies += f" (target RPO: {target})"
     lines = [f"{found.name} in {found.region}: {copies}", *remarks(found)]
+    if found.retention is not None and found.retention.fits:
+        lines.append(found.retention.summary)
+    lines += _capacity(found.capacity)
     lines += [f"damaged: {point}: {why}" for point, why in found.damaged.items()]
     rows = [
         (
@@ -240,6 +263,10 @@ def remarks(found: Vm) -> Iterator[str]:
         yield f"encrypted on the source host but NOT encrypted here: {', '.join(encrypted)}"
     if found.newest is not None and found.newest.left_out:
         yield f"disks that are not replicated: {', '.join(found.newest.left_out)}"
+    if found.newest is not None and found.newest.stopped and taken is None:
+        yield "stopped on its host, so no further recovery point is due"
+    if found.retention is not None and not found.retention.fits:
+        yield found.retention.summary
     if found.why:
         yield found.why
 

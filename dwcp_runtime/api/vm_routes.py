@@ -50,7 +50,7 @@ def add(routes: Routes, store: Store, region: str) -> None:
         _, told = await store.ask("GET", http_paths.DWCP_POINTS, Stored, query={"after": query.after})
         listed = tuple(_told(each, region) for each in told.machines[:MOST_LISTED])
         following = listed[-1].name if len(told.machines) > MOST_LISTED else None
-        found = Vms(vms=listed, next=following, drill=told.drill)
+        found = Vms(vms=listed, next=following, capacity=told.capacity, drill=told.drill)
         return Forms(found, pages.vms(found)).wanted(request)
 
     @routes.add("GET", _ONE, Answer(of=VmWithPoints, kinds=(TEXT,)))
@@ -155,6 +155,11 @@ def add(routes: Routes, store: Store, region: str) -> None:
 def _told(found: _Vm, region: str) -> _Vm:
     """With what the store doesn't say of it."""
     page = "vm-copy-missing" if found.newest is None else "vm-copy-late" if found.why else None
+    if (retention := found.retention) is not None:
+        summary = pages.retention_summary(retention)
+        found = structs.replace(found, retention=structs.replace(retention, summary=summary))
+        if page is None and not retention.fits:
+            page = "volume-space"
     return structs.replace(
         found,
         region=region,

@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 from dataclasses import replace
+from unittest.mock import ANY
 from urllib.parse import quote
 
 import pytest
@@ -35,7 +36,7 @@ async def curl(place, path, *words, folder=None):
 
 
 async def test_machines_are_listed_for_programs_and_for_people(place, store):
-    assert (await place.ask("/v1/vms"))[2] == {"vms": [], "next": None, "drill": None}
+    assert (await place.ask("/v1/vms"))[2] == {"vms": [], "next": None, "capacity": ANY, "drill": None}
     store.seal(vm="db 1", frozen=False, not_frozen_why="no agent answers", every_seconds=None)
     store.seal(vm="web-1", every_seconds=60)
     store.bring(vm="new")
@@ -58,7 +59,7 @@ async def test_machines_are_listed_for_programs_and_for_people(place, store):
     head, columns, *rows = page.splitlines()
     assert head == "VMs: 3"
     assert columns.split("  ")[1:3] == ["NAME", " LATEST RECOVERY POINT"]
-    assert rows[1].split()[:6] == ["new", "-", "-", "-", "-", "lab-1"]
+    assert rows[1].split()[:7] == ["new", "-", "-", "-", "-", "-", "lab-1"]
 
 
 async def test_two_machines_of_one_name_are_shown_and_started_as_two(place, store):

@@ -34,7 +34,7 @@ class Point(Struct, frozen=True, kw_only=True):
     instant: Time
     """When the snapshot was taken, by the source host's clock."""
     age: float
-    """Seconds since the snapshot was taken."""
+    """Seconds since the snapshot was taken. For the latest recovery point, this is the actual RPO."""
     arrived: Time
     """When the recovery point became complete in this region."""
     host: str
@@ -45,7 +45,7 @@ class Point(Struct, frozen=True, kw_only=True):
     """True if the guest file systems were quiesced. Otherwise, the recovery point is crash-consistent."""
     not_frozen_why: str | None
     every: int | None
-    """The replication interval in seconds. Null if the host did not report one."""
+    """The replication interval in seconds, which is the target RPO. Null if the host did not report one."""
     keep: int
     """The number of most recent recovery points to keep."""
     late: bool
@@ -55,6 +55,8 @@ class Point(Struct, frozen=True, kw_only=True):
     """Additional VM state in the recovery point: `nvram` (UEFI variables) and `tpm` (TPM state)."""
     left_out: tuple[str, ...] = ()
     """The VM's disks that are not in this recovery point."""
+    stopped: bool = False
+    """True if the VM was shut off. No further recovery point is due until it runs again."""
 
 
 class PointWithRecord(Point, frozen=True, kw_only=True):
@@ -72,6 +74,31 @@ class Takeover(Struct, frozen=True, kw_only=True):
     """The name of the token that committed the failover."""
     point: str
     """The recovery point from which the VM was started."""
+
+
+class Capacity(Struct, frozen=True, kw_only=True):
+    """The space on the replica store's volume, in bytes."""
+
+    used: int
+    free: int
+
+
+class Retention(Struct, frozen=True, kw_only=True):
+    """An upper bound for the space that a VM's recovery points need on a file system without reflinks."""
+
+    point_bytes: int
+    """The space that the latest recovery point takes."""
+    keep: int
+    """The number of recovery points that the source host asks for."""
+    history: int
+    """The number of additional recovery points that the replica store's retention policy can keep."""
+    required_bytes: int
+    """The space for all of them, and for the one that is arriving."""
+    available_bytes: int
+    """The free space, plus the space that this VM takes now. Other VMs can grow into it too."""
+    fits: bool
+    summary: str = ""
+    """The same in one sentence, with a remedy if the retention does not fit."""
 
 
 class Vm(Struct, frozen=True, kw_only=True):
@@ -100,10 +127,12 @@ class Vm(Struct, frozen=True, kw_only=True):
     problem: str | None = None
     """What is wrong with the VM's stored data, such as an unreadable record. `why` includes it. Other VMs are
     not affected."""
+    retention: Retention | None = None
+    """What retention will cost. Null if the file system has reflinks, or if no recovery point is due."""
     remarks: tuple[str, ...] = ()
     """Notes for operators, one sentence each. They include `why`."""
     runbook: str | None = None
-    """The URL of the runbook for the VM's problem. Null if the latest recovery point is not overdue."""
+    """The URL of the runbook for the VM's problem. Null if it has none."""
 
 
 class VmWithPoints(Vm, frozen=True, kw_only=True):
@@ -113,12 +142,15 @@ class VmWithPoints(Vm, frozen=True, kw_only=True):
     """All recovery points in order of arrival, including diverged ones."""
     damaged: Mapping[str, str]
     """The damaged recovery points, each with the reason. They cannot be used for a failover."""
+    capacity: Capacity | None = None
+    """The space on the replica store's volume. Null if it is unknown."""
     drill: Drill | None = None
     """The last test failover of all VMs. Null if none has run."""
 
 
 class Stored(Struct, frozen=True, kw_only=True):
     machines: tuple[Vm, ...]
+    capacity: Capacity | None = None
     drill: Drill | None = None
 
 
@@ -128,6 +160,8 @@ class Vms(Struct, frozen=True, kw_only=True):
     vms: tuple[Vm, ...]
     next: str | None
     """The value to pass as `after` to get the next page. Null on the last page."""
+    capacity: Capacity | None = None
+    """The space on the replica store's volume. Null if it is unknown."""
     drill: Drill | None = None
     """The last test failover of all VMs. Null if none has run."""
 

@@ -40,7 +40,14 @@ from dwcp_runtime.machines.recovery_points.reason import Coming, double
 from dwcp_runtime.machines.recovery_points.record import Disk, PointsError
 from dwcp_runtime.machines.recovery_points.seal import use
 from dwcp_runtime.machines.recovery_points.thin_disk import ThinDisk
-from dwcp_runtime.node_agent import confinement, disk_checksums, file_response, thin_disks, told_copies
+from dwcp_runtime.node_agent import (
+    capacity_report,
+    confinement,
+    disk_checksums,
+    file_response,
+    thin_disks,
+    told_copies,
+)
 from dwcp_runtime.node_agent.copy_watch import coming_points
 from dwcp_runtime.node_agent.disk_checksums import DiskChecksums, Reading
 from dwcp_runtime.node_agent.peers import Peers
@@ -126,14 +133,16 @@ class PointRoutes:
         coming = coming_points(self._transfers())
         found = await asyncio.to_thread(self._machines, request.query.get("after", ""), coming)
         held = await asyncio.to_thread(told_copies.drill, self._folder)
-        return web.json_response({"machines": found} | ({"drill": held} if held else {}))
+        capacity = await asyncio.to_thread(capacity_report.capacity, self._folder)
+        return web.json_response({"machines": found} | capacity | ({"drill": held} if held else {}))
 
     def _machines(self, after: str, coming: dict[str, Coming]) -> list[dict[str, Any]]:
         now = datetime.now(UTC)
         known = marks.read_all(self._folder)
 
         def describe(each: Machine) -> dict[str, Any]:
-            return told_copies.machine(each, coming.get(each.vm), self._double(each, known), now)
+            summary = told_copies.machine(each, coming.get(each.vm), self._double(each, known), now)
+            return summary | capacity_report.retention(self._folder, each)
 
         return list(islice(self._entries(describe, after), MOST_LISTED))
 
@@ -149,13 +158,14 @@ class PointRoutes:
 
         def describe(found: Machine) -> dict[str, Any]:
             summary = told_copies.machine(found, coming, self._double(found, known), now)
-            return summary | told_copies.points(found, now)
+            return summary | told_copies.points(found, now) | capacity_report.retention(self._folder, found)
 
         described = await asyncio.to_thread(confinement.entry, self._folder, vm, describe)
         if described is None:
             raise _no_such_vm(vm)
         held = await asyncio.to_thread(told_copies.drill, self._folder)
-        return web.json_response(described | ({"drill": held} if held else {}))
+        capacity = await asyncio.to_thread(capacity_report.capacity, self._folder)
+        return web.json_response(described | capacity | ({"drill": held} if held else {}))
 
     async def _forget(self, request: web.Request) -> web.Response:
         """Forgets it: 204, or 409 while a copy is on its way."""

@@ -36,7 +36,7 @@ async def test_a_machine_whose_first_copy_is_on_its_way_is_listed_and_stays_know
     _, told = await place.ask("GET", "/points/web-1")
     assert told["why"] == "the last sync failed: the disk is full"
     assert (await place.ask("DELETE", "/points/web-1"))[0] == 204
-    assert await place.ask("GET", "/points") == (200, {"machines": []})
+    assert (await place.ask("GET", "/points"))[1]["machines"] == []
 
 
 @pytest.fixture

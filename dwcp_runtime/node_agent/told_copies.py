@@ -88,6 +88,7 @@ def point(found: Point, now: datetime) -> dict[str, Any]:
         "every": record.every_seconds,
         "keep": record.keep,
         "late": found.late,
+        "stopped": record.stopped,
         "disks": [
             {
                 "name": disk.name,

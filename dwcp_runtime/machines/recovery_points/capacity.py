@@ -86,9 +86,10 @@ def volume_usage(directory: Path) -> VolumeUsage:
     return VolumeUsage(used=usage.used, free=usage.free)
 
 
-def require_space(directory: Path, needed: int) -> None:
-    """Raise ENOSPC before a copy that cannot fit fills the volume and makes other transfers fail too."""
-    if needed > volume_usage(directory).free:
+def require_space(file: int, needed: int) -> None:
+    """Raise ENOSPC before a copy into the open `file` fills the volume and makes other transfers fail too."""
+    volume = os.fstatvfs(file)
+    if needed > volume.f_bavail * volume.f_frsize:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
 

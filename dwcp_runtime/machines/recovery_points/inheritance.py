@@ -13,6 +13,7 @@ from dwcp_runtime.encoding.block_digest import digest, zero_digest
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.encoding.file_blocks import next_stored, read_into
 from dwcp_runtime.encoding.page_buffer import page_buffer
+from dwcp_runtime.machines.recovery_points.capacity import require_space
 from dwcp_runtime.machines.recovery_points.folder import PreviousDisk
 from dwcp_runtime.machines.recovery_points.shared_blocks import share, unshare_by_block
 from dwcp_runtime.process import logs
@@ -48,6 +49,9 @@ def inherit(
         unshare_by_block(file)
         _deallocate(file, zero_runs, previous)
         return previous.digests
+    data_blocks = previous.digests.count - sum(count for _, count in zero_runs)
+    # The smaller estimate: blocks may be mostly holes, and earlier releases allocated blocks of zeros.
+    require_space(file, min(os.fstat(source).st_blocks * 512, data_blocks * previous.block_size))
     digests, buffer, damaged = previous.digests.copy(), page_buffer(previous.block_size), 0
     for index in _blocks_outside(zero_runs, digests.count):
         on_progress(index)

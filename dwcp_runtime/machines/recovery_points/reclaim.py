@@ -55,7 +55,8 @@ def recover_from_full_volume(folder: Path, vm: str) -> None:
             _remove_partial_data(folder, vm)
     for other in handles(folder):
         if other != vm:
-            with suppress(OSError):
+            # Any error: one VM's unreadable data must not keep the store full for the others.
+            with suppress(Exception):
                 apply_retention(folder, other)
 
 
