@@ -23,6 +23,7 @@ regions:
         requests: {cpu: 50m, memory: 128Mi}
         limits: {memory: 2Gi}
     store:
+      fileSystem: xfs
       resources:
         requests: {cpu: 50m, memory: 128Mi}
         limits: {memory: 2Gi}

@@ -119,3 +119,6 @@ regions:
       dwcpEndpoint: dwcp.ap-southeast-1.novacron.example:8888
     dns:
       shared: {host: api.novacron.example, healthCheck: 0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c03}
+
+# The replica stores above keep the default, ext4, because a deployed volume cannot change its StorageClass.
+# In a new region, set `store: {fileSystem: xfs}`, so that recovery points share unchanged blocks.

@@ -35,3 +35,6 @@ regions:
       crossRegion: {name: novacron-backups-staging-eu, region: eu-west-1}
     monitoring:
       prometheus: true
+
+# The replica stores above keep the default, ext4, because a deployed volume cannot change its StorageClass.
+# In a new region, set `store: {fileSystem: xfs}`, so that recovery points share unchanged blocks.

@@ -29,6 +29,8 @@ defaults:
     resources:
       requests: {cpu: 50m, memory: 128Mi}
       limits: {memory: 2Gi}
+  # With XFS, recovery points share unchanged blocks. You cannot change this after the volume is created.
+  store: {fileSystem: xfs}
   dwcp:
     # The number of etcd members per region. Use 3 to survive the loss of one member.
     acp: {nodes: 1}

@@ -45,7 +45,7 @@ def test_the_worst_machines_come_first_with_what_holds_them_up(site, tab):
 def test_the_age_of_a_copy_counts_on_and_a_new_copy_appears_by_itself(site, tab):
     site.copy("counting", minutes=0.2)
     sign_in(tab, site.url, site.token())
-    age = row(tab, "counting").locator("time")
+    age = row(tab, "counting").locator("time").first
     first = int(age.inner_text().removesuffix(" s"))
     expect(age).to_have_text(f"{first + 2} s")
     row(tab, "counting").get_by_role("link").focus()
@@ -174,6 +174,42 @@ def test_old_figures_are_shown_as_old_while_the_api_is_away(site, tab):
     expect_health(tab, "is (un)?healthy")
 
 
+def test_list_shows_capacity_and_the_target_rpo_next_to_the_actual_one(site, tab):
+    site.copy("rpo-running", minutes=3, every=300)
+    site.copy("rpo-stopped", minutes=600, every=300, stopped=True)
+    sign_in(tab, site.url, site.token())
+    cells = row(tab, "rpo-running").get_by_role("cell")
+    expect(cells).to_contain_text(["rpo-running", "3 min", "5 min", re.compile("ago$|not yet")])
+    expect(row(tab, "rpo-stopped")).to_contain_text("Stopped on its host")
+    expect(row(tab, "rpo-stopped")).not_to_have_class("trouble")
+    expect(tab.locator("#vms .capacity")).to_have_text(re.compile(r"Replica store: .+B used, .+B free"))
+    row(tab, "rpo-running").get_by_role("link").click()
+    expect(tab.locator("#rpo")).to_have_text("Actual RPO: 3 min. Target RPO: 5 min.")
+
+
+def test_vm_with_an_unreadable_record_counts_as_a_problem(site, tab):
+    (site.copy("unreadable", minutes=2) / "sealed.json").write_text("{")
+    site.copy("unreadable")
+    sign_in(tab, site.url, site.token())
+    tab.get_by_label("Show").select_option("With problems")
+    expect(row(tab, "unreadable")).to_contain_text("cannot be read")
+    expect(row(tab, "unreadable")).to_have_class("trouble")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("response", [{"status": 502, "json": {"error": "no"}}, {"body": '{"vms": ['}])
+def test_region_is_not_called_healthy_while_the_vm_list_fails(site, tab, response):
+    tab.route("**/v1/region", lambda route: route.fulfill(json=route.fetch().json() | {"problems": []}))
+    tab.route("**/v1/vms", lambda route: route.fulfill(**response))
+    sign_in(tab, site.url, site.token())
+    expect_health(tab, "is unable to list its VMs")
+    tab.unroute("**/v1/vms")
+    expect_health(tab, "is healthy")
+    tab.route("**/v1/vms", lambda route: route.fulfill(**response))
+    expect_health(tab, "is unable to list its VMs")
+    tab.unroute_all(behavior="ignoreErrors")
+
+
 def test_a_name_stays_text_whatever_it_is(site, tab):
     name = "<img src=x onerror=alert(1)>"
     site.copy(name, host="<b>host</b>", frozen=False, not_frozen_why="<script>alert(1)</script>")
@@ -193,6 +229,9 @@ def test_a_telephone_shows_all_without_a_way_to_the_side(site, tab):
         tab.goto(f"{site.url}{place}")
         expect(tab.locator("main:visible .told").first).to_be_visible()
         assert tab.evaluate("document.documentElement.scrollWidth") <= 360, place
+        assert tab.locator("header").bounding_box()["height"] < 110, "the header has more than two rows"
+        lines = "spans => Math.max(...spans.map(span => span.getClientRects().length))"
+        assert tab.locator(".timestamp").evaluate_all(lines) == 1, place
 
 
 @pytest.mark.slow

@@ -39,10 +39,11 @@ async function ask(path) {
   const answer = await fetch(path, { headers, signal, cache: "no-store" }).catch(() => null);
   if (!answer) throw new Error("The API is unreachable.");
   // A gateway on the way has words of its own.
-  const told = await answer.json().catch(() => ({}));
+  const told = await answer.json().catch(() => null);
+  if (answer.ok && !told) throw new Error("The API's response is incomplete or not JSON.");
   if (!answer.ok) {
-    const error = told.error ?? `the request failed with HTTP ${answer.status}`;
-    const why = sentence(error) + (told.allowed ? ` Allowed: ${told.allowed}.` : "");
+    const error = told?.error ?? `the request failed with HTTP ${answer.status}`;
+    const why = sentence(error) + (told?.allowed ? ` Allowed: ${told.allowed}.` : "");
     if (answer.status === 401) leave(why);
     throw new Error(why);
   }
@@ -121,6 +122,17 @@ function say(node, text) {
   if (node.textContent !== text) node.textContent = text;
 }
 
+const TIMESTAMP = /(\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:Z| UTC))?)/;
+
+/** Split `text` into nodes so that no line break falls inside a date or a timestamp. */
+const unbroken = (text) =>
+  text.split(TIMESTAMP).map((part, at) => (at % 2 ? make("span", { className: "timestamp" }, part) : part));
+
+/** Like `say`, for text that may contain timestamps. */
+function sayUnbroken(node, text) {
+  if (node.textContent !== text) node.replaceChildren(...unbroken(text));
+}
+
 function make(tag, properties, ...inside) {
   const made = Object.assign(document.createElement(tag), properties);
   made.append(...inside.filter(Boolean));
@@ -142,7 +154,7 @@ const age = (instant) =>
 const prose = (text) =>
   sentence(text)
     .split("`")
-    .map((part, at) => (at % 2 ? make("code", {}, part) : part));
+    .flatMap((part, at) => (at % 2 ? make("code", {}, part) : unbroken(part)));
 const lines = (...texts) => texts.filter(Boolean).map((text) => make("div", {}, ...prose(text)));
 const runbook = (url) => url && make("a", { href: url, target: "_blank", rel: "noreferrer" }, "Runbook");
 
@@ -209,16 +221,29 @@ function tick() {
   }
   const { region, problems = [] } = figures.region?.told ?? { region: "NovaCron" };
   document.title = said.size ? `(?) ${region}` : problems.length ? `(${problems.length}) ${region}` : region;
+  if ($("health")) {
+    const state = health(figures);
+    say($("health"), state);
+    $("health").className = state === "healthy" ? "well" : "bad";
+  }
+}
+
+/** The state for the heading; empty while it is loading. A region is healthy only if it can list its VMs. */
+function health({ region, vms }) {
+  if (!region?.told) return "";
+  if (region.told.problems.length) return "unhealthy";
+  // If both requests have failed since the same poll, the heading describes that poll in the past tense.
+  const listIsCurrent = vms?.told && region.asked - vms.asked < (vms.error ? LOOK / 2 : OLD);
+  if (listIsCurrent) return "healthy";
+  return vms?.error ? "unable to list its VMs" : "";
 }
 
 function showRegion({ region, environment, seen_at, problems, runbooks, links, consensus }) {
   $("leave").hidden = !token();
   say($("who"), [token()?.split(".")[1], role, until && `until ${until}`].filter(Boolean).join(", "));
   say($("region"), `${region} in ${environment}`);
-  say($("as-of"), `As of ${moment(seen_at)}`);
+  sayUnbroken($("as-of"), `As of ${moment(seen_at)}`);
   say($("named"), region);
-  say($("health"), problems.length ? "unhealthy" : "healthy");
-  $("health").className = problems.length ? "bad" : "well";
   list("problems", problems, (text) => runbook(runbooks[text]));
   rows("links", links, (each) => [
     each.region,
@@ -247,7 +272,10 @@ function showRegion({ region, environment, seen_at, problems, runbooks, links, c
 const from = (vm) => vm.owner ?? vm.newest?.host ?? "–";
 const born = (vm) => (vm.newest ? Date.parse(vm.newest.instant) : 0);
 const remarkable = (vm) => vm.remarks.length > 0 || !vm.newest.frozen;
-const rank = (vm) => [!vm.newest, vm.runbook, !vm.newest || remarkable(vm), true].findIndex(Boolean);
+const hasProblem = (vm) => Boolean(vm.runbook || vm.problem || vm.damaged_points);
+const targetRpo = ({ newest }) => (newest?.stopped ? "stopped" : newest?.every ? duration(newest.every) : "–");
+const verified = (item) => (item.verified ? [age(item.verified), " ago"] : "not yet");
+const rank = (vm) => [!vm.newest, hasProblem(vm), !vm.newest || remarkable(vm), true].findIndex(Boolean);
 const byName = (one, other) => one.name.localeCompare(other.name, "en", { numeric: true });
 const ORDERS = {
   worst: (one, other) => rank(one) - rank(other) || born(one) - born(other),
@@ -257,12 +285,12 @@ const ORDERS = {
 };
 const CHOICES = {
   all: () => true,
-  look: (vm) => vm.runbook,
+  look: hasProblem,
   unfrozen: (vm) => vm.newest && !vm.newest.frozen,
   here: (vm) => vm.takeover,
 };
 
-function showMachines({ vms, drill }) {
+function showMachines({ vms, capacity, drill }) {
   const { words, only, order } = Object.fromEntries(new FormData($("choice")));
   const about = (vm) => [vm.name, vm.called, vm.uuid, from(vm), ...vm.remarks].join("\n").toLowerCase();
   const chosen = vms.filter((vm) => CHOICES[only](vm) && about(vm).includes(words.trim().toLowerCase()));
@@ -271,21 +299,34 @@ function showMachines({ vms, drill }) {
   say($("count"), `VMs: ${some < vms.length ? `${some} of ` : ""}${vms.length} (${bad} with problems)`);
   rows("list", chosen, (vm) => [
     vm.name,
-    vm.runbook,
+    hasProblem(vm),
     make("a", { href: `#${new URLSearchParams({ vm: vm.name })}` }, vm.name),
     vm.newest ? age(vm.newest.instant) : "none",
+    targetRpo(vm),
+    vm.newest ? verified(vm) : "–",
     { true: "yes", false: "no" }[vm.newest?.frozen] ?? "–",
     from(vm),
     [...lines(...vm.remarks), runbook(vm.runbook)],
   ]);
+  showCapacity($("vms"), capacity);
   showDrill(drill);
+}
+
+/** `capacity` is null if the replica store is of an older version. */
+function showCapacity(main, capacity) {
+  const line = main.querySelector(".capacity");
+  line.hidden = !capacity;
+  if (!capacity) return;
+  const [meter, text] = line.children;
+  meter.value = capacity.used / Math.max(1, capacity.used + capacity.free);
+  say(text, `Replica store: ${size(capacity.used)} used, ${size(capacity.free)} free`);
 }
 
 function showDrill(last) {
   const ended = last
     ? `${last.answered} of ${last.machines} VMs booted, ${moment(last.at)}`
     : "none yet";
-  for (const each of all(".drill")) say(each, `Last test failover: ${ended}.`);
+  for (const each of all(".drill")) sayUnbroken(each, `Last test failover: ${ended}.`);
 }
 
 /* One machine, and how it is started here */
@@ -297,7 +338,7 @@ function prepare(name) {
   if (opened === name) return;
   opened = name;
   say($("name"), name);
-  for (const id of ["remarks", "copies", "damaged"]) $(id).replaceChildren();
+  for (const id of ["rpo", "remarks", "retention", "copies", "damaged"]) $(id).replaceChildren();
   $("start").reset();
   $("start").hidden = true;
   withdraw();
@@ -305,18 +346,25 @@ function prepare(name) {
 
 function showMachine(vm) {
   showDrill(vm.drill);
-  list("remarks", vm.remarks, (text) => text === vm.why && runbook(vm.runbook));
+  showCapacity($("vm"), vm.capacity);
+  const target = vm.newest?.every && !vm.newest.stopped && `. Target RPO: ${targetRpo(vm)}`;
+  fill($("rpo"), vm.newest ? [["rpo", make("span", {}, "Actual RPO: ", age(vm.newest.instant), target, ".")]] : []);
+  // A retention that does not fit is among the remarks.
+  say($("retention"), vm.retention?.fits ? sentence(vm.retention.summary) : "");
+  list("remarks", vm.remarks, (text) => text === (vm.why ?? vm.retention?.summary) && runbook(vm.runbook));
   const copies = vm.points.toReversed();
   rows("copies", copies, (each) => [
     each.point,
     false,
-    moment(each.instant),
+    unbroken(moment(each.instant)),
     age(each.instant),
+    verified(each),
     each.frozen ? "yes" : "no",
     size(each.disks.reduce((sum, disk) => sum + disk.size, 0)),
     each.host,
     lines(
       each.late && "diverged (sent by the old source)",
+      each.stopped && "the VM was stopped",
       each.left_out.length > 0 && `excludes ${each.left_out.join(", ")}`,
       !each.frozen && each.not_frozen_why,
     ),
@@ -365,7 +413,7 @@ async function showStart(event) {
     ...told.lost.map((each) => `not restored: ${each}`),
   ]);
   say($("commands"), told.commands);
-  say($("until"), moment(told.until));
+  sayUnbroken($("until"), moment(told.until));
   $("recipe").hidden = false;
 }
 
@@ -410,7 +458,7 @@ function showSchedules({ schedules }) {
     each.last?.state ?? "–",
     `to ${each.region}`,
     duration(each.every),
-    moment(each.next),
+    unbroken(moment(each.next)),
     lines(each.last?.error),
   ]);
 }
