@@ -153,6 +153,14 @@ MISTAKES = {
         "api.signOn.admins[1]: must be a group name without commas"
     ),
     "regions: [{name: a, api: {signOn: {proxy: sso, readers: ['']}}}]": "readers[0]: must be a group name",
+    "regions: [{name: a, store: {hosts: [{name: novacron-api}]}}]": "hosts[0].name: this name is reserved",
+    "regions: [{name: a, store: {hosts: [{name: a.lab.consensus.novacron.io}]}}]": "this name is reserved",
+    "regions: [{name: a, store: {hosts: [{name: x.novacron-consensus-headless.novacron.svc}]}}]": (
+        "this name is reserved"
+    ),
+    "regions: [{name: a, store: {hosts: [{name: novacron-api.example}, {name: novacron-api.example}]}}]": (
+        "hosts[1].name: store.hosts[0] already has this name"
+    ),
     # additions that would break what is there
     "regions: [{name: a, labels: {app: x}}]": "labels.app: this key is reserved for NovaCron; use a",
     "regions: [{name: a, labels: {team a: x}}]": "not a valid label or annotation key",

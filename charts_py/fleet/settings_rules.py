@@ -10,6 +10,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from charts_py.contract import labels, names
+from charts_py.contract.access.certificates import is_reserved
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.processes.agent_memory import needed
 from charts_py.contract.processes.commands import POD_NAME_VARIABLE, POD_NAMESPACE_VARIABLE
@@ -100,6 +101,7 @@ def _between_systems(settings: FleetSettings) -> Iterator[Finding]:
     yield from _monitoring(settings)
     yield from _database_parameters(settings)
     yield from _sign_on_groups(settings)
+    yield from _host_names(settings)
     if settings.nodes is not None:
         yield from _nodes(settings, settings.nodes)
     if settings.dashboards and not settings.monitoring.prometheus:
@@ -146,6 +148,19 @@ def _sign_on_groups(settings: FleetSettings) -> Iterator[Finding]:
                     "DNs. Do not shorten a DN to its CN, which would also match other groups with that CN"
                 )
                 yield Finding(("api", "signOn", key, position), message)
+
+
+def _host_names(settings: FleetSettings) -> Iterator[Finding]:
+    """A host gets a certificate for its name from the CA that the platform's components trust."""
+    first: dict[str, int] = {}
+    for position, host in enumerate(settings.store.hosts):
+        path: Path = ("store", "hosts", position, "name")
+        if is_reserved(host.name):
+            yield Finding(path, "this name is reserved for a NovaCron component; use the host's own DNS name")
+        elif first.setdefault(host.name, position) != position:
+            yield Finding(
+                path, f"store.hosts[{first[host.name]}] already has this name; merge the two entries"
+            )
 
 
 def _keys(path: Path, additions: Additions | PodAdditions) -> Iterator[Finding]:

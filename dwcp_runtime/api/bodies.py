@@ -106,13 +106,14 @@ def _weight(parameters: list[str]) -> float:
 async def read(request: web.BaseRequest, of: type[_Body]) -> _Body:
     """What the body says; an empty one says nothing. Raises HttpError. `Content-Type` may say anything: few
     people set it."""
+    if (request.content_length or 0) > MOST_BYTES:
+        raise _too_large()
     await _go_on(request)
     try:
         async with asyncio.timeout(SECONDS):
             body = await request.read()
     except web.HTTPRequestEntityTooLarge:
-        words, allowed = "the request body is too large", f"at most {MOST_BYTES} bytes"
-        raise HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, words, allowed) from None
+        raise _too_large() from None
     except _GONE:
         allowed = f"a body that arrives within {SECONDS:g} s"
         raise HttpError(
@@ -129,6 +130,12 @@ async def read(request: web.BaseRequest, of: type[_Body]) -> _Body:
             for each in msgspec.structs.fields(of)
         )
         raise HttpError(HTTPStatus.BAD_REQUEST, str(error), f"a JSON object with {shown}") from None
+
+
+def _too_large() -> HttpError:
+    return HttpError(
+        HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "the request body is too large", f"at most {MOST_BYTES} bytes"
+    )
 
 
 def _time(said: Any) -> Any:

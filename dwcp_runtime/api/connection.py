@@ -1,11 +1,17 @@
 """aiohttp's connection with the bounds that it leaves to a proxy in front: how long a request may take to say
-what it wants, how long its head may be, and how many connections there may be."""
+what it wants, how long its head may be, and how many connections there may be.
+
+aiohttp has no public hook between the first byte of a request and its handler. `Connection` therefore reads
+`_request_count`, `_request_in_progress` and `_task_handler`, and `pyproject.toml` allows only the minor
+version of aiohttp with which `connection_test.py` checks them.
+"""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
+from itertools import chain
 from typing import Any, Final
 
 from aiohttp import StreamReader, web
@@ -111,13 +117,10 @@ class Connection(web.RequestHandler):
     ) -> web.StreamResponse:
         """Called for what is no HTTP."""
         is_long = isinstance(exc, LineTooLong) or self._is_long
-        answer = problem.answer(_TOO_LONG if is_long else _NO_HTTP)
-        answer.headers["Server"] = RUNTIME
-        answer.force_close()
-        return answer
+        return _final_response(_TOO_LONG if is_long else _NO_HTTP)
 
     def _wait_for_head(self) -> None:
-        self._deadline = self._loop.call_later(HEAD_SECONDS, self.force_close)
+        self._deadline = asyncio.get_running_loop().call_later(HEAD_SECONDS, self.force_close)
 
     def _stop_waiting(self) -> None:
         if self._deadline is not None:
@@ -129,9 +132,16 @@ class Server(web.Server):
     """Its connections. `answer` gets each request."""
 
     def __init__(self, answer: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]) -> None:
-        super().__init__(
-            answer,
-            request_factory=self._begun,
+        super().__init__(self._check_head, request_factory=self._begun)
+        self._answer = answer
+        self._event_loop = asyncio.get_running_loop()
+        self.strangers: dict[Connection, None] = {}
+        """Those whose clients have shown no token yet, the oldest first."""
+
+    def __call__(self) -> Connection:
+        made = Connection(
+            self,
+            loop=self._event_loop,
             access_log=None,
             keepalive_timeout=KEEP_SECONDS,
             lingering_time=BODY_SECONDS,
@@ -141,11 +151,6 @@ class Server(web.Server):
             # What is encoded is stored as it is.
             auto_decompress=False,
         )
-        self.strangers: dict[Connection, None] = {}
-        """Those whose clients have shown no token yet, the oldest first."""
-
-    def __call__(self) -> Connection:
-        made = Connection(self, loop=self._loop, **self._kwargs)
         if len(self.connections) >= MOST_CONNECTIONS and self.strangers:
             oldest = next(iter(self.strangers))
             oldest.let_in()
@@ -153,6 +158,17 @@ class Server(web.Server):
                 oldest.transport.abort()
         self.strangers[made] = None
         return made
+
+    async def _check_head(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Enforce the size limit on a head that arrived in one piece, and decode Latin-1 header values."""
+        fields = b"".join(chain.from_iterable(request.raw_headers))
+        if len(request.raw_path) + len(fields) + len(b": \r\n") * len(request.raw_headers) > MOST_HEAD_BYTES:
+            return _final_response(_TOO_LONG)
+        if not fields.isascii():
+            request = request.clone(
+                headers=[(name.decode("latin-1"), _header_text(value)) for name, value in request.raw_headers]
+            )
+        return await self._answer(request)
 
     def _begun(
         self,
@@ -165,4 +181,22 @@ class Server(web.Server):
         assert isinstance(connection, Connection)
         connection.begin(body)
         most = bodies.MOST_BYTES
-        return web.BaseRequest(message, body, connection, writer, task, self._loop, client_max_size=most)
+        return web.BaseRequest(
+            message, body, connection, writer, task, self._event_loop, client_max_size=most
+        )
+
+
+def _header_text(value: bytes) -> str:
+    """Decode UTF-8, or otherwise Latin-1 (RFC 9110, 5.5). aiohttp would leave unencodable surrogates."""
+    try:
+        return value.decode()
+    except UnicodeDecodeError:
+        return value.decode("latin-1")
+
+
+def _final_response(error: HttpError) -> web.Response:
+    """Refuse a request and close its connection."""
+    response = problem.answer(error)
+    response.headers["Server"] = RUNTIME
+    response.force_close()
+    return response

@@ -1,7 +1,10 @@
 import asyncio
 import json
+import tomllib
 from contextlib import asynccontextmanager
+from pathlib import Path
 
+import aiohttp
 import pytest
 from aiohttp import web
 
@@ -61,6 +64,37 @@ async def test_an_endless_head_is_refused_with_the_bound(number):
     head, _, body = answer.partition(b"\r\n\r\n")
     assert head.startswith(b"HTTP/1.0 431 ")
     assert json.loads(body)["allowed"] == "at most 32768 bytes"
+
+
+@pytest.mark.parametrize(("headers", "status"), [(30, b"200"), (60, b"431")])
+async def test_head_size_limit_applies_to_a_head_that_arrives_in_one_piece(headers, status, number):
+    fields = b"".join(b"X-%d: %s\r\n" % (each, b"x" * 1000) for each in range(headers))
+    answer = await said(number, b"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n" + fields + b"\r\n")
+    assert answer.split()[1] == status
+
+
+async def test_private_aiohttp_attributes_have_the_meaning_that_connection_relies_on():
+    seen = []
+
+    async def inspect(request):
+        handler = request.protocol
+        seen.append(
+            (handler._request_count, handler._request_in_progress, handler._task_handler is request.task)
+        )
+        return web.Response()
+
+    server, reader, writer = await begun(inspect, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n" * 2)
+    await reader.read()
+    writer.close()
+    await server.shutdown(1)
+    # The count includes the pipelined request that still waits for the handler.
+    assert seen[0] == (2, True, True)
+
+
+def test_project_allows_only_the_installed_minor_version_of_aiohttp():
+    project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())
+    major, minor = map(int, aiohttp.__version__.split(".")[:2])
+    assert f"aiohttp>={major}.{minor},<{major}.{minor + 1}" in project["project"]["dependencies"]
 
 
 async def test_what_is_no_http_gets_json_too(number):

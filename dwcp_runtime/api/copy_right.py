@@ -3,10 +3,12 @@
 It is written as a token, `novacron.NAME.copy-END-POINT-SIGNATURE`, and holds for the machine of the path that
 is asked for. Nothing is stored: the signature is made of the store's token, which every server of the region
 has, and of the line of the token that asked for it. So a right ends with either of them, and at END.
+A token that a single sign-on user requested has the user's name, in base64url, before the signature.
 """
 
 from __future__ import annotations
 
+import base64
 import hmac
 import json
 import re
@@ -30,7 +32,9 @@ _ALONE: Final = secrets.token_bytes(32)
 """For a server whose store wants no token. Its processes are forked from one that has this, and share it."""
 
 _RIGHT: Final = re.compile(
-    rf"{names.PRODUCT}\.[^.]+\.copy-(\d{{1,12}})-(\d{{8}}T\d{{6}})(\d{{3}}Z)-([0-9a-f]{{64}})"
+    rf"{names.PRODUCT}\.[^.]+\.copy-(\d{{1,12}})-(\d{{8}}T\d{{6}})(\d{{3}}Z)"
+    r"(?:-(?P<user>[\w-]+))?-(?P<signature>[0-9a-f]{64})",
+    re.ASCII,
 )
 _PARTS: Final = re.compile(rf"{http_paths.API_VMS}/([^/]+)/points/([^/]+)/[^/]+", re.DOTALL)
 _TAKEOVER: Final = re.compile(rf"{http_paths.API_VMS}/([^/]+)/takeover", re.DOTALL)
@@ -54,12 +58,16 @@ def key(store_token: Path | None) -> bytes:
         return _ALONE
 
 
-def give(signed_by: bytes, caller: Caller, vm: str, point: str, now: datetime) -> CopyRight:
-    """For `vm` as the paths call it."""
+def give(
+    signed_by: bytes, caller: Caller, vm: str, point: str, now: datetime, *, user: str | None = None
+) -> CopyRight:
+    """For `vm` as the paths call it. `user` is the person for whom `caller`, a sign-on proxy, requests it."""
+    encoded_user = base64.urlsafe_b64encode(user.encode()).decode().rstrip("=") if user else None
     end = int(now.timestamp()) + LASTS_SECONDS
-    signature = _signature(signed_by, caller.name, caller.kept, vm, point, end)
+    signature = _signature(signed_by, caller.name, caller.kept, vm, point, end, encoded_user)
     # A token has two dots.
-    token = f"{names.PRODUCT}.{caller.name}.copy-{end}-{point.replace('.', '')}-{signature}"
+    fields = filter(None, ("copy", str(end), point.replace(".", ""), encoded_user, signature))
+    token = f"{names.PRODUCT}.{caller.name}.{'-'.join(fields)}"
     return CopyRight(token=token, until=datetime.fromtimestamp(end, UTC))
 
 
@@ -87,11 +95,19 @@ def holder(
     end, point = int(found[1]), f"{found[2]}.{found[3]}"
     if asked.re is _PARTS and asked[2] != point:
         return None
-    if not hmac.compare_digest(_signature(signed_by, name, kept, asked[1], point, end), found[4]):
+    user = found["user"]
+    if not hmac.compare_digest(
+        _signature(signed_by, name, kept, asked[1], point, end, user), found["signature"]
+    ):
         return None
     if now.timestamp() >= end:
         raise EndedError
-    return Caller(name=name, kept=kept, point=point)
+    return Caller(
+        name=base64.urlsafe_b64decode(f"{user}==").decode() if user else name,
+        kept=kept,
+        point=point,
+        issued=datetime.fromtimestamp(end - LASTS_SECONDS, UTC),
+    )
 
 
 def check_point(caller: Caller, point: str | None) -> None:
@@ -104,6 +120,8 @@ def check_point(caller: Caller, point: str | None) -> None:
         )
 
 
-def _signature(signed_by: bytes, name: str, kept: Kept, vm: str, point: str, end: int) -> str:
-    what = json.dumps([names.PRODUCT, name, kept.digest.hex(), vm, point, end])
+def _signature(
+    signed_by: bytes, name: str, kept: Kept, vm: str, point: str, end: int, user: str | None
+) -> str:
+    what = json.dumps([names.PRODUCT, name, kept.digest.hex(), vm, point, end, *([user] if user else [])])
     return hmac.new(signed_by, what.encode(), "sha256").hexdigest()

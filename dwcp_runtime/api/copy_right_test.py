@@ -1,3 +1,4 @@
+import re
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -30,7 +31,7 @@ def ask(method, path, *, signed_by=KEY, known=None, after=0.0, token=RIGHT.token
     ],
 )
 def test_a_right_gets_the_disks_of_its_copy_and_says_that_it_runs(method, path):
-    assert ask(method, path) == Caller(name="ann", kept=ANN, point=POINT)
+    assert ask(method, path) == Caller(name="ann", kept=ANN, point=POINT, issued=NOW)
 
 
 @pytest.mark.parametrize(
@@ -93,3 +94,36 @@ async def test_each_server_of_a_region_honours_the_right_that_one_gave(tmp_path)
         assert (await other.ask(takeover, "POST", right, {"point": OTHER}))[0] == 403
         assert (await other.ask(takeover, "POST", right, {"point": POINT}))[2]["by"] == "ann"
         assert right.rpartition("-")[2] not in str(other.refused)
+
+
+def test_scoped_token_names_its_sign_on_user_and_the_name_is_signed():
+    disk, proxy = f"/v1/vms/web 1/points/{POINT}/vda", Caller(name="ann", kept=ANN)
+    token = give(KEY, proxy, "web 1", POINT, NOW, user="zoë.x@company.example").token
+    assert ask("GET", disk, token=token).name == "zoë.x@company.example"
+    other = give(KEY, proxy, "web 1", POINT, NOW, user="bob").token
+    for forged in (other, RIGHT.token):
+        assert ask("GET", disk, token=forged[:-64] + token[-64:]) is None
+
+
+async def test_failover_by_a_sign_on_user_s_script_is_recorded_under_that_user(place, tmp_path):
+    PointStore(tmp_path).seal(definition='["qemu-system-x86_64", "-hda", "/x"]', disks={"vda": b"data"})
+    proxy = make("sign-on", Role.ADMIN)
+    place.known["sign-on"] = parse(proxy.line)
+    user = {"X-Forwarded-Email": "ann@company.example", "X-Forwarded-Groups": "on-call"}
+    _, _, start = await place.ask("/v1/vms/web-1/start", token=proxy.token, **user)
+    token = re.search(r"RIGHT=(\S+)", start["commands"])[1]
+    _, _, committed = await place.ask("/v1/vms/web-1/takeover", "POST", token, {"point": POINT})
+    assert committed["by"] == "ann@company.example"
+
+
+@pytest.mark.parametrize(("issued_seconds_later", "status", "point"), [(-60, 409, OTHER), (60, 200, POINT)])
+async def test_script_replaces_a_failover_from_another_point_only_if_it_was_issued_later(
+    issued_seconds_later, status, point, place, tmp_path
+):
+    store, path = PointStore(tmp_path), "/v1/vms/web-1/takeover"
+    store.seal(0), store.seal(1)
+    await place.ask(path, "POST", ADMIN.token, {"point": OTHER, "start": "a" * 32})
+    issued = datetime.now(UTC) + timedelta(seconds=issued_seconds_later)
+    token = give(key(None), Caller(name="ann", kept=place.known["ann"]), "web-1", POINT, issued).token
+    assert (await place.ask(path, "POST", token, {"point": POINT, "start": "b" * 32}))[0] == status
+    assert (await place.ask("/v1/vms/web-1"))[2]["takeover"]["point"] == point

@@ -96,7 +96,10 @@ class Guard:
             raise
 
         def give(vm: str, point: str) -> CopyRight:
-            return copy_right.give(copy_right.key(self._store_token), shown, vm, point, self._now())
+            user = None if caller is shown else caller.name
+            return copy_right.give(
+                copy_right.key(self._store_token), shown, vm, point, self._now(), user=user
+            )
 
         request[CALLER], request[COPY_RIGHT] = caller, give
         return caller

@@ -21,7 +21,7 @@ from dwcp_runtime.api.http_answer import TooLongError
 from dwcp_runtime.api.problem import StoreAwayError
 from dwcp_runtime.process import traces
 from dwcp_runtime.process.clocks import Clocks
-from dwcp_runtime.process.http_error import HttpError, not_found
+from dwcp_runtime.process.http_error import HttpError, bad_request, not_found
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.process.own_socket import PATIENCE_SECONDS, own_socket
 from dwcp_runtime.transport.connection.splice import move
@@ -34,6 +34,9 @@ STORED_SECONDS: Final = 600.0
 
 MOST_ASKED: Final = 32
 """Requests of one process at a time. The store serves 256 connections, and probes need some."""
+
+MAX_LINE_BYTES: Final = 8000
+"""Of a request target or header value. The store's HTTP parser rejects lines above 8190 bytes."""
 
 _ASKED: Final = ("Range", "If-Range")
 _TOLD: Final = (
@@ -88,7 +91,7 @@ class Store:
             asyncio.timeout(self._seconds),
             self._session.request(
                 method,
-                _url(place, path).with_query(query),
+                _url(place, path, query),
                 json=sent,
                 headers=headers,
                 allow_redirects=False,
@@ -113,7 +116,7 @@ class Store:
             answer = await self._long.request(
                 request.method,
                 _url(place, path),
-                headers={**asked, **headers},
+                headers={**_forwarded(asked), **headers},
                 allow_redirects=False,
                 timeout=aiohttp.ClientTimeout(total=None),
             )
@@ -137,7 +140,7 @@ class Store:
             self._long.put(
                 _url(place, path),
                 data=pieces,
-                headers={**asked, **headers},
+                headers={**_forwarded(asked), **headers},
                 allow_redirects=False,
                 timeout=limits,
             ) as answer,
@@ -237,9 +240,22 @@ def below(path: str, name: str) -> str:
     return f"{path}/{quote(name, safe='').replace('.', '%2E')}"
 
 
-def _url(place: Address, path: str) -> URL:
+def _url(place: Address, path: str, query: Mapping[str, str] | None = None) -> URL:
     # Already encoded: else parts such as `..` would be resolved, and a name could become another path.
-    return URL(f"http://{place}{path}", encoded=True)
+    url = URL(f"http://{place}{path}", encoded=True).extend_query(query or {})
+    if len(url.raw_path_qs) > MAX_LINE_BYTES:
+        raise bad_request(
+            "a name or query parameter is too long", f"at most {MAX_LINE_BYTES} bytes in all, percent-encoded"
+        )
+    return url
+
+
+def _forwarded(headers: Mapping[str, str]) -> Mapping[str, str]:
+    """Return a client's headers for the store, or raise HttpError if one is too long for it."""
+    for name, value in headers.items():
+        if len(value.encode()) > MAX_LINE_BYTES:
+            raise bad_request(f"the header {name} is too long", f"at most {MAX_LINE_BYTES} bytes")
+    return headers
 
 
 def _away(words: str, *, perhaps_done: bool = False) -> StoreAwayError:

@@ -52,6 +52,8 @@ class Caller:
     kept: Kept
     point: str | None = None
     """The only copy that it may get; None: it may do what its role allows."""
+    issued: datetime | None = None
+    """When the scoped token for that recovery point was issued."""
 
 
 @dataclass(frozen=True, kw_only=True)

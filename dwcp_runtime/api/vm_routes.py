@@ -74,7 +74,8 @@ def add(routes: Routes, store: Store, region: str) -> None:
         diverged. The request is idempotent."""
         by = request[CALLER].name
         copy_right.check_point(request[CALLER], body.point)
-        told = {"by": by, **structs.asdict(body)}
+        issued = request[CALLER].issued
+        told = {"by": by, "script_issued": issued and issued.isoformat(), **structs.asdict(body)}
         _, taken = await store.ask("POST", f"{_stored_as(name)}/takeover", Takeover, sent=told)
         logs.event(_log, "vm-taken-over", name=name, by=by, point=taken.point)
         return as_json(taken)

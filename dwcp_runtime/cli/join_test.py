@@ -1,4 +1,5 @@
 import io
+import json
 from pathlib import Path
 
 import pytest
@@ -77,3 +78,12 @@ def test_the_next_command_says_only_what_is_not_usual():
         *("192.0.2.7:9", "--tls", "/b"),
         *("--peer", "region"),
     )
+
+
+@pytest.mark.parametrize("key", [None, "host", "tls.key"])
+def test_join_rejects_deep_nesting_and_unpaired_surrogates_as_bad_input(key, tmp_path, monkeypatch, capsys):
+    bundle = dict.fromkeys(("host", "receiver", "region", "tls.crt", "tls.key", "ca.crt"), "127.0.0.1")
+    text = "[" * 100_000 if key is None else json.dumps(bundle | {key: "\ud800"})
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(text.encode())))
+    assert dwcp.main(["join", "--tls", str(tmp_path / "tls")]) == 2
+    assert "the enrollment bundle is invalid" in capsys.readouterr().err

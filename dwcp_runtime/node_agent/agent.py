@@ -327,6 +327,8 @@ class Agent:
         before, self.config, self.peers = self.peers, config, Peers.of(config)
         self.ledger.regions = _regions(self.peers)
         self.engine.configure(config)
+        if self.dwcp_port is not None and (removed := self.dwcp_port.disconnect_removed()):
+            logs.event(_log, "removed-peers-disconnected", level=logging.WARNING, names=sorted(removed))
         self._background(self.probe_paths())
         self._background(self.probe_peers())
         logs.event(

@@ -41,6 +41,14 @@ async def open_port(
     async def arrived(arrival: Arrival) -> None:
         known, name = peers(), arrival.name or ""
         is_host = name in known.hosts and name not in known.names
+        if is_host and known.is_foreign_host(name, arrival.channel.peer_names):
+            error = DwcpError(
+                ErrorCode.UNAUTHORISED,
+                f"the certificate of {name} was not issued for this region. Enroll the host in this region "
+                "with `novacron host`, and use a separate --tls directory for each region",
+            )
+            await incoming.refuse(arrival.channel, error)
+            raise error
         peer = known.names.get(name) or (name if is_host else arrival.channel.peer)
         owner = known.owner(name) if name else None
         # A peer region replicates the VMs of a whole cluster under one name.

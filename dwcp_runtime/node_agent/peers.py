@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from charts_py.contract.access.certificates import agent_name
+from charts_py.contract.access.certificates import Holder, agent_name, holders
 from charts_py.contract.settings.dwcp import AgentConfig, Peer
 from dwcp_runtime.machines.recovery_points.identity import Owner, owner_of
 
@@ -18,6 +18,8 @@ class Peers:
     """DNS names in the certificates of hosts that may bring copies of their machines."""
     together: tuple[tuple[str, ...], ...] = ()
     """Those between which machines move."""
+    host_role: Holder | None = None
+    """The role that this region writes into its hosts' certificates."""
 
     @classmethod
     def of(cls, config: AgentConfig) -> Peers:
@@ -26,12 +28,24 @@ class Peers:
             names={agent_name(config.environment, peer.region): peer.region for peer in config.peers},
             hosts=frozenset(config.hosts or ()),
             together=config.together or (),
+            host_role=Holder(config.environment, config.region, "host"),
         )
 
     @property
     def allowed(self) -> frozenset[str]:
         """DNS names of which the certificate of whoever connects must have one."""
         return frozenset(self.names) | self.hosts
+
+    def is_foreign_host(self, name: str, certified: frozenset[str]) -> bool:
+        """Whether a certificate with the host name `name` was issued for another region's host.
+
+        Regions can share a CA. A certificate that names no region is accepted, and so is that of a KubeVirt
+        namespace, whose host name includes its own region.
+        """
+        roles = holders(certified)
+        if not roles or self.host_role is None or self.host_role in roles:
+            return False
+        return not any(name.endswith(f".{role.name}") for role in roles)
 
     def owner(self, name: str) -> Owner:
         """Whose the machines are that come under this name."""

@@ -72,6 +72,7 @@ class _Takeover(msgspec.Struct):
     by: str
     point: str | None = None
     start: Annotated[str, msgspec.Meta(pattern=rf"^{PATTERN}\Z")] | None = None
+    script_issued: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
 
 
 class _Held(msgspec.Struct):
@@ -201,7 +202,13 @@ class PointRoutes:
         now = datetime.now(UTC)
         takeover = await self._changed(
             lambda: machines.take_over(
-                self._folder, vm, by=asked.by, point=asked.point, start=asked.start, now=now
+                self._folder,
+                vm,
+                by=asked.by,
+                point=asked.point,
+                start=asked.start,
+                now=now,
+                script_issued=asked.script_issued,
             )
         )
         logs.event(_log, "failover-committed", vm=vm, by=takeover.by, point=takeover.point)

@@ -87,6 +87,19 @@ def holders(dns_names: Iterable[str]) -> frozenset[Holder]:
     return frozenset(Holder(each[2], each[1], cast(Role, each[3])) for each in found)
 
 
+def is_reserved(name: str) -> bool:
+    """Whether a certificate with this DNS name could pass for a component of the platform."""
+    if name.endswith(tuple(f".{role}.{names.API_GROUP}" for role in get_args(Role))):
+        return True
+    services = (
+        *(names.API, names.CONSENSUS_CLIENT, names.CONSENSUS_HEADLESS, names.DWCP, names.DWCP_GATEWAY),
+        *REDIS_SERVICES,
+        *(f"{service}-headless" for service in REDIS_SERVICES),
+    )
+    spellings = (each for service in services for each in service_names(service, names.NAMESPACE))
+    return any(f".{name}".endswith(f".{spelling}") for spelling in spellings)
+
+
 def agent_name(environment: str, region: str) -> str:
     """The name by which agents of other regions recognise a region's agents, whatever address they dial."""
     return Holder(environment, region, "dwcp").name

@@ -37,8 +37,9 @@ def read(text: str) -> Invitation:
         )
     try:
         found = json.loads(text)
-        host, receiver, region, *files = (str(found[key]) for key in _KEYS)
-    except (ValueError, KeyError, TypeError) as error:
+        # Encoding rejects unpaired surrogates, which JSON can express.
+        host, receiver, region, *files = (str(found[key]).encode().decode() for key in _KEYS)
+    except (ValueError, KeyError, TypeError, RecursionError) as error:
         raise UserError(
             "the enrollment bundle is invalid or incomplete; pass the whole output of `novacron host`"
         ) from error

@@ -174,7 +174,10 @@ def _no_agents() -> dict[str, Any]:
 
 def _sign_on(region: Region) -> list[dict[str, Any]]:
     found = region.api.sign_on
-    return [] if found is None else [{"name": commands.SIGN_ON_VARIABLE, "value": json.dumps(plain(found))}]
+    if found is None:
+        return []
+    # Kubernetes expands $(NAME) and $$ in a variable's value, but not JSON's escape for the dollar sign.
+    return [{"name": commands.SIGN_ON_VARIABLE, "value": json.dumps(plain(found)).replace("$", "\\u0024")}]
 
 
 def _tokens_volume() -> dict[str, Any]:

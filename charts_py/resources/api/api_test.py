@@ -37,6 +37,13 @@ def test_who_signs_people_on_is_told_only_where_the_fleet_says_so():
     assert json.loads(told) == {"proxy": "sso", "readers": ["staff"], "admins": []}
 
 
+def test_sign_on_group_with_dollar_sign_is_not_expanded_by_kubernetes():
+    sign_on = SignOn(proxy="sso", admins=("$(POD_NAME)", "a$$"))
+    value = environment(replace(LAB, api=replace(LAB.api, sign_on=sign_on)))["NOVACRON_SIGN_ON"]["value"]
+    assert "$" not in value
+    assert json.loads(value)["admins"] == ["$(POD_NAME)", "a$$"]
+
+
 def test_a_new_platform_version_alone_does_not_change_pods_whose_image_is_pinned():
     pinned = replace(LAB, images=replace(LAB.images, api=replace(LAB.images.api, tag="3.0.0")))
     assert pod(pinned) == pod(replace(pinned, version="3.1.0"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dwcp_runtime.machines.recovery_points import limits
 from dwcp_runtime.machines.recovery_points.record import Record, RecordError
+from dwcp_runtime.machines.start.limits import DefinitionError, check_definition
 from dwcp_runtime.transport.wire.limits import MAX_BLOCK, MAX_BLOCKS, MIN_BLOCK
 
 
@@ -40,3 +41,7 @@ def check_record(record: Record, *, sent_as: str) -> None:
                 f"disk {disk.name} has an invalid block size: expected at most {MAX_BLOCKS} blocks of "
                 f"{MIN_BLOCK} to {MAX_BLOCK} bytes"
             )
+    try:
+        check_definition(record.hypervisor, record.definition)
+    except DefinitionError as error:
+        raise RecordError(str(error)) from error

@@ -73,11 +73,19 @@ def newest_change(folder: Path, vm: str) -> Hashable:
 
 
 def take_over(
-    folder: Path, vm: str, *, by: str, point: str | None, now: datetime, start: str | None = None
+    folder: Path,
+    vm: str,
+    *,
+    by: str,
+    point: str | None,
+    now: datetime,
+    start: str | None = None,
+    script_issued: datetime | None = None,
 ) -> Takeover:
     """Note that somebody runs the copy: what another side sends from now on lies beside the points that are
     there. `point` is the one that it was started from, else the newest, `start` the mark that it got. If it
-    runs already, nothing changes. PointsError, OSError."""
+    runs already, nothing changes. A failover script cannot replace a failover from another recovery point
+    that was committed after `script_issued`. PointsError, OSError."""
     with held(folder):
         found = find(folder, vm)
         if found is None or found.newest is None:
@@ -87,7 +95,9 @@ def take_over(
         started = found.newest.path.name if point is None else point
         if started not in {each.path.name for each in found.points}:
             raise PointsError(f"{vm!r} has no recovery point {started!r}")
-        if start is not None and found.sides.is_past(start):
+        last = found.takeover
+        is_superseded = last and script_issued and last.at > script_issued and last.point != started
+        if is_superseded or (start is not None and found.sides.is_past(start)):
             raise PointsError(
                 f"{vm!r} has failed over again since this start script was generated. Stop the VM that the "
                 "script started, and download a new script"

@@ -67,3 +67,8 @@ def test_a_machine_without_a_uuid_is_known_by_its_generation_else_by_nothing():
 )
 def test_a_guest_is_frozen_unless_its_agent_must_not(agent, may):
     assert may_freeze({"agent": agent}) == may
+
+
+def test_option_with_a_long_run_of_spaces_is_parsed_in_linear_time():
+    value = "a" + " " * 400_000 + "b"
+    assert options(f"name:  {value} \n") == {"name": value}

@@ -22,7 +22,7 @@ from dwcp_runtime.transport.connection.pass_on import has_spoken, pass_on
 from dwcp_runtime.transport.connection.resolve import Resolved, resolve
 from dwcp_runtime.transport.connection.socket_options import SocketPlan
 from dwcp_runtime.transport.connection.tls_channel import TlsChannel
-from dwcp_runtime.transport.connection.tls_identity import authorise
+from dwcp_runtime.transport.connection.tls_identity import authorise, refusal
 from dwcp_runtime.transport.wire import preamble
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.handshake import error_without_handshake
@@ -73,6 +73,8 @@ class _Visit:
     source: str
     task: asyncio.Task[None] | None = None
     welcomed: bool = False
+    authenticated: tuple[str, Channel] | None = None
+    """The allowed name in the peer's certificate, and the connection."""
 
 
 class Listener:
@@ -133,6 +135,16 @@ class Listener:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
+
+    def disconnect_removed(self) -> set[str]:
+        """Close the connections of peers whose names are no longer allowed, and return those names."""
+        allowed = {name.lower() for name in self._allowed()}
+        removed = set()
+        for name, channel in filter(None, (visit.authenticated for visit in self._visits)):
+            if name not in allowed:
+                channel.close()
+                removed.add(name)
+        return removed
 
     async def _accept(self) -> None:
         async for sock, where in accepted(self._sock, failed=self._cannot_accept):
@@ -198,6 +210,7 @@ class Listener:
             async with limit:
                 name = await self._admit(channel)
                 if name is not None:
+                    visit.authenticated = name, channel
                     self._strangers.leave(visit)
                 now = asyncio.get_running_loop().time()
                 limit.reschedule(now + self._limits.greeting_seconds + self._limits.error_seconds)
@@ -249,10 +262,10 @@ class Listener:
             raise
         try:
             return authorise(channel.peer_names, self._allowed(), channel.peer)
-        except DwcpError as error:
+        except DwcpError:
             if self._refuse is not None:
                 with contextlib.suppress(DwcpError):
-                    await self._refuse(channel, error)
+                    await self._refuse(channel, refusal(channel.peer_names, channel.peer))
             await channel.shut(linger=1.0)
             raise
 

@@ -31,9 +31,18 @@ def authorise(names: frozenset[str], allowed: Iterable[str], peer: str) -> str:
     for name in wanted:
         if name in names:
             return name
-    raise DwcpError(
+    raise _not_allowed(names, peer, _shown(wanted))
+
+
+def refusal(names: frozenset[str], peer: str) -> DwcpError:
+    """The error to send to a peer that `authorise` rejected. It does not disclose the allowed names."""
+    return _not_allowed(names, peer, "only other names")
+
+
+def _not_allowed(names: frozenset[str], peer: str, allowed: str) -> DwcpError:
+    return DwcpError(
         ErrorCode.UNAUTHORISED,
-        f"{peer} has a valid certificate for {_shown(names)}, but this side allows {_shown(wanted)}: add "
+        f"{peer} has a valid certificate for {_shown(names)}, but this side allows {allowed}: add "
         "the peer's region to this agent's peers, allow the name with `dwcp receive --allow`, or give the "
         "peer a certificate with its agent name",
     )
