@@ -14,13 +14,14 @@ from bench.dwcp import line
 from bench.machine import Start
 from bench.measure import MeasureError, run_command
 from bench.verdict import Section
-from bench.vm import copies, starts
+from bench.vm import copies, large_disk, starts
 from bench.vm.ways import CONTENT_MIB, DISK_MIB
 from tests.e2e.processes import Supervisor
 from tests.vm import guest
 
 PARTS: Final = {
     "copies": copies.TITLE,
+    "cost": large_disk.TITLE,
     "start": starts.FIRST_ANSWER,
     "home": starts.WAY_HOME,
     "all": starts.ALL_UP,
@@ -29,6 +30,7 @@ PARTS: Final = {
 
 PROGRAMS: Final[Mapping[str, Sequence[str]]] = {
     "copies": ("libvirtd", "virtnbdbackup", "rsync", "ip", "mkfs.xfs"),
+    "cost": ("mkfs.xfs", "mkfs.ext4"),
     "all": ("libvirtd",),
 }
 PACKAGES: Final = "libvirt-daemon-system libvirt-clients virtnbdbackup rsync iproute2 xfsprogs"
@@ -44,6 +46,7 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
     wan = line.emulator(options.wan) if "copies" in chosen else ""
     measures: Mapping[str, Callable[[Supervisor], Iterator[Section]]] = {
         "copies": partial(copies.measure, wan=wan, runs=options.runs),
+        "cost": large_disk.measure,
         "start": partial(starts.first_answer, runs=min(3, options.runs)),
         "home": starts.way_home,
         "all": starts.all_up,

@@ -1,4 +1,4 @@
-from bench.vm import copies, starts
+from bench.vm import copies, large_disk, starts
 from bench.vm.starts import Answer
 from bench.vm.ways import Copied
 
@@ -36,3 +36,13 @@ def test_the_way_home_is_compared_with_a_first_copy():
     first = {"sent": 1000, "seconds": 1.0}
     ways = {load: (first, first | {"sent": size}) for load, size in (("a", 99), ("b", 100))}
     assert list(words(starts.home_section(ways)).values()) == ["reached", "LOST"]
+
+
+def test_large_disk_goals_are_lost_at_their_limits():
+    costs = {
+        (large_disk.UNCHANGED, "ext4"): large_disk.Cost(written=(8 << 20) - 1, allocated=0),
+        (large_disk.UNCHANGED, "XFS"): large_disk.Cost(written=8 << 20, allocated=0),
+    }
+    growing = large_disk.MemoryUse(sender=199_000_000, store=range(100_000_000, 130_000_000, 1_000_000))
+    found = large_disk.section(costs, 1 << 29, growing)
+    assert list(words(found).values()) == ["reached", "LOST", "LOST", "reached", "LOST"]

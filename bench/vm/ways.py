@@ -34,7 +34,7 @@ VOLUME_MIB: Final = 8192
 
 VM: Final = "web-1"
 
-_ON_VOLUME: Final = 'mount -o loop "$1" "$2" && shift 2 && exec "$@"'
+ON_VOLUME: Final = 'mount -o loop "$1" "$2" && shift 2 && exec "$@"'
 
 LIMIT_S: Final = 600.0
 LOOK_S: Final = 0.005
@@ -95,7 +95,7 @@ class Host:
         with volume.open("wb") as file:
             file.truncate(VOLUME_MIB << 20)
         run_command("mkfs.xfs", "-q", volume)
-        mounted = ["unshare", "--mount", "sh", "-c", _ON_VOLUME, "sh", str(volume), str(place)]
+        mounted = ["unshare", "--mount", "sh", "-c", ON_VOLUME, "sh", str(volume), str(place)]
         return [*self.line.b.prefix, *mounted]
 
     def carried(self) -> int:
