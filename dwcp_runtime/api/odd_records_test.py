@@ -195,7 +195,7 @@ async def test_any_arriving_record_is_stored_or_refused_without_an_internal_erro
 
 @pytest.mark.long(seconds=60)
 async def test_vm_with_12000_recovery_points_can_be_shown_and_started(place, store):
-    first = store.seal(vm="odd", disks={"vda": b"data"}, definition=QEMU)
+    first = store.seal(vm="odd", disks={"vda": b"data"}, definition=QEMU, not_frozen_why="x" * 100)
     record = json.loads((first / RECORD).read_bytes())
     for minute in range(1, 12_000):
         instant = FIRST - timedelta(minutes=minute)
@@ -212,7 +212,7 @@ async def test_vm_with_12000_recovery_points_can_be_shown_and_started(place, sto
     assert (await place.ask("/v1/vms/odd/start", token=ADMIN.token))[0] == 200
 
 
-@pytest.mark.slow
+@pytest.mark.long(seconds=15)
 async def test_boot_order_of_more_than_4_mib_is_served(place, store):
     # The reason why such a VM is overdue quotes its host, which takes 12 bytes per character in JSON.
     first = store.seal(-(10**6), "odd", {"vda": b"data"}, every_seconds=1, host="\U0001f600" * 255).parent

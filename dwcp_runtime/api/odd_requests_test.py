@@ -79,7 +79,7 @@ async def test_no_latin_1_or_long_name_causes_a_server_error(tmp_path, etcd):
     )
     async with region(tmp_path, etcd, works=False) as place:
         for line in lines:
-            for value in ("ü", "%ff", LONG, "." * 3000):
+            for value in ("ü", "%ff", LONG, "." * 3000, "." * 256):
                 assert (await first_response(place, line.format(value)))[0] < 500, (line, value[:9])
         assert (await first_response(place, f"GET /v1/vms?after={LONG}"))[0] == 400
 

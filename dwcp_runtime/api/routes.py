@@ -26,6 +26,9 @@ _FLAGS: Final = dict.fromkeys(("yes", "y", "on", "t"), "true") | dict.fromkeys(
 )
 """What clients write for the two as well."""
 
+MAX_ID_BYTES: Final = 256
+"""An ID in a path becomes part of an etcd key, whose length is limited."""
+
 _PART: Final = re.compile(r"\\{(\w+)(:any)?\\}")
 
 
@@ -63,6 +66,8 @@ class Route:
 
     async def asked(self, request: web.BaseRequest, parts: Mapping[str, str]) -> web.StreamResponse:
         """Raises HttpError. `parts`: those of the path."""
+        if len(parts.get("id", "").encode(errors="replace")) > MAX_ID_BYTES:
+            raise not_found("this ID is too long to exist", "an ID that this API returned")
         said: dict[str, Any] = {}
         if self.query is not None:
             said["query"] = _fields(dict(request.query.items()), self.query)

@@ -11,6 +11,7 @@ from charts_py.contract.settings.dwcp import Recovery
 from dwcp_runtime.machines.recovery_points import held_drill
 from dwcp_runtime.machines.recovery_points.definition import left_out
 from dwcp_runtime.machines.recovery_points.folder import Point
+from dwcp_runtime.machines.recovery_points.limits import MAX_STATE_FILES
 from dwcp_runtime.machines.recovery_points.machines import Machine
 from dwcp_runtime.machines.recovery_points.reading import known_sha256
 from dwcp_runtime.machines.recovery_points.reason import Coming, why
@@ -98,7 +99,7 @@ def point(found: Point, now: datetime) -> dict[str, Any]:
             }
             for disk in record.disks
         ],
-        "state": [each.name for each in record.state],
+        "state": [each.name for each in record.state[:MAX_STATE_FILES]],
         "left_out": left_out(record),
     }
 

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from dwcp_runtime.encoding.block_digest import root
+from dwcp_runtime.encoding.block_digest import digest, root
 from dwcp_runtime.machines.recovery_points.folder import name_to_send
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.wire.capabilities import Capability
@@ -28,7 +28,7 @@ class RecordSender:
         sender = self._ends.sender(self._disk, name_to_send(vm, "vda", uuid=uuid), needs=Capability.POINTS)
         assert (await sender.run()).state is State.DONE, sender.error
         self._count += 1
-        digest = root(512, MIN_BLOCK, sender.digests).hex()
+        disk_root = root(512, MIN_BLOCK, digest(self._disk.read_bytes())).hex()
         return {
             "format": 1,
             "vm": vm,
@@ -40,7 +40,7 @@ class RecordSender:
             "not_frozen_why": "no guest agent",
             "every_seconds": 60,
             "keep": 3,
-            "disks": [{"name": "vda", "size": 512, "block_size": MIN_BLOCK, "root": digest}],
+            "disks": [{"name": "vda", "size": 512, "block_size": MIN_BLOCK, "root": disk_root}],
             "state": [],
         }
 
