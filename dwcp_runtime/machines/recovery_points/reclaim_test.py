@@ -4,10 +4,12 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from charts_py.contract.settings.dwcp import History
+from dwcp_runtime.machines.recovery_points import arrival
+from dwcp_runtime.machines.recovery_points.arrival_test import Machine
 from dwcp_runtime.machines.recovery_points.definition import into_words
 from dwcp_runtime.machines.recovery_points.folder import NEXT, machine, name_to_send, points
 from dwcp_runtime.machines.recovery_points.history import tell
-from dwcp_runtime.machines.recovery_points.machines import take_over
+from dwcp_runtime.machines.recovery_points.machines import delete_point, take_over
 from dwcp_runtime.machines.recovery_points.reclaim import apply_retention, recover_from_full_volume
 from dwcp_runtime.machines.recovery_points.retention_request import RetentionRequest, split_request
 from dwcp_runtime.machines.recovery_points.seal import seal, use
@@ -87,3 +89,20 @@ def test_full_volume_applies_a_shortened_policy_to_other_vms_and_keeps_their_par
     assert stored(store, "idle") == idle[-1:]
     assert not (machine(store.folder, "web-1") / NEXT).exists()
     assert (machine(store.folder, "idle") / NEXT / "vda.raw").exists()
+
+
+async def test_sync_completes_when_its_base_point_is_deleted_during_the_copy(ends, tmp_path, monkeypatch):
+    vm = Machine(ends, tmp_path)
+    await vm.copy()
+    vm.write(0)
+    await vm.copy(changed={0})
+    base, inherit = vm.arrived.parent, arrival.inherit
+
+    def delete_base_then_inherit(*arguments):
+        delete_point(ends.folder, "web-1", base.name)
+        return inherit(*arguments)
+
+    monkeypatch.setattr(arrival, "inherit", delete_base_then_inherit)
+    vm.write(1)
+    await vm.copy(changed={1})
+    assert not base.exists()
