@@ -24,6 +24,7 @@ from charts_py.contract.settings.dwcp import (
     Peer,
     Recovery,
     RecoveryGroup,
+    Scrub,
 )
 from charts_py.contract.settings.images import ImagePin, Images
 from charts_py.contract.settings.nodes import NodeGroup, Nodes
@@ -112,6 +113,7 @@ __all__ = [
     "RecoveryGroup",
     "Redis",
     "Resources",
+    "Scrub",
     "Secrets",
     "Security",
     "ServiceMesh",

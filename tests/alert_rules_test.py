@@ -376,6 +376,30 @@ CASES = {
         ),
         rests("a copy comes a minute late", {copy_due("web-1"): "600x11 7200x30"}, minute=20),
     ),
+    "NovaCronVmCopyDamaged": (
+        fires(
+            "retention deletes the damaged recovery points after two minutes",
+            {f'novacron_dwcp_vm_damaged_copies{{{DWCP}, vm="web-1"}}': "0x5 3x1 0x30"},
+            minute=20,
+        ),
+        rests(
+            "the damaged recovery points were deleted over an hour ago",
+            {f'novacron_dwcp_vm_damaged_copies{{{DWCP}, vm="web-1"}}': "3x5 0x90"},
+            minute=80,
+        ),
+    ),
+    "NovaCronVmVerificationLate": (
+        fires(
+            "no scrub completes",
+            {f'novacron_dwcp_vm_verification_due_timestamp_seconds{{{DWCP}, vm="web-1"}}': "600x90"},
+            minute=80,
+        ),
+        rests(
+            "a scrub completes half an hour late",
+            {f'novacron_dwcp_vm_verification_due_timestamp_seconds{{{DWCP}, vm="web-1"}}': "600x40 86400x50"},
+            minute=80,
+        ),
+    ),
     "NovaCronVmDrillLate": (
         fires("the last one held too long ago, or not at all", {VM_DRILL_DUE: "600x30"}, minute=20),
         rests("the next one holds in time", {VM_DRILL_DUE: "600x9 86400x30"}, minute=20),

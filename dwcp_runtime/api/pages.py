@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from typing import Final
 from urllib.parse import quote, urlencode
 
@@ -13,6 +14,7 @@ from dwcp_runtime.api.recovery import Drill, Machine, Recovery
 from dwcp_runtime.api.region_now import Agents, Consensus, Link, RegionNow, Transfers
 from dwcp_runtime.api.vms import Capacity, Point, Retention, Vm, Vms, VmWithPoints
 from dwcp_runtime.machines.recovery_points.capacity import RetentionCost
+from dwcp_runtime.machines.recovery_points.folder import AWAITS_VERIFICATION
 
 _UNKNOWN: Final = "-"
 _TIMES: Final = ((1, "s"), (60, "min"), (3600, "h"), (86400, "days"))
@@ -218,10 +220,14 @@ def vm(found: VmWithPoints) -> str:
     if newest is not None and (target := _target_rpo(newest)):
         copies += f" (target RPO: {target})"
     lines = [f"{found.name} in {found.region}: {copies}", *remarks(found)]
+    lines.append(f"Last verified: {_verified(found.verified)}")
     if found.retention is not None and found.retention.fits:
         lines.append(found.retention.summary)
     lines += _capacity(found.capacity)
-    lines += [f"damaged: {point}: {why}" for point, why in found.damaged.items()]
+    lines += [
+        f"{'unavailable' if why.endswith(AWAITS_VERIFICATION) else 'damaged'}: {point}: {why}"
+        for point, why in found.damaged.items()
+    ]
     rows = [
         (
             each.point,
@@ -229,15 +235,20 @@ def vm(found: VmWithPoints) -> str:
             _frozen(each),
             " ".join(f"{disk.name}:{_size(disk.size).replace(' ', '')}" for disk in each.disks),
             each.host,
+            _verified(each.verified),
             _state(each),
         )
         for each in reversed(found.points)
     ]
-    lines += _table(("RECOVERY POINT", "AGE", "QUIESCED", "DISKS", "SOURCE", "NOTES"), rows)
+    lines += _table(("RECOVERY POINT", "AGE", "QUIESCED", "DISKS", "SOURCE", "VERIFIED", "NOTES"), rows)
     if newest is not None:
         path = f"{http_paths.API_VMS}/{quote(found.name, safe='')}/start"
         lines.append(f"Failover script: GET {path}?for={newest.hypervisor}")
     return "\n".join(map(line, lines)) + "\n"
+
+
+def _verified(at: datetime | None) -> str:
+    return "not yet" if at is None else f"{at:{_WHEN}}"
 
 
 def _frozen(point: Point) -> str:
@@ -257,6 +268,8 @@ def remarks(found: Vm) -> Iterator[str]:
     taken = found.takeover
     if taken is not None:
         yield f"failed over at {taken.at:{_WHEN}} by {taken.by}"
+    if found.damaged_points:
+        yield f"damaged recovery points: {found.damaged_points}"
     if found.late:
         yield f"diverged recovery points from the old source: {found.late}"
     if found.newest and (encrypted := [disk.name for disk in found.newest.disks if disk.encrypted]):

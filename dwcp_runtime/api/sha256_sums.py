@@ -41,13 +41,13 @@ class Sums(web.StreamResponse):
         await super().write_eof()
 
 
-async def sums(store: Store, point: str, *, thin: bool) -> Sums:
+async def sums(store: Store, point: str, *, thin: bool, reread: bool = False) -> Sums:
     """Those of the recovery point that the store has at this path, of its raw disks or of the thin ones.
-    Raises HttpError where it has none."""
+    Raises HttpError where it has none. With `reread`, the store does not answer from its cache."""
     _, found = await store.ask("GET", point, Point)
     names = [thin_file(disk.name) if thin else disk.name for disk in found.disks]
     # All begin to be read.
-    first = [await _read(store, point, name) for name in names]
+    first = [await _read(store, point, name, reread=reread) for name in names]
     return Sums(_lines(store, point, dict(zip(names, first, strict=True))))
 
 
@@ -63,9 +63,10 @@ async def _lines(store: Store, point: str, disks: dict[str, _Reading | str]) -> 
         yield f"{reading.sha256 if isinstance(reading, _Reading) else _NONE}  {file}\n"
 
 
-async def _read(store: Store, point: str, disk: str) -> _Reading | str:
+async def _read(store: Store, point: str, disk: str, *, reread: bool = False) -> _Reading | str:
     """How far it is, or why there will be nothing."""
     try:
-        return (await store.ask("GET", f"{below(point, disk)}/sha256", _Reading))[1]
+        query = {"reread": "true"} if reread else None
+        return (await store.ask("GET", f"{below(point, disk)}/sha256", _Reading, query=query))[1]
     except HttpError as error:
         return str(error)

@@ -42,6 +42,10 @@ class After(Struct, frozen=True, kw_only=True):
     after: str = ""
 
 
+class Reread(Struct, frozen=True, kw_only=True):
+    reread: bool = False
+
+
 def add(routes: Routes, store: Store, region: str) -> None:
     @routes.add("GET", http_paths.API_VMS, Answer(of=Vms, kinds=(TEXT,)), query=After)
     async def vms(request: web.BaseRequest, query: After) -> web.Response:
@@ -101,18 +105,22 @@ def add(routes: Routes, store: Store, region: str) -> None:
         logs.event(_log, "recovery-point-deleted", name=name, point=point, by=request[CALLER].name)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
-    @routes.add("GET", f"{_POINT}/SHA256SUMS.txt", _SUMS)
-    async def sha256_sums(_request: web.BaseRequest, name: str, point: str) -> web.StreamResponse:
-        """Get the checksums of the raw disk images. The format is that of `sha256sum -c`. The first request
-        waits while the disks are read, and reports progress in lines that start with `#`."""
-        return await sums(store, below(_stored_as(name), point), thin=False)
-
-    @routes.add("GET", f"{_POINT}/SHA256SUMS-qcow2.txt", _SUMS)
-    async def sha256_sums_of_thin_disks(
-        _request: web.BaseRequest, name: str, point: str
+    @routes.add("GET", f"{_POINT}/SHA256SUMS.txt", _SUMS, query=Reread)
+    async def sha256_sums(
+        _request: web.BaseRequest, name: str, point: str, query: Reread
     ) -> web.StreamResponse:
-        """Get the checksums of the qcow2 disk images. Only allocated blocks are read."""
-        return await sums(store, below(_stored_as(name), point), thin=True)
+        """Get the checksums of the raw disk images. The format is that of `sha256sum -c`. The first request
+        waits while the disks are read, and reports progress in lines that start with `#`. After a
+        checksum mismatch, set `reread` to verify the stored disks again, at most once a minute per disk."""
+        return await sums(store, below(_stored_as(name), point), thin=False, reread=query.reread)
+
+    @routes.add("GET", f"{_POINT}/SHA256SUMS-qcow2.txt", _SUMS, query=Reread)
+    async def sha256_sums_of_thin_disks(
+        _request: web.BaseRequest, name: str, point: str, query: Reread
+    ) -> web.StreamResponse:
+        """Get the checksums of the qcow2 disk images. Only allocated blocks are read. `reread` works as for
+        the raw images."""
+        return await sums(store, below(_stored_as(name), point), thin=True, reread=query.reread)
 
     @routes.add("GET", f"{_ONE}/start", Answer(of=Start, kinds=(TEXT,)), query=start.Asked)
     async def how_to_start(request: web.BaseRequest, name: str, query: start.Asked) -> web.Response:
@@ -156,6 +164,8 @@ def add(routes: Routes, store: Store, region: str) -> None:
 def _told(found: _Vm, region: str) -> _Vm:
     """With what the store doesn't say of it."""
     page = "vm-copy-missing" if found.newest is None else "vm-copy-late" if found.why else None
+    if found.damaged_points:
+        page = "vm-copy-damaged"
     if (retention := found.retention) is not None:
         summary = pages.retention_summary(retention)
         found = structs.replace(found, retention=structs.replace(retention, summary=summary))

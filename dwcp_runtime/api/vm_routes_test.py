@@ -15,7 +15,9 @@ from dwcp_runtime.machines.recovery_points.identity import owner_of
 from dwcp_runtime.machines.recovery_points.seal import seal
 from dwcp_runtime.machines.recovery_points.thin_disk import CLUSTER
 from tests.fakes.api_server import ADMIN, READER
+from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore
+from tests.fakes.scrubbing import scrub
 
 POINT = "20261222T062537.123Z"
 LARGE = os.urandom(1 << 20) * 24
@@ -219,6 +221,41 @@ async def test_nothing_goes_on_with_the_bytes_of_another_disk(place, store):
         words = ("-r", "10-", "-o", "/dev/null", "-H", f"If-Range: {tag}", "-w", "%{http_code} ")
         codes = [(await curl(place, f"{path}/{disk}", *words))[1] for disk in ("vda", "vda.qcow2")]
         assert sorted(codes) == ["200 ", "206 "]
+
+
+@pytest.mark.parametrize("sums", ["SHA256SUMS.txt", "SHA256SUMS-qcow2.txt"])
+async def test_reread_finds_damage_behind_a_cached_checksum(monkeypatch, place, store, sums):
+    monkeypatch.setattr(sha256_sums, "LOOK_SECONDS", 0.01)
+    file, path = store.seal() / "vdb.raw", f"/v1/vms/web-1/points/{POINT}/{sums}"
+    await curl(place, path)
+    cached = await curl(place, path)
+    flip_bit(file)
+    assert await curl(place, path) == cached
+    assert (await place.ask(f"{path}?reread=true", token=READER.token))[0] == 403
+    assert f"# disk vdb in recovery point {POINT} is damaged" in (await curl(place, f"{path}?reread=true"))[1]
+    vm = (await place.ask("/v1/vms/web-1"))[2]
+    assert (list(vm["damaged"]), vm["damaged_points"]) == ([POINT], 1)
+    assert vm["runbook"].endswith("novacron-vm-copy-damaged.md")
+
+
+async def test_repeated_reread_is_answered_from_the_cache(monkeypatch, place, store):
+    monkeypatch.setattr(sha256_sums, "LOOK_SECONDS", 0.01)
+    store.seal()
+    path = f"/v1/vms/web-1/points/{POINT}/SHA256SUMS.txt?reread=true"
+    assert "# vda: read" in (await curl(place, path))[1]
+    assert "#" not in (await curl(place, path))[1]
+
+
+async def test_last_verification_is_reported_in_json_and_text(place, store):
+    store.seal(0)
+    assert (await place.ask("/v1/vms"))[2]["vms"][0]["verified"] is None
+    assert "Last verified: not yet" in (await place.ask("/v1/vms/web-1", Accept="text/plain"))[2]
+    scrub(store.folder)
+    store.seal(1)
+    vm = (await place.ask("/v1/vms/web-1"))[2]
+    assert [each["verified"] for each in vm["points"]] == [vm["verified"]] * 2
+    page = (await place.ask("/v1/vms/web-1", Accept="text/plain"))[2]
+    assert f"Last verified: {vm['verified'][:19]}Z" in page
 
 
 async def test_a_disk_that_is_damaged_fails_its_check(monkeypatch, place, store):

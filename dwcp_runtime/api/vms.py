@@ -37,6 +37,8 @@ class Point(Struct, frozen=True, kw_only=True):
     """Seconds since the snapshot was taken. For the latest recovery point, this is the actual RPO."""
     arrived: Time
     """When the recovery point became complete in this region."""
+    verified: Time | None = None
+    """All data of the recovery point has been verified at or after this time. Null until then."""
     host: str
     """The host on which the VM ran."""
     hypervisor: str
@@ -117,13 +119,18 @@ class Vm(Struct, frozen=True, kw_only=True):
     newest: Point | None
     """The latest recovery point, which a failover uses by default. Null if there is none."""
     why: str | None
-    """The reason why the VM has no recovery point, or why its latest one is overdue."""
+    """The reason why the VM has no recovery point, why its latest one is overdue, or why the last sync
+    failed."""
     takeover: Takeover | None
     """The committed failover. Null if the VM has not been failed over."""
     complete: int
     """The number of complete recovery points."""
     late: int
     """The number of diverged recovery points that the old source has sent since the failover."""
+    damaged_points: int = 0
+    """The number of damaged recovery points."""
+    verified: Time | None = None
+    """All data in the undamaged recovery points has been verified at or after this time. Null until then."""
     problem: str | None = None
     """What is wrong with the VM's stored data, such as an unreadable record. `why` includes it. Other VMs are
     not affected."""
@@ -141,7 +148,8 @@ class VmWithPoints(Vm, frozen=True, kw_only=True):
     points: tuple[Point, ...]
     """All recovery points in order of arrival, including diverged ones."""
     damaged: Mapping[str, str]
-    """The damaged recovery points, each with the reason. They cannot be used for a failover."""
+    """The recovery points that cannot be used for a failover, each with the reason: it is damaged, or it
+    awaits verification after a restore."""
     capacity: Capacity | None = None
     """The space on the replica store's volume. Null if it is unknown."""
     drill: Drill | None = None

@@ -8,9 +8,11 @@ import json
 import logging
 import signal
 from collections.abc import Sequence
+from contextlib import closing
+from datetime import timedelta
 from itertools import chain
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import uvloop
 
@@ -18,8 +20,8 @@ from charts_py.contract.access import ports
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.terminal import line
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.settings.dwcp import History
-from dwcp_runtime.cli import exit_codes, progress_line, say, tls_options
+from charts_py.contract.settings.dwcp import History, Scrub
+from dwcp_runtime.cli import exit_codes, progress_line, quantities, say, tls_options
 from dwcp_runtime.cli.program import add_aliases, add_options, user_errors
 from dwcp_runtime.cli.target import address
 from dwcp_runtime.machines.recovery_points import history
@@ -31,6 +33,11 @@ from dwcp_runtime.transport.connection.channel import reason
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.target_name import RECEIVER_FOLDER
 from dwcp_runtime.transport.wire.errors import DwcpError
+
+if TYPE_CHECKING:
+    from dwcp_runtime.machines.recovery_points.scrub import ScrubPolicy
+
+_YEAR_SECONDS: Final = 365 * 24 * 3600
 
 _PERIODS: Final = {"hourly": "hours", "daily": "days", "weekly": "weeks"}
 
@@ -94,11 +101,26 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             help=f"retain each VM's first recovery point from each of the last N {words}, regardless of "
             f"the sender's --keep (default: {_UNSAID if period == 'daily' else 0})",
         )
+    parser.add_argument(
+        "--scrub-rate",
+        type=int,
+        default=Scrub().mib_per_second,
+        metavar="MIB",
+        help="read budget for verifying stored recovery points, in MiB per second (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--scrub-every",
+        default=f"{Scrub().interval_days}d",
+        metavar="DURATION",
+        help="interval at which stored recovery points are verified (default: %(default)s)",
+    )
     add_aliases(parser, {"--together": "--host-group"})
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 
 def _run(arguments: argparse.Namespace) -> int:
+    from dwcp_runtime.machines.recovery_points.scrub import Scrubber
+
     with user_errors(ValueError):
         where = address(arguments.listen or ("127.0.0.1" if arguments.insecure else "[::]"))
         certificates = tls_options.folder(arguments, where.host)
@@ -108,6 +130,7 @@ def _run(arguments: argparse.Namespace) -> int:
             )
         together = _together(arguments.together, arguments.allow)
         kept = _history(arguments)
+        scrub = _scrub_policy(arguments)
     try:
         # Fails now where nothing can be stored, and not when the first sender has begun.
         (arguments.folder / RECEIVER_FOLDER).mkdir(parents=True, exist_ok=True)
@@ -119,7 +142,9 @@ def _run(arguments: argparse.Namespace) -> int:
     # Else a warning would be its bare name, without the file that it is about.
     logs.configure(as_json=False, level=logging.WARNING)
     history.tell(arguments.folder, kept)
-    return uvloop.run(_receive(arguments, where, certificates, together))
+    with closing(Scrubber(arguments.folder, scrub)) as scrubber:
+        scrubber.start()
+        return uvloop.run(_receive(arguments, where, certificates, together))
 
 
 def _together(words: Sequence[str], allowed: Sequence[str]) -> list[list[str]]:
@@ -145,6 +170,15 @@ def _history(arguments: argparse.Namespace) -> History:
     return History(
         keep_hourly=wanted["hourly"] or 0, keep_daily=wanted["daily"], keep_weekly=wanted["weekly"] or 0
     )
+
+
+def _scrub_policy(arguments: argparse.Namespace) -> ScrubPolicy:
+    from dwcp_runtime.machines.recovery_points.scrub import ScrubPolicy
+
+    if arguments.scrub_rate < 1:
+        raise ValueError(f"invalid value {arguments.scrub_rate} for --scrub-rate: expected 1 or more")
+    seconds = quantities.seconds(arguments.scrub_every, least=1, most=_YEAR_SECONDS, option="--scrub-every")
+    return ScrubPolicy(bytes_per_second=arguments.scrub_rate << 20, interval=timedelta(seconds=seconds))
 
 
 async def _receive(

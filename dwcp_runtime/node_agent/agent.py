@@ -16,6 +16,7 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.processes import metrics as contract
 from charts_py.contract.settings.dwcp import AgentConfig, Recovery
+from dwcp_runtime.machines.recovery_points.scrub import Scrubber, ScrubPolicy
 from dwcp_runtime.node_agent.admin import Admin, Phase
 from dwcp_runtime.node_agent.admin_access import Access, read_token
 from dwcp_runtime.node_agent.config import ConfigError, load_config
@@ -115,6 +116,7 @@ class Agent:
         self._kept = RequestStore(options.data)
         self.transfers = Transfers(self.engine, self._kept)
         self.copies = CopyWatch(options.data)
+        self.scrubber = Scrubber(options.data, ScrubPolicy.of(config.scrub))
         self.ledger = Ledger(regions=_regions(self.peers))
         self.dwcp_port: Listener | None = None
         known_as = {names.NAMESPACE, *options.admin_names}
@@ -167,6 +169,7 @@ class Agent:
                 (LOOK_SECONDS, self.copies.refresh),
             ):
                 self._background(_again_and_again(every, work))
+            self.scrubber.start()
             self.admin.phase = Phase.SERVING
             logs.event(
                 _log,
@@ -299,7 +302,7 @@ class Agent:
         end = self._certificate_end()
         return {
             **of_transfers(self.ledger),
-            **of_copies(self.copies.figures),
+            **of_copies(self.copies.figures, self.scrubber.policy.interval),
             # All agents of a region have the same settings, and one has copies.
             **of_drill(self.copies.drill, self._recovery() if self.copies.figures else Recovery()),
             contract.PATH_MTU: [
@@ -329,6 +332,7 @@ class Agent:
         self.engine.configure(config)
         if self.dwcp_port is not None and (removed := self.dwcp_port.disconnect_removed()):
             logs.event(_log, "removed-peers-disconnected", level=logging.WARNING, names=sorted(removed))
+        self.scrubber.policy = ScrubPolicy.of(config.scrub)
         self._background(self.probe_paths())
         self._background(self.probe_peers())
         logs.event(
@@ -370,7 +374,7 @@ class Agent:
         for task in list(self._tasks):
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        self.copies.close()
+        self.scrubber.close()
         if self.dwcp_port is not None:
             await self.dwcp_port.close()
         await self.transfers.cut(timeout=0.0)

@@ -1,7 +1,6 @@
-import asyncio
 import os
 import time
-from contextlib import closing
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -12,14 +11,14 @@ from dwcp_runtime.machines.recovery_points.machines import forget, take_over
 from dwcp_runtime.node_agent import copy_watch
 from dwcp_runtime.node_agent.copy_watch import CopyWatch, Figures
 from tests.fakes.point_store import FIRST
+from tests.fakes.scrubbing import scrub
 
 INSTANT = FIRST.timestamp()
 
 
 @pytest.fixture
 def watch(tmp_path):
-    with closing(CopyWatch(tmp_path)) as watch:
-        yield watch
+    return CopyWatch(tmp_path)
 
 
 async def figures(watch):
@@ -32,22 +31,31 @@ async def test_a_machine_has_figures_from_its_first_copy_on_its_way_until_it_is_
     store.expect()
     assert await figures(watch) == [Figures(vm="web-1", copies=0, newest=None, due=None)]
     place = store.seal(every_seconds=60)
-    assert await figures(watch) == [Figures(vm="web-1", copies=1, newest=INSTANT, due=INSTANT + 180)]
+    stored = Figures(vm="web-1", copies=1, newest=INSTANT, due=INSTANT + 180, unverified_since=INSTANT)
+    assert await figures(watch) == [stored]
     take_over(store.folder, "web-1", by="ann", point=None, now=FIRST)
-    assert await figures(watch) == [Figures(vm="web-1", copies=1, newest=INSTANT, due=None)]
+    assert await figures(watch) == [replace(stored, due=None)]
     (place / "vda.raw").unlink()
-    assert await figures(watch) == [Figures(vm="web-1", copies=0, newest=None, due=INSTANT)]
+    assert await figures(watch) == [replace(stored, copies=0, newest=None, due=INSTANT, damaged=1)]
     forget(store.folder, "web-1")
     assert await figures(watch) == []
 
 
-async def test_a_copy_that_came_back_from_a_backup_is_read_and_counts_again(watch, store):
-    place = store.seal()
-    for disk in ("vda", "vdb"):
-        os.utime(place / f"{disk}.raw", ns=(0, 0))
-    assert (await figures(watch))[0].copies == 0
-    while not (await figures(watch))[0].copies:
-        await asyncio.sleep(0.02)
+async def test_restored_point_is_not_counted_as_damaged_and_counts_again_once_verified(watch, store):
+    os.utime(store.seal() / "vda.raw", ns=(0, 0))
+    (before,) = await figures(watch)
+    assert (before.copies, before.damaged, before.verified) == (0, 0, None)
+    began = time.time()
+    scrub(store.folder)
+    (after,) = await figures(watch)
+    assert (after.copies, after.damaged) == (1, 0)
+    assert began <= after.verified == after.unverified_since <= time.time()
+
+
+async def test_points_from_cron_have_a_due_time(watch, store):
+    for hour in (-3, -2, -1):
+        store.seal(60 * hour, every_seconds=None)
+    assert (await figures(watch))[0].due == INSTANT + 2 * 3600
 
 
 async def test_a_host_whose_clock_is_ahead_has_its_copies_late_all_the_same(watch, store):

@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.machines.recovery_points.folder import Point, thin_file
-from dwcp_runtime.machines.recovery_points.reading import known_sha256, read_disk
+from dwcp_runtime.machines.recovery_points.reading import forget_sha256, known_sha256, read_disk
 from dwcp_runtime.machines.recovery_points.record import Disk
 from dwcp_runtime.node_agent import thin_disks
 from dwcp_runtime.process import logs
 
 AT_ONCE: Final = 2
+
+REREAD_SECONDS: Final = 60.0
+"""A client can force a disk to be read again only this often, and never twice at the same time."""
 
 _log = logs.logger("points")
 
@@ -33,7 +38,19 @@ class DiskChecksums:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._readings: dict[Path, Reading] = {}
+        self._discarded_at: dict[Path, float] = {}
         self._threads = ThreadPoolExecutor(AT_ONCE, thread_name_prefix="sha256")
+
+    async def discard(self, point: Point, disk: Disk) -> None:
+        """Discard a disk's cached checksums, because a client downloaded data that does not match them."""
+        now, path = time.monotonic(), point.disk(disk.name)
+        self._discarded_at = {key: at for key, at in self._discarded_at.items() if now - at < REREAD_SECONDS}
+        if path not in self._discarded_at:
+            self._discarded_at[path] = now
+            logs.event(_log, "disk-reread-requested", vm=point.vm, point=point.path.name, disk=disk.name)
+            # On a read-only volume, the result could not be recorded either.
+            with suppress(OSError):
+                await asyncio.to_thread(forget_sha256, point, disk.name)
 
     async def sha256(self, point: Point, disk: Disk, *, thin: bool) -> str | Reading:
         """That of the raw disk or of the thin one, or how far its reading is, which begins with the first who
@@ -58,11 +75,11 @@ class DiskChecksums:
         except Exception as problem:
             # Nobody else hears of this thread.
             error = str(problem)
+            logs.event(_log, "disk-not-read", level=logging.WARNING, vm=point.vm, file=str(path), error=error)
         if error is None:
             del self._readings[path]
             return
         reading.error = error
-        logs.event(_log, "disk-damaged", level=logging.ERROR, vm=point.vm, file=str(path), why=error)
 
     def close(self) -> None:
         self._threads.shutdown(wait=False, cancel_futures=True)

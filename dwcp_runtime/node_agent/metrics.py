@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 from charts_py.contract.processes import metrics as contract
 from charts_py.contract.settings.dwcp import Recovery
 from dwcp_runtime.machines.recovery_points import held_drill
 from dwcp_runtime.machines.recovery_points.held_drill import Drill
+from dwcp_runtime.machines.recovery_points.scrub_state import OVERDUE_AFTER_INTERVALS
 from dwcp_runtime.node_agent import copy_watch
 from dwcp_runtime.node_agent.ledger import Ledger
 from dwcp_runtime.process.metrics import Figures
@@ -48,12 +49,22 @@ def of_transfers(ledger: Ledger) -> Figures:
     }
 
 
-def of_copies(machines: Iterable[copy_watch.Figures]) -> Figures:
+def of_copies(machines: Iterable[copy_watch.Figures], scrub_interval: timedelta) -> Figures:
     machines = list(machines)
+    allowed = OVERDUE_AFTER_INTERVALS * scrub_interval.total_seconds()
     return {
         contract.VM_COPIES: [((each.vm,), each.copies) for each in machines],
         contract.VM_COPY_TIME: [((each.vm,), each.newest) for each in machines if each.newest is not None],
         contract.VM_COPY_DUE: [((each.vm,), each.due) for each in machines if each.due is not None],
+        contract.VM_DAMAGED_COPIES: [((each.vm,), each.damaged) for each in machines],
+        contract.VM_VERIFIED_TIME: [
+            ((each.vm,), each.verified) for each in machines if each.verified is not None
+        ],
+        contract.VM_VERIFICATION_DUE: [
+            ((each.vm,), each.unverified_since + allowed)
+            for each in machines
+            if each.unverified_since is not None
+        ],
     }
 
 

@@ -1,3 +1,5 @@
+from datetime import timedelta
+
 from charts_py.contract.processes import metrics as contract
 from dwcp_runtime.node_agent.copy_watch import Figures
 from dwcp_runtime.node_agent.ledger import Ledger
@@ -29,10 +31,10 @@ def told():
     ledger = Ledger(regions={"two:8888": "lab-2", "lab-2": "lab-2"})
     ledger.observe(1.0, [("t", PROGRESS), ("u", ENDED)])
     copies = [
-        Figures(vm="web 1", copies=3, newest=1e9, due=2e9),
+        Figures(vm="web 1", copies=3, newest=1e9, due=2e9, damaged=2, verified=9e8, unverified_since=9e8),
         Figures(vm="new", copies=0, newest=None, due=None),
     ]
-    figures = {**of_transfers(ledger), **of_copies(copies)}
+    figures = {**of_transfers(ledger), **of_copies(copies, timedelta(seconds=100))}
     for metric, samples in figures.items():
         assert {len(labels) for labels, _ in samples} == {len(metric.labels)}, metric.name
     return {metric.name: dict(samples) for metric, samples in figures.items()}
@@ -54,6 +56,13 @@ def test_each_machine_tells_how_old_its_newest_copy_is_and_may_be():
     assert found[contract.VM_COPIES.name] == {("web 1",): 3, ("new",): 0}
     assert found[contract.VM_COPY_TIME.name] == {("web 1",): 1e9}
     assert found[contract.VM_COPY_DUE.name] == {("web 1",): 2e9}
+
+
+def test_verification_is_due_three_intervals_after_the_last_one():
+    found = told()
+    assert found[contract.VM_VERIFIED_TIME.name] == {("web 1",): 9e8}
+    assert found[contract.VM_VERIFICATION_DUE.name] == {("web 1",): 9e8 + 300}
+    assert found[contract.VM_DAMAGED_COPIES.name] == {("web 1",): 2, ("new",): 0}
 
 
 def test_names_of_files_are_no_labels():

@@ -25,6 +25,7 @@ from dwcp_runtime.machines.recovery_points import held_drill, machines, marks, s
 from dwcp_runtime.machines.recovery_points import record as records
 from dwcp_runtime.machines.recovery_points.definition import PATTERN
 from dwcp_runtime.machines.recovery_points.folder import (
+    AWAITS_VERIFICATION,
     RECORD,
     THIN_SUFFIX,
     Point,
@@ -295,10 +296,13 @@ class PointRoutes:
         return web.Response(body=content, headers=headers)
 
     async def _sha256(self, request: web.Request) -> web.Response:
-        """What it is known by, or how much of it was read for that."""
+        """What it is known by, or how much of it was read for that. `?reread=true` discards the cached
+        checksum."""
         self._admit(request)
         point, disk, thin = await self._found_disk(request)
         async with _in_use(point):
+            if request.query.get("reread") == "true":
+                await self._readings.discard(point, disk)
             found = await self._readings.sha256(point, disk, thin=thin is not None)
         if isinstance(found, Reading) and found.error is not None:
             words = f"disk {disk.name} in recovery point {point.path.name} is damaged: {found.error}"
@@ -385,6 +389,9 @@ class PointRoutes:
                 ", ".join(each.name for each in point.record.disks),
             )
         if words := (await asyncio.to_thread(point.damage)).get(name):
+            if words == AWAITS_VERIFICATION:
+                words = f"disk {name} in recovery point {point.path.name} is {words}"
+                raise conflict(words, "retry later, or use another recovery point")
             raise conflict(
                 f"disk {name} in recovery point {point.path.name} is damaged: {words}",
                 "use another recovery point",

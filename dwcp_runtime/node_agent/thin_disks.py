@@ -13,6 +13,7 @@ from typing import Final
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
 from dwcp_runtime.encoding.file_blocks import read_into
 from dwcp_runtime.encoding.page_buffer import page_buffer
+from dwcp_runtime.machines.recovery_points.block_check import MEDIA_ERRORS, drop_cache
 from dwcp_runtime.machines.recovery_points.folder import THIN_FORMAT, Point, blocks_file, thin_file
 from dwcp_runtime.machines.recovery_points.reading import read_disk
 from dwcp_runtime.machines.recovery_points.record import Disk
@@ -58,6 +59,10 @@ def read_thin(folder: Path, point: Point, disk: Disk, *, on_progress: Callable[[
         found = _sha256(point, disk, on_progress)
     except ValueError as error:
         return str(error)
+    except OSError as error:
+        if error.errno not in MEDIA_ERRORS:
+            raise
+        found = None
     if found is None or disk.name in point.damage():
         # This notes what is wrong, for all who ask for the copy.
         return read_disk(folder, point, disk, sha256=False, on_progress=lambda _: None)
@@ -69,6 +74,7 @@ def _sha256(point: Point, disk: Disk, on_progress: Callable[[int], None]) -> str
     """None where a block is not what had arrived. ValueError where there is nothing to compare with."""
     digests, thin = _digests(point.path, disk), layout(point, disk)
     hashed, done, buffer = hashlib.sha256(), 0, page_buffer(disk.block_size)
+    drop_cache(point.disk(disk.name))
     with os.fdopen(os.open(point.disk(disk.name), os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC), "rb") as file:
         for part in thin.parts(0, thin.size):
             if not isinstance(part, Stretch):

@@ -15,6 +15,7 @@ from dwcp_runtime.machines.recovery_points.limits import MAX_STATE_FILES
 from dwcp_runtime.machines.recovery_points.machines import Machine
 from dwcp_runtime.machines.recovery_points.reading import known_sha256
 from dwcp_runtime.machines.recovery_points.reason import Coming, why
+from dwcp_runtime.machines.recovery_points.scrub_state import verified_at
 from dwcp_runtime.machines.recovery_points.start_order import group
 from dwcp_runtime.machines.recovery_points.takeover import Takeover
 
@@ -33,6 +34,8 @@ def machine(found: Machine, coming: Coming | None, double: str | None, now: date
         "takeover": None if found.takeover is None else takeover(found.takeover),
         "complete": sum(not each.late and not each.damage() for each in found.points),
         "late": sum(each.late and not each.damage() for each in found.points),
+        "damaged_points": sum(each.is_damaged for each in found.points),
+        "verified": _time(found.verified_at(now)),
     }
 
 
@@ -56,6 +59,10 @@ def in_order(found: Machine, wanted: Recovery, now: datetime) -> dict[str, Any]:
 def _called(found: Machine) -> str:
     """By its host."""
     return (found.mark and found.mark.name) or found.vm
+
+
+def _time(at: datetime | None) -> str | None:
+    return None if at is None else at.isoformat()
 
 
 def _age(newest: Point, now: datetime) -> float:
@@ -82,6 +89,7 @@ def point(found: Point, now: datetime) -> dict[str, Any]:
         "instant": record.instant.isoformat(),
         "age": _age(found, now),
         "arrived": found.sealed.arrived.isoformat(),
+        "verified": _time(verified_at(found, now)),
         "host": record.host,
         "hypervisor": record.hypervisor,
         "frozen": record.frozen,

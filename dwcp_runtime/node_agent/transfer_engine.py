@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -16,7 +17,7 @@ from charts_py.contract.processes import agent_memory
 from charts_py.contract.settings.dwcp import AgentConfig, History
 from charts_py.contract.settings.rates import RateByTime
 from dwcp_runtime.encoding.shared_indexes import SHARED
-from dwcp_runtime.machines.recovery_points import history
+from dwcp_runtime.machines.recovery_points import failed_attempt, history
 from dwcp_runtime.node_agent.stream_pool import StreamPool
 from dwcp_runtime.node_agent.transfer_request import TransferRequest
 from dwcp_runtime.process import logs
@@ -51,13 +52,18 @@ class TransferEngine:
         self._config = config
         self._contexts = contexts
         self._root = root.resolve()
-        self.incoming = Receiver(
-            root, streams=config.amst.max_streams, on_ended=lambda last: log_ended(last.transfer, last)
-        )
+        self.incoming = Receiver(root, streams=config.amst.max_streams, on_ended=self._received)
+        self._failures = ThreadPoolExecutor(1, thread_name_prefix="failed-attempts")
+        """One thread, so that failures are recorded in the order in which they happened."""
         history.tell(self._root, config.history or History())
         self._pool = StreamPool(config.amst.max_streams)
         self._sends = count()
         SHARED.most = agent_memory.BASELINE_PAGES
+
+    def _received(self, last: Progress) -> None:
+        if last.error is not None:
+            self._failures.submit(failed_attempt.record, self._root, last)
+        log_ended(last.transfer, last)
 
     def send(self, wanted: TransferRequest) -> Outgoing:
         """One that is ready to run, with the settings of this moment. Raises NotTakenError when every

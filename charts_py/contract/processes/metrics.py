@@ -271,6 +271,24 @@ VM_COPY_DUE: Final = _gauge(
     "vm",
     more="A recovery point is overdue after three replication intervals.",
 )
+VM_DAMAGED_COPIES: Final = _gauge(
+    "novacron_dwcp_vm_damaged_copies",
+    "Recovery points of the VM that are damaged and cannot be used for a failover.",
+    "vm",
+)
+VM_VERIFIED_TIME: Final = _gauge(
+    "novacron_dwcp_vm_verified_timestamp_seconds",
+    "Time since which all data in the VM's usable recovery points has been verified. Absent until the first "
+    "verification completes.",
+    "vm",
+    more="See [Verify recovery points](../guides/vm-verification.md).",
+)
+VM_VERIFICATION_DUE: Final = _gauge(
+    "novacron_dwcp_vm_verification_due_timestamp_seconds",
+    "Time at which the verification of the VM's recovery points becomes overdue.",
+    "vm",
+    more="Verification is overdue after three times `store.scrub.intervalDays`.",
+)
 VM_DRILL_TIME: Final = _gauge(
     "novacron_dwcp_vm_drill_held_timestamp_seconds",
     "End time of the last test failover of all VMs in which every VM booted.",

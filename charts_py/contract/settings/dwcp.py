@@ -223,6 +223,25 @@ class History:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Scrub:
+    """Background verification of the stored recovery points, which detects bit rot."""
+
+    mib_per_second: int = setting(
+        "Read budget of the scrub for all VMs together, in MiB per second.",
+        default=32,
+        minimum=1,
+        maximum=100_000,
+    )
+    interval_days: int = setting(
+        "Days between two verifications of a VM's recovery points. Verification is overdue after three "
+        "intervals.",
+        default=7,
+        minimum=1,
+        maximum=365,
+    )
+
+
+@dataclass(frozen=True, kw_only=True)
 class RecoveryGroup:
     """VMs that start together during a failover."""
 
@@ -281,4 +300,5 @@ class AgentConfig:
         "Groups of hosts between which VMs migrate, as one list of DNS names per group.", pattern=DNS_NAME
     )
     history: History | None = optional("Retention policy for every VM, regardless of what its host requests.")
+    scrub: Scrub | None = optional("Background verification of the stored recovery points.")
     recovery: Recovery | None = optional("Order in which VMs start during a failover.")

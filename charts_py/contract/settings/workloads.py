@@ -9,7 +9,7 @@ from charts_py.contract.processes import commands
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, KEY_PREFIX, QUANTITY
 from charts_py.contract.schema.setting import Rule, optional, setting
 from charts_py.contract.settings.compute import Resources, compute
-from charts_py.contract.settings.dwcp import History, Host, Recovery
+from charts_py.contract.settings.dwcp import History, Host, Recovery, Scrub
 
 Strategy = Literal["rolling", "canary", "blueGreen"]
 
@@ -260,6 +260,9 @@ class Store:
         "shorten it. Periods are in UTC by the replica store's clock, and only periods that have a recovery "
         "point count.",
         default_factory=History,
+    )
+    scrub: Scrub = setting(
+        "Background verification of the stored recovery points, which detects bit rot.", default_factory=Scrub
     )
     recovery: Recovery = setting(
         "Failover plan for the VMs replicated to this region: their start order, and how often a test "

@@ -347,6 +347,27 @@ ALERTS: Final = (
         first_look=first_look.store(http_paths.DWCP_POINTS),
     ),
     Alert(
+        name="NovaCronVmCopyDamaged",
+        app=names.DWCP,
+        # Retention may delete the damaged recovery points within minutes, but the storage is still suspect.
+        expression=f"max by (vm) (max_over_time({of(metrics.VM_DAMAGED_COPIES)}[1h])) > 0",
+        lasting="5m",
+        summary="Recovery points of a VM are damaged",
+        description="Verification found {{ $value }} damaged recovery points of VM {{ $labels.vm }}. They "
+        "cannot be used for a failover, and the replica store's volume may be failing.",
+        first_look=first_look.store(http_paths.DWCP_POINTS),
+    ),
+    Alert(
+        name="NovaCronVmVerificationLate",
+        app=names.DWCP,
+        expression=f"time() - min by (vm) ({of(metrics.VM_VERIFICATION_DUE)}) > 0",
+        lasting="1h",
+        summary="Recovery points of a VM have not been verified in time",
+        description="The verification of VM {{ $labels.vm }} is overdue by {{ $value | humanizeDuration }}. "
+        "Damage to its recovery points could go unnoticed until a failover.",
+        first_look=first_look.store(http_paths.DWCP_POINTS),
+    ),
+    Alert(
         name="NovaCronVmDrillLate",
         app=names.DWCP,
         expression=f"time() - max({of(metrics.VM_DRILL_DUE)}) > 0",

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
-from dwcp_runtime.machines.recovery_points import admission, limits, reclaim, record, state_files
+from dwcp_runtime.machines.recovery_points import admission, limits, reclaim, record, repair, state_files
 from dwcp_runtime.machines.recovery_points.capacity import retention_cost
 from dwcp_runtime.machines.recovery_points.folder import (
     LATE,
@@ -18,7 +18,6 @@ from dwcp_runtime.machines.recovery_points.folder import (
     PreviousDisk,
     arriving,
     blocks_file,
-    disk_file,
     name_to_send,
     points,
     previous_disk,
@@ -130,6 +129,8 @@ class _Disk(TargetFile):
         self._base_digests: Path | None = None
         self._before = partial(previous_disk, folder, part.vm, str(part.disk))
         self._held = partial(held_next, folder, part.vm)
+        self._is_suspect = partial(repair.base_is_suspect, folder, part.vm, str(part.disk))
+        self._report_damage = partial(repair.report_uninherited, folder, part.vm, str(part.disk))
 
     def open(self, stage: StageFiles) -> OpenedStage:
         """It begins with the disk as it arrived last, so that only what changed since is to come. OSError."""
@@ -142,13 +143,14 @@ class _Disk(TargetFile):
             except OSError:
                 return open_part(stage)
             self._base_digests = previous.path.with_name(self._blocks_name)
+            is_suspect = self._is_suspect()
             with ExitStack() as on_failure:
                 on_failure.callback(os.close, source)
                 stage.part.unlink(missing_ok=True)
                 # Only what comes is noted: a stage that is taken up later begins with the same disk.
                 stage.begin_journal()
                 block_map = stage.new_map()
-                is_linked = _is_unchanged(previous, stage) and self._link(previous, stage)
+                is_linked = not is_suspect and _is_unchanged(previous, stage) and self._link(previous, stage)
                 on_failure.pop_all()
         if is_linked:
             # The descriptor is read-only, and a published stage refuses writes.
@@ -156,7 +158,8 @@ class _Disk(TargetFile):
             return OpenedStage(file=source, block_map=block_map, inherits=True, published=True)
         with os.fdopen(source, "rb"), opened(stage.part, os.O_RDWR | os.O_CREAT | os.O_EXCL) as file:
             try:
-                digests = inherit(previous, source, file, stage.on_progress)
+                digests = inherit(previous, source, file, stage.on_progress, verify=is_suspect)
+                self._report_damage(digests, previous.block_size)
                 os.ftruncate(file, stage.identity.size)
             except BaseException:
                 # The next attempt starts over, so a partial copy would only take up space.
@@ -258,7 +261,7 @@ class _Record(TargetFile):
                 for each in found.state:
                     state_files.content(text, each)
                 is_first = not points(self._root, self._vm)
-                self._distrust_damaged_links(found)
+                repair.distrust_inherited_disks(self._root, self._vm, found)
                 sealed = seal(self._root, self._vm, found, {})
         except (PointsError, record.RecordError) as error:
             if isinstance(error.__cause__, OSError):
@@ -270,14 +273,3 @@ class _Record(TargetFile):
             cost = retention_cost(self._root, points(self._root, self._vm))
             if cost is not None and (is_first or not cost.fits):
                 self.outcomes = [(0, Outcome.CHANGED, cost.encode())]
-
-    def _distrust_damaged_links(self, found: record.Record) -> None:
-        """Have `seal` read each disk that is a hard link to one that was damaged since it was linked."""
-        for disk in found.disks:
-            path = self.path.with_name(disk_file(disk.name))
-            if not path.exists() or path.stat().st_nlink == 1:
-                continue
-            for point in points(self._root, self._vm):
-                with suppress(FileNotFoundError):
-                    if path.samefile(point.disk(disk.name)) and disk.name in point.damage():
-                        path.with_name(blocks_file(disk.name)).unlink()

@@ -140,12 +140,12 @@ async def test_a_disk_that_grew_keeps_what_it_had(ends, tmp_path, cloning):
     assert done.durable - done.resumed == 3 * MIN_BLOCK + 5
 
 
-async def test_a_copy_that_somebody_wrote_to_is_no_beginning_for_the_next_one(ends, tmp_path):
+async def test_modified_block_of_the_base_is_sent_again(ends, tmp_path):
     vm = Machine(ends, tmp_path)
     await vm.copy()
     with vm.arrived.open("r+b") as file:
         file.write(b"a person started the machine from it")
-    assert (await vm.copy()).resumed == 0
+    assert (await vm.copy()).resumed == (BLOCKS - 1) * MIN_BLOCK + 5
 
 
 async def test_a_record_of_other_disks_makes_no_point(ends, tmp_path):

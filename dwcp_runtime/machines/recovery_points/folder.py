@@ -14,6 +14,8 @@
           used                        written to while somebody gets a disk: the point stays for a while
         .lock                         held while a part of `next` changes, or is read
         next/                         the point that is on its way
+        failed-attempt.json           why the last attempt failed: see `failed_attempt`
+        scrub.json                    the progress of verification: see `scrub_state`
         takeover.json                 somebody has started a copy
         starts.json                   which side of the machine goes on: see `takeover`
         late/20261222T071500.000Z/    complete, from another side
@@ -68,6 +70,9 @@ THIN_FORMAT: Final = 1
 
 THIN_SUFFIX: Final = ".qcow2"
 
+AWAITS_VERIFICATION: Final = "awaiting verification, because the file's size or modification time changed"
+"""Why a disk that may well be intact cannot be used yet."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class Point:
@@ -103,9 +108,22 @@ class Point:
         state = state_of(self.disk(disk))
         if sealed is None or state is None:
             return "the disk image is missing"
-        return sealed.damage or (
-            None if state == sealed.state else "the disk image was modified after it was stored"
-        )
+        return sealed.damage or (None if state.matches(sealed.state) else AWAITS_VERIFICATION)
+
+    @property
+    def is_damaged(self) -> bool:
+        """Whether a disk is known to be damaged, as opposed to only awaiting verification."""
+        return any(each != AWAITS_VERIFICATION for each in self.damage().values())
+
+    def is_marked_damaged(self, disk: str) -> bool:
+        """Whether a verification has found the disk damaged."""
+        sealed = self.sealed.disks.get(disk)
+        return sealed is not None and sealed.damage is not None
+
+    def needs_verification(self, disk: str) -> bool:
+        """Whether the disk's file has changed since it was stored or last verified, as after a restore."""
+        sealed, state = self.sealed.disks.get(disk), state_of(self.disk(disk))
+        return state is not None and (sealed is None or state != sealed.state)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -214,10 +232,10 @@ def newest_of(points: Sequence[Point]) -> Point | None:
 
 
 def previous_disk(folder: Path, vm: str, disk: str) -> PreviousDisk | None:
-    """The disk that arrived last, for the next point to begin with. None where its file is not as it was
-    then."""
+    """Return the disk that arrived last, as the base of the next recovery point. It may be damaged: see
+    `repair.base_is_suspect`."""
     arrived = points(folder, vm)
-    if not arrived or disk in arrived[-1].damage():
+    if not arrived:
         return None
     last = arrived[-1]
     for each in last.record.disks:

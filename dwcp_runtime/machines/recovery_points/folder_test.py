@@ -10,6 +10,7 @@ from dwcp_runtime.machines.recovery_points.folder import (
     previous_disk,
 )
 from dwcp_runtime.machines.recovery_points.record import PointsError
+from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import BLOCK
 
 
@@ -55,11 +56,8 @@ def test_the_next_point_begins_with_the_disk_that_arrived_last(store):
     assert previous_disk(store.folder, "web-1", "vdc") is None
 
 
-@pytest.mark.parametrize("file", ["vda.raw", "vda.blocks"])
-def test_nothing_begins_with_a_disk_that_was_written_to(store, file):
+def test_disk_with_damaged_digests_is_not_used_as_a_base(store):
     store.seal(0)
-    place = store.seal(1)
-    with (place / file).open("r+b") as disk:
-        disk.write(b"x")
+    flip_bit(store.seal(1) / "vda.blocks")
     assert previous_disk(store.folder, "web-1", "vda") is None
     assert previous_disk(store.folder, "web-1", "vdb") is not None

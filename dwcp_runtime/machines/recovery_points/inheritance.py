@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 import logging
 import os
 from collections.abc import Callable, Iterator, Sequence
@@ -13,6 +12,7 @@ from dwcp_runtime.encoding.block_digest import digest, zero_digest
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.encoding.file_blocks import next_stored, read_into
 from dwcp_runtime.encoding.page_buffer import page_buffer
+from dwcp_runtime.machines.recovery_points.block_check import MEDIA_ERRORS
 from dwcp_runtime.machines.recovery_points.capacity import require_space
 from dwcp_runtime.machines.recovery_points.folder import PreviousDisk
 from dwcp_runtime.machines.recovery_points.shared_blocks import share, unshare_by_block
@@ -29,7 +29,12 @@ _log = logs.logger("points")
 
 
 def inherit(
-    previous: PreviousDisk, source: int, file: int, on_progress: Callable[[int], None]
+    previous: PreviousDisk,
+    source: int,
+    file: int,
+    on_progress: Callable[[int], None],
+    *,
+    verify: bool = False,
 ) -> DigestTable:
     """Give the empty `file` the content of `previous`, which is open as `source`.
 
@@ -37,6 +42,7 @@ def inherit(
 
     Args:
         on_progress: Called with the number of each copied block. An exception from it stops the copy.
+        verify: Also check the blocks of a clone, because `previous` may be damaged.
 
     Returns:
         The digests of the blocks in `file`, with `UNKNOWN` for the blocks that have to be sent again.
@@ -45,10 +51,12 @@ def inherit(
         OSError: `file` cannot be written.
     """
     zero_runs = previous.digests.runs_with(zero_digest(previous.block_size))
-    if share(source, file):
+    is_clone = share(source, file)
+    if is_clone:
         unshare_by_block(file)
         _deallocate(file, zero_runs, previous)
-        return previous.digests
+        if not verify:
+            return previous.digests
     data_blocks = previous.digests.count - sum(count for _, count in zero_runs)
     # The smaller estimate: blocks may be mostly holes, and earlier releases allocated blocks of zeros.
     require_space(file, min(os.fstat(source).st_blocks * 512, data_blocks * previous.block_size))
@@ -57,11 +65,17 @@ def inherit(
         on_progress(index)
         offset = index * previous.block_size
         content = buffer[: min(previous.block_size, previous.size - offset)]
-        if _read(source, offset, content) and digest(content) == digests.get(index):
+        is_intact = _read(file if is_clone else source, offset, content) and digest(content) == digests.get(
+            index
+        )
+        if is_intact and not is_clone:
             write_around_zeros(file, content, offset)
-        else:
+        elif not is_intact:
             digests.fill(index, 1, UNKNOWN)
             damaged += 1
+            if is_clone:
+                # Otherwise, the transfer would read the bad sectors again to look for pages that it can keep.
+                punch_hole(file, offset, len(content))
     if damaged:
         logs.event(
             _log,
@@ -93,7 +107,7 @@ def _read(source: int, offset: int, into: memoryview) -> bool:
     try:
         return read_into(source, offset, into)
     except OSError as error:
-        if error.errno != errno.EIO:
+        if error.errno not in MEDIA_ERRORS:
             raise
         return False
 

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from pathlib import Path
 
-from dwcp_runtime.machines.recovery_points import marks, takeover
+from dwcp_runtime.machines.recovery_points import failed_attempt, marks, scrub_state, takeover
 from dwcp_runtime.machines.recovery_points.definition import Starts, joined, starts_of
+from dwcp_runtime.machines.recovery_points.failed_attempt import FailedAttempt
 from dwcp_runtime.machines.recovery_points.folder import LATE, Point, machine, newest_of, points
 from dwcp_runtime.machines.recovery_points.identity import Mark
 from dwcp_runtime.machines.recovery_points.record import PointsError
+from dwcp_runtime.machines.recovery_points.scrub_state import ScrubState, oldest_verification
 from dwcp_runtime.machines.recovery_points.seal import USED_SECONDS, held, held_next, in_use, remove
 from dwcp_runtime.machines.recovery_points.takeover import Sides, Takeover
 
@@ -28,6 +30,21 @@ class Machine:
     takeover: Takeover | None
     """The last start, if it was of a copy from here."""
     sides: Sides
+    scrub: ScrubState = field(default_factory=ScrubState)
+    failed_attempt: FailedAttempt | None = None
+    """The last one, even if recovery points followed it."""
+
+    def verified_at(self, now: datetime) -> datetime | None:
+        """Return the time since which all data in the undamaged recovery points has been verified."""
+        return oldest_verification((each for each in self.points if not each.is_damaged), self.scrub, now)
+
+    def unverified_since(self, now: datetime) -> datetime | None:
+        """Return the time from which the verification deadline counts, or None without recovery points."""
+        if not self.points:
+            return None
+        started = self.scrub.position and self.scrub.position.started_at
+        times = (self.verified_at(now), self.scrub.verified_at, started)
+        return next((each for each in times if each is not None and each <= now), self.points[0].as_of)
 
     @property
     def newest(self) -> Point | None:
@@ -57,6 +74,8 @@ def find(folder: Path, vm: str) -> Machine | None:
                 points=tuple(points(folder, vm)),
                 takeover=noted.takeover,
                 sides=noted.sides,
+                scrub=scrub_state.read(machine(folder, vm)),
+                failed_attempt=failed_attempt.read(machine(folder, vm)),
             )
     return None
 

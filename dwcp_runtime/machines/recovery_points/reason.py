@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import Final
 
 from dwcp_runtime.machines.recovery_points.folder import Point
@@ -14,6 +14,12 @@ from dwcp_runtime.machines.recovery_points.machines import Machine
 
 OLD_AFTER: Final = 3
 """A copy is old when as many more should have come since."""
+
+_MIN_SCHEDULE_GAP: Final = timedelta(seconds=50)
+"""Cron runs a job at most once a minute. Recovery points in faster succession were created by hand."""
+
+_MIN_GAPS: Final = 2
+_JITTER: Final = 0.1
 
 _MOVES: Final = 3
 """A machine that changes its host so often, always between the same two, is more than one."""
@@ -32,10 +38,32 @@ class Coming:
     """Why it failed, or has to connect again."""
 
 
-def due(point: Point) -> datetime | None:
-    """When newer ones should have come. None: nobody said how often."""
-    every = point.record.every_seconds
-    return None if every is None else point.as_of + timedelta(seconds=OLD_AFTER * every)
+def due(machine: Machine) -> datetime | None:
+    """Return when the latest recovery point becomes overdue, or None if no successor is expected."""
+    newest = machine.newest
+    if newest is None or newest.record.stopped:
+        return None
+    if newest.record.every_seconds is not None:
+        return newest.as_of + timedelta(seconds=OLD_AFTER * newest.record.every_seconds)
+    # Older ones are thinned out by the retention policy, so their spacing says nothing about the schedule.
+    recent = [each for each in machine.points if not each.late][-newest.record.keep :]
+    allowed = inferred_deadline([each.as_of for each in recent])
+    return None if allowed is None else newest.as_of + allowed
+
+
+def inferred_deadline(times: Sequence[datetime]) -> timedelta | None:
+    """Return the age at which a recovery point is overdue if `times` look like a schedule, otherwise None.
+
+    A schedule has at least two gaps that are close to the median gap. Its longest gap, such as a night
+    without runs, does not count as overdue.
+    """
+    gaps = [later - earlier for earlier, later in pairwise(times)]
+    if not gaps:
+        return None
+    usual = sorted(gaps)[(len(gaps) - 1) // 2]
+    if usual < _MIN_SCHEDULE_GAP or sum(abs(gap - usual) <= usual * _JITTER for gap in gaps) < _MIN_GAPS:
+        return None
+    return max(OLD_AFTER * usual, max(gaps) + usual)
 
 
 def why(machine: Machine, coming: Coming | None, now: datetime) -> str | None:
@@ -73,10 +101,12 @@ def _of_newest(machine: Machine, coming: Coming | None, now: datetime) -> str | 
                 "brain) and the latest recovery point may be from the old instance. Stop `dwcp protect` on "
                 "the old host, and fail over only from a recovery point of the correct host"
             )
-        if not machine.awaits_copies or not (now > (due(newest) or now) or _damaged_after(machine, newest)):
+        if not machine.awaits_copies:
             return None
+        if now <= (due(machine) or now) and not _damaged_after(machine, newest):
+            return _failure(machine, coming, now)
     damaged = _damaged_after(machine, newest)
-    return "; ".join(words for words in (_damage(damaged), _arrival(machine, coming)) if words)
+    return "; ".join(words for words in (_damage(damaged), _arrival(machine, coming, now)) if words)
 
 
 def double(handle: str, marks: Marks, together: Callable[[str], Collection[str]]) -> str | None:
@@ -128,19 +158,36 @@ def _damaged_after(machine: Machine, newest: Point | None) -> list[Point]:
 def _damage(points: list[Point]) -> str | None:
     if not points:
         return None
+    if not any(each.is_damaged for each in points):
+        return (
+            f"{len(points)} of the recovery points cannot be used until they are verified, as after a restore"
+        )
+    points = [each for each in points if each.is_damaged]
     last = points[-1]
     disk, words = next(iter(last.damage().items()), ("a disk", "verification is in progress"))
     many = f"{len(points)} recovery points are" if len(points) > 1 else "a recovery point is"
     return f"{many} damaged: {disk} in {last.path.name}: {words}"
 
 
-def _arrival(machine: Machine, coming: Coming | None) -> str:
+def _failure(machine: Machine, coming: Coming | None, now: datetime) -> str | None:
+    """Describe the last attempt if it failed and no recovery point has arrived since."""
+    failed = machine.failed_attempt
+    if failed and failed.at <= now and (not machine.points or machine.points[-1].sealed.arrived < failed.at):
+        return f"the last sync failed: {failed.error}"
+    if coming is not None and coming.error and not coming.running and failed is None:
+        return f"the last sync failed: {coming.error}"
+    return None
+
+
+def _arrival(machine: Machine, coming: Coming | None, now: datetime) -> str:
+    failure = _failure(machine, coming, now)
     if coming is not None and coming.running:
         share = f"{100 * coming.done // coming.size} %" if coming.size else "0 %"
         again = f", reconnecting after an error: {coming.error}" if coming.error else ""
-        return f"the next recovery point is in progress: received {share} of {coming.part}{again}"
-    if coming is not None and coming.error:
-        return f"the last sync failed: {coming.error}"
+        progress = f"the next recovery point is in progress: received {share} of {coming.part}{again}"
+        return f"{failure}; {progress}" if failure else progress
+    if failure:
+        return failure
     if not machine.points:
         return "no sync has completed yet; check the log of `dwcp protect` on the VM's host"
     last = machine.points[-1]

@@ -5,7 +5,7 @@ import pytest
 
 from dwcp_runtime.machines.recovery_points.identity import Mark
 from dwcp_runtime.machines.recovery_points.machines import find, take_over
-from dwcp_runtime.machines.recovery_points.reason import Coming, double, why
+from dwcp_runtime.machines.recovery_points.reason import Coming, double, inferred_deadline, why
 from tests.fakes.point_store import FIRST
 
 SOON, LATER = FIRST + timedelta(minutes=2), FIRST + timedelta(hours=1)
@@ -21,7 +21,36 @@ def reason(store, now, coming=None):
 def test_a_copy_that_is_as_new_as_asked_for_needs_no_words(store, every, now):
     store.seal(every_seconds=every)
     assert reason(store, now) is None
-    assert reason(store, now, FAILED) is None
+    assert reason(store, now, FAILED) == "the last sync failed: no-space: the disk is full"
+
+
+@pytest.mark.parametrize(
+    ("minutes", "deadline"),
+    [
+        ([0, 60, 120], 180),
+        ([0, 61, 120, 240, 300], 180),
+        # Office hours: the night is not overdue.
+        ([0, 60, 120, 1080, 1140], 1020),
+        ([0, 60], None),
+        ([0, 5, 47, 300], None),
+        ([0, 0.1, 0.2, 0.3], None),
+    ],
+)
+def test_deadline_is_inferred_only_from_regular_spacing(minutes, deadline):
+    times = [FIRST + timedelta(minutes=each) for each in minutes]
+    assert inferred_deadline(times) == (deadline and timedelta(minutes=deadline))
+
+
+def test_points_without_an_interval_become_overdue_by_their_spacing(store):
+    for minute in (0, 10, 20):
+        store.seal(minute, every_seconds=None)
+    assert reason(store, FIRST + timedelta(minutes=49)) is None
+    assert reason(store, FIRST + timedelta(minutes=51)).startswith("no recovery point has arrived since")
+
+
+def test_stopped_vm_is_never_overdue(store):
+    store.seal(every_seconds=60, stopped=True)
+    assert reason(store, LATER) is None
 
 
 @pytest.mark.parametrize(
@@ -52,9 +81,13 @@ def test_damaged_copies_are_told_of(store):
         "a recovery point is damaged: vda in 20261222T062637.123Z: the disk image is missing; "
         "no recovery point has arrived since"
     )
-    for point in find(store.folder, "web-1").points:
-        os.utime(point.disk("vdb"), ns=(0, 0))
+    find(store.folder, "web-1").points[0].disk("vdb").unlink()
     assert reason(store, SOON).startswith("2 recovery points are damaged")
+
+
+def test_points_that_await_verification_are_not_called_damaged(store):
+    os.utime(store.seal(every_seconds=60) / "vda.raw", ns=(0, 0))
+    assert reason(store, SOON).startswith("1 of the recovery points cannot be used until they are verified")
 
 
 def test_a_clock_that_is_ahead_is_told_of(store):

@@ -165,6 +165,12 @@ class FileState:
     modified: int
     """When it was written to, in ns since 1970."""
 
+    def matches(self, stored: FileState) -> bool:
+        """Whether this is the `stored` state, possibly restored by a tool that truncates timestamps. GNU tar
+        keeps whole seconds by default."""
+        truncated = (stored.modified - stored.modified % 10**digits for digits in (0, 2, 3, 6, 9))
+        return self.size == stored.size and self.modified in truncated
+
 
 @dataclass(frozen=True, kw_only=True)
 class DiskSeal(FileState):

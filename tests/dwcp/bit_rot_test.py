@@ -1,0 +1,144 @@
+"""A flipped bit below a real file system is found by the scrub and repaired by the next recovery point."""
+
+import asyncio
+import os
+import shutil
+import subprocess
+import sys
+from contextlib import contextmanager
+
+import pytest
+
+from dwcp_runtime.machines.protect.protector_test import Machine, copy, protector
+from dwcp_runtime.machines.recovery_points import arrival
+from dwcp_runtime.machines.recovery_points.extents import storage_key
+from dwcp_runtime.machines.recovery_points.folder import points
+from dwcp_runtime.transport.wire.errors import DwcpError
+from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+from tests.fakes.bit_rot import flip_bit
+from tests.fakes.point_store import PointStore
+from tests.fakes.scrubbing import scrub
+from tests.fakes.transfer_ends import receiving
+
+BLOCKS = 40
+SIZE = BLOCKS * MIN_BLOCK
+BAD = 17
+
+pytestmark = pytest.mark.slow
+
+
+@contextmanager
+def mounted(directory, file_system):
+    image, mount = directory / "volume.img", directory / "volume"
+    mount.mkdir()
+    image.touch()
+    os.truncate(image, 300 << 20)
+    if not shutil.which(f"mkfs.{file_system}"):
+        pytest.skip(f"needs mkfs.{file_system}")
+    subprocess.run([f"mkfs.{file_system}", "-q", image], check=True)
+    if subprocess.run(["mount", "-o", "loop", image, mount], capture_output=True, check=False).returncode:
+        pytest.skip("needs permission to mount a loop device")
+    try:
+        yield mount
+    finally:
+        subprocess.run(["umount", "-l", mount], check=True)
+
+
+@pytest.fixture(params=["xfs", "ext4"])
+def volume(request, tmp_path):
+    with mounted(tmp_path, request.param) as mount:
+        yield mount
+
+
+def rot(volume, point, block=BAD, *, cached=True):
+    """Flip a bit on the device. Unless `cached` is false, the page cache keeps the good data."""
+    with point.disk("vda").open("rb") as file:
+        file.read()
+        ((_, address, _),) = storage_key(file.fileno(), block * MIN_BLOCK + 100, 1)
+        flip_bit(volume.with_suffix(".img"), address)
+        if not cached:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def damaged(folder):
+    return [point.is_damaged for point in points(folder, "web-1")]
+
+
+@pytest.mark.parametrize("is_idle", [True, False])
+async def test_scrub_marks_the_affected_points_and_the_next_point_is_repaired(volume, tmp_path, is_idle):
+    vm = Machine(vda=SIZE)
+    async with receiving(volume) as ends:
+        await copy(vm, ends, tmp_path, keep=24)
+        vm.write("vda", BAD)
+        for _ in range(3):
+            await copy(vm, ends, tmp_path, keep=24)
+        rot(volume, points(volume, "web-1")[-1])
+        scrub(volume)
+        assert damaged(volume) == [False, True, True, True]
+        if not is_idle:
+            vm.write("vda", 3)
+        repaired = await copy(vm, ends, tmp_path, keep=24)
+        assert repaired.progress.wire < 3 * MIN_BLOCK
+        assert damaged(volume) == [False, True, True, True, False]
+
+
+async def test_shared_data_is_read_once(volume, tmp_path):
+    vm = Machine(vda=SIZE)
+    async with receiving(volume) as ends:
+        for _ in range(6):
+            await copy(vm, ends, tmp_path, keep=24)
+    assert SIZE <= scrub(volume) < 1.1 * SIZE
+
+
+async def test_copy_without_reflinks_repairs_unknown_damage_and_marks_its_base(tmp_path):
+    vm = Machine(vda=SIZE)
+    with mounted(tmp_path, "ext4") as volume:
+        async with receiving(volume) as ends:
+            for _ in range(2):
+                await copy(vm, ends, tmp_path)
+            rot(volume, points(volume, "web-1")[-1], cached=False)
+            vm.write("vda", 3)
+            await copy(vm, ends, tmp_path)
+            assert damaged(volume) == [True, True, False]
+
+
+async def test_point_in_flight_when_damage_is_found_is_refused(volume, tmp_path, monkeypatch):
+    def scrub_first(*arguments):
+        scrub(volume)
+        return put(*arguments)
+
+    vm, put = Machine(vda=SIZE), arrival._Record.put
+    async with receiving(volume) as ends:
+        await copy(vm, ends, tmp_path)
+        rot(volume, points(volume, "web-1")[-1])
+        with monkeypatch.context() as patch, pytest.raises(DwcpError, match="does not match"):
+            patch.setattr(arrival._Record, "put", scrub_first)
+            await protector(vm, ends, tmp_path).copy()
+        await copy(vm, ends, tmp_path)
+        assert damaged(volume) == [True, False]
+
+
+async def test_restored_base_is_checked_and_not_sent_again(volume, tmp_path):
+    vm = Machine(vda=SIZE)
+    async with receiving(volume) as ends:
+        await copy(vm, ends, tmp_path)
+        base = points(volume, "web-1")[-1].disk("vda")
+        flip_bit(base, BAD * MIN_BLOCK)
+        os.utime(base, (0, int(base.stat().st_mtime)))
+        assert (await copy(vm, ends, tmp_path)).progress.wire < 2 * MIN_BLOCK
+        assert damaged(volume) == [True, False]
+
+
+async def test_dwcp_receive_scrubs(tmp_path):
+    flip_bit(PointStore(tmp_path).seal() / "vda.raw")
+    command = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", "receive", tmp_path, "--insecure"]
+    receiver = await asyncio.create_subprocess_exec(
+        *command, "--listen", "127.0.0.1:0", stdout=subprocess.PIPE, stderr=subprocess.PIPE
+    )
+    try:
+        assert b"disk-damaged vm=web-1" in await receiver.stderr.readline()
+        while damaged(tmp_path) != [True]:
+            await asyncio.sleep(0.02)
+    finally:
+        receiver.terminate()
+        await receiver.communicate()
