@@ -57,7 +57,7 @@ spec:
         memory: 2Gi
     volume:
       size: 1Gi
-    fileSystem: ext4
+    fileSystem: xfs
     hosts: []
     history:
       keepHourly: 0
