@@ -11,7 +11,7 @@ from dwcp_runtime.encoding.pages import PAGE
 from dwcp_runtime.machines.protect.protector_test import Machine, copy, protector
 from dwcp_runtime.machines.recovery_points import shared_blocks
 from dwcp_runtime.machines.recovery_points.folder import newest, points
-from dwcp_runtime.transport.receive import staging
+from dwcp_runtime.transport.receive import fragmentation, staging
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import receiving
@@ -157,3 +157,19 @@ async def test_small_writes_on_xfs_allocate_only_their_pages(xfs, tmp_path):
         await copy(machine, ends, tmp_path)
         assert before - free_bytes() < 2 * blocks * PAGE
         assert points(ends.folder, "web-1")[0].disk("vda").read_bytes() == original
+
+
+@pytest.mark.slow
+async def test_fragmented_blocks_on_xfs_are_merged_when_the_disk_exceeds_its_budget(
+    xfs, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(fragmentation, "EXTENT_BUDGET", BLOCKS)
+    machine, extents = Machine(vda=BLOCKS * MIN_BLOCK), []
+    async with receiving(xfs / "store") as ends:
+        for _ in range(3):
+            for block in range(BLOCKS):
+                machine.write("vda", block)
+            await copy(machine, ends, tmp_path)
+            with newest(ends.folder, "web-1").disk("vda").open("rb") as file:
+                extents.append(fragmentation.count_extents(file.fileno(), 0, BLOCKS * MIN_BLOCK))
+    assert extents[2] <= BLOCKS < extents[1]

@@ -36,6 +36,7 @@ from dwcp_runtime.transport.receive.file_system import (
     write_around_zeros,
     write_changed_pages,
 )
+from dwcp_runtime.transport.receive.fragmentation import Fragmentation
 from dwcp_runtime.transport.receive.journal import Journal, StageIdentity
 from dwcp_runtime.transport.receive.keeper import Keeper, keeper_of
 from dwcp_runtime.transport.receive.target_file import TargetFile
@@ -121,6 +122,7 @@ class Staging:
         self._file = opened.file
         self._fresh = opened.fresh
         self._inherits = opened.inherits
+        self._fragmentation = Fragmentation(opened.file) if opened.inherits else None
         self.has_baseline = opened.inherits and since is not None and self._goes_on_from(since)
         """Whether only the changes are to come that the sender has named."""
         self._syncing = threading.Lock()
@@ -283,9 +285,12 @@ class Staging:
     def _write(self, index: int, data: memoryview) -> None:
         in_hole = self._fresh and self.block_map.next_stored(index, index + 1) > index
         self.block_map.write_over(index)
-        write = write_changed_pages if self._inherits else write_around_zeros if in_hole else write_all
+        at = index * self.wanted.block_size
+        write = write_around_zeros if in_hole else write_all
+        if self._fragmentation is not None and not self._fragmentation.should_rewrite(at, len(data)):
+            write = write_changed_pages
         with self._writing:
-            write(self._file, data, index * self.wanted.block_size)
+            write(self._file, data, at)
 
     def _next_written(self, index: int, end: int) -> int:
         """The first block from `index` on that may hold something else than zeros, else `end`."""
