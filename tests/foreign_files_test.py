@@ -48,12 +48,17 @@ OTHER_NAMES = (
     *("db.qcow2", "db.qcow2.1.part", "notes.txt", "other/vda.qcow2", "tpm/notes", "before-first/domain.xml"),
     # Earlier releases wrote to these names.
     *("web-1.xml", "web-1.json", "nvram.state", "tpm.state", "nvram.fd.part", ".never-ran", "start.sh"),
-    *("protect-web-1.service.new", "../objects/secret.web-1-copy", "../objects/101", "../objects/db.xml"),
+    *(
+        "protect-web-1.service.new",
+        "../objects/secret.web-1-copy",
+        "../objects/101.conf",
+        "../objects/db.xml",
+    ),
 )
 SAME_NAMES = (
     *("vda.qcow2", "scsi0.qcow2", "nvram.fd", "console.log", "web.qmp", "web.pid", "display-password"),
     *("tpm/tpm2-00.permall", "tpm/socket", "protect-web-1.service", "before-cccccccc/vda.qcow2"),
-    *("before-cccccccc/domain.xml", f"../objects/{UUID}.xml", "../objects/100", "../objects/vm.web-1"),
+    *("before-cccccccc/domain.xml", f"../objects/{UUID}.xml", "../objects/100.conf", "../objects/vm.web-1"),
     *("../objects/datavolume.web-1-vda", "../objects/pvc.web-1-vda"),
 )
 
@@ -284,7 +289,7 @@ def test_proxmox_script_leaves_nothing_and_removes_only_a_directory_that_it_crea
     point = recovery_point(host, "proxmox")
     assert host.run(start_script(host, point, "proxmox")).code == 0
     assert list(host.disks.iterdir()) == []
-    (host.objects / "100").unlink()
+    (host.objects / "100.conf").unlink()
     assert host.run(recipe(Place.PROXMOX, point, Wishes(folder=f"{host.disks}/new")).text("")).code == 0
     assert list(host.disks.iterdir()) == []
 

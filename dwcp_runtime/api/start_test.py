@@ -16,6 +16,7 @@ from dwcp_runtime.api import sha256_sums
 from dwcp_runtime.machines.start.ownership import work_directory
 from tests.fakes.api_server import ADMIN
 from tests.fakes.point_store import PointStore
+from tests.fakes.target_host import TOOLS, create_proxmox_node
 
 POINT = "20261222T062537.123Z"
 QEMU = ["qemu-system-x86_64", "-m", "64", "-drive", "file=/old/a.qcow2,if=none,id=vda"]
@@ -35,9 +36,7 @@ STAND_INS = {
     "virsh": "",
     "qemu-img": 'case "$1" in create) touch "${10}" ;; esac\n',
     "kubectl": KUBECTL,
-    "qm": "",
-    "pvesh": "echo 100\n",
-    "pvesm": "",
+    **{name: TOOLS[name] for name in ("qm", "pvesh", "pvesm")},
     "curl": f'exec {shutil.which("curl")} "$@"\n',
 }
 
@@ -52,6 +51,8 @@ class Host:
         self.programs.mkdir()
         self.here.mkdir()
         self.heard.touch()
+        (folder / "vms").mkdir()
+        create_proxmox_node(folder, folder / "vms")
         for name, does in STAND_INS.items():
             (self.programs / name).write_text(NOTE + does)
             (self.programs / name).chmod(0o755)
@@ -62,6 +63,7 @@ class Host:
         environment = {
             "PATH": f"{self.programs}:{os.environ['PATH']}",
             "TMPDIR": str(self.here),
+            "DWCP_PROXMOX_ROOT": str(self.here.parent),
             "HEARD": str(self.heard),
             "THERE": there,
             "WAIT": wait,

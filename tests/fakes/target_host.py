@@ -1,7 +1,8 @@
 """A host on which failover and migration scripts run, with a failure injected at any command.
 
-The shell and the file utilities are real. Small shell scripts stand in for the hypervisors, and write files
-where the real ones do. `curl` reads from a directory. Every program counts its calls in one file.
+The shell and the file utilities are real. Stand-ins for the hypervisors write files where the real ones do,
+and refuse what the real ones refuse. `curl` reads from a directory. Every program counts its calls in one
+file.
 """
 
 from __future__ import annotations
@@ -9,9 +10,12 @@ from __future__ import annotations
 import os
 import shlex
 import subprocess
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
+
+from tests.fakes import hypervisor_tools
 
 _UTILITIES: Final = (
     "base64 cat chmod cmp cp df dirname find grep head id mkdir mktemp mv rm rmdir sed sha256sum stat sync tr"
@@ -29,14 +33,18 @@ if [ "$step" = "$FAIL_AT" ]; then
 fi
 """
 
+TOOLS: Final = {
+    name: f'exec {shlex.join([sys.executable, "-IS", hypervisor_tools.__file__, name])} "$@"'
+    for name in ("qm", "pvesh", "pvesm", "kubectl")
+}
+
 _STAND_INS: Final = {
+    **TOOLS,
     "sleep": "",
     "systemctl": "",
     "pgrep": "exit 1",
-    "pvesm": "",
     "swtpm": "echo written > tpm/tpm2-00.permall; echo written > tpm/socket",
     "dwcp": 'echo "ExecStart=dwcp $*"',
-    "pvesh": "echo 100",
     "curl": """\
 out=/dev/stdout
 while [ $# -gt 1 ]; do [ "$1" != -o ] || out=$2; shift; done
@@ -57,40 +65,45 @@ for word; do
       word=${word##*file=}; word=${word##*filename=}; echo ran >> "${word%%,*}" ;;
   esac
 done""",
-    "qm": """\
-case "$1" in
-  create) [ ! -e "$TARGET_ROOT/objects/$2" ] && echo created > "$TARGET_ROOT/objects/$2" ;;
-  *) echo "$1" >> "$TARGET_ROOT/objects/$2" ;;
-esac""",
-    "kubectl": """\
-case "$1" in
-  get) file="$TARGET_ROOT/objects/${2%/*}.${2#*/}"; [ ! -e "$file" ] || cat "$file" ;;
-  delete) rm -f "$TARGET_ROOT/objects/$2.$3" ;;
-  apply)
-    text=$(cat)
-    owner=x$(echo "$text" | sed -n 's/.*"novacron.io.failover": "\\(.*\\)".*/\\1/p' | head -n 1)
-    case "$text" in
-      *'"Secret"'*) names=secret.$(echo "$text" | sed 's/.*"name": "\\([^"]*\\)".*/\\1/') ;;
-      *) names="vm.web-1 datavolume.web-1-vda pvc.web-1-vda" ;;
-    esac
-    for name in $names; do echo "$owner" > "$TARGET_ROOT/objects/$name"; done ;;
-esac""",
     "virsh": """\
 for last; do :; done
 domain="$TARGET_ROOT/objects/$last"
 value() { sed -n "s|.*<$1>\\(.*\\)</$1>.*|\\1|p" "$2"; }
+fail() { echo "error: $*" >&2; exit 1; }
+case "$1" in
+  undefine | destroy | domstate | dumpxml | start | autostart)
+    [ -e "$domain.xml" ] || fail "failed to get domain '$last'" ;;
+esac
 case "$1" in
   list) for each in "$TARGET_ROOT"/objects/*.xml; do [ ! -e "$each" ] || value "${3#--}" "$each"; done ;;
   help) echo --keep-tpm ;;
   net-list) echo default ;;
   domcapabilities) echo '<value>efi</value><value>emulator</value>' ;;
-  define) cp "$2" "$TARGET_ROOT/objects/$(value uuid "$2").xml" ;;
-  undefine) rm "$domain.xml" ;;
-  destroy) rm "$domain.on" ;;
+  define)
+    own="$TARGET_ROOT/objects/$(value uuid "$2").xml"
+    ! grep -q '<shareable' "$2" || fail "shared access requires use of supported storage format"
+    ! grep -q '<boot dev' "$2" || ! grep -q '<boot order' "$2" ||
+      fail "per-device boot elements cannot be used together with os/boot elements"
+    for each in "$TARGET_ROOT"/objects/*.xml; do
+      [ -e "$each" ] || continue
+      if [ "$(value name "$each")" = "$(value name "$2")" ]; then
+        [ "$each" = "$own" ] || fail "domain already exists with another uuid"
+      else
+        [ "$each" != "$own" ] || fail "domain is already defined with this uuid"
+      fi
+    done
+    cp "$2" "$own" ;;
+  undefine)
+    case "$*" in *-nvram*) ;; *) [ ! -e "$(value nvram "$domain.xml")" ] || fail "domain has nvram" ;; esac
+    rm -f "$domain.xml" "$domain.autostart" ;;
+  autostart) : > "$domain.autostart" ;;
+  destroy) [ -e "$domain.on" ] || fail "domain is not running"; rm "$domain.on" ;;
+  blockpull | secret-undefine) ;;
   domstate) if [ -e "$domain.on" ]; then echo running; else echo 'shut off'; fi ;;
   dumpxml) grep -v /points/ "$domain.xml" ;;
   secret-define | secret-set-value) cat > /dev/null ;;
   start)
+    [ ! -e "$domain.on" ] || fail "Domain is already active"
     sed -n 's|.*<source path="\\([^"]*\\)".*|\\1|p' "$domain.xml" | while read -r log; do
       echo log > "$log"
     done
@@ -102,6 +115,7 @@ case "$1" in
       echo ran >> "$disk"
     done
     : > "$domain.on" ;;
+  *) fail "unknown command: '$1'" ;;
 esac""",
 }
 
@@ -124,6 +138,14 @@ def install_programs(directory: Path) -> None:
         (directory / name).chmod(0o755)
 
 
+def create_proxmox_node(root: Path, configurations: Path) -> None:
+    """Lay out `/etc/pve` below `root`. The VM configurations of the local node are in `configurations`."""
+    node = root / "etc/pve/nodes/local/qemu-server"
+    node.parent.mkdir(parents=True)
+    for link in (node, root / "etc/pve/qemu-server"):
+        link.symlink_to(configurations)
+
+
 class TargetHost:
     def __init__(self, root: Path, programs: Path) -> None:
         self.root = root
@@ -132,6 +154,7 @@ class TargetHost:
         self._programs = programs
         for each in (self.disks, self.objects, self.served):
             each.mkdir(mode=0o711, parents=True)
+        create_proxmox_node(root, self.objects)
 
     def run(self, script: str, *, fail_at: int = 0, failure: Failure = "error") -> Result:
         """Run `script` in the disk directory. Call number `fail_at` fails, counting from 1."""
@@ -141,6 +164,7 @@ class TargetHost:
             "PATH": f"{self._programs}:{os.environ['PATH']}",
             "REAL_PATH": os.environ["PATH"],
             "TARGET_ROOT": str(self.root),
+            "DWCP_PROXMOX_ROOT": str(self.root),
             "TMPDIR": str(self.disks),
             "FAIL_AT": str(fail_at),
             "FAILURE": failure,

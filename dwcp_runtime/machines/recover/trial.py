@@ -8,7 +8,7 @@ import shutil
 import signal
 import socket
 import time
-from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -24,10 +24,11 @@ from dwcp_runtime.machines.recovery_points.folder import RECORD, handles
 from dwcp_runtime.machines.recovery_points.record import Record, RecordError
 from dwcp_runtime.machines.recovery_points.seal import use
 from dwcp_runtime.machines.recovery_points.state_files import NVRAM, TPM, content
-from dwcp_runtime.machines.start import qemu
+from dwcp_runtime.machines.start import qemu_machine
 from dwcp_runtime.machines.start.hardware import VARIABLES, DefinitionError, Hardware, Wishes
+from dwcp_runtime.machines.start.libvirt import lasting
 from dwcp_runtime.machines.start.qemu_options import joined
-from dwcp_runtime.machines.start.start import hardware
+from dwcp_runtime.machines.start.start import drill_hardware
 from dwcp_runtime.machines.start.state import TPM_FILE, TPM_SOCKET, tpm_words
 from dwcp_runtime.process.tied_child import tied_to
 
@@ -82,36 +83,41 @@ def command_line(
     variables: Path | None = None,
     has_tpm: bool = False,
     taps: Sequence[str] = (),
+    machine_types: Collection[str] = (),
 ) -> list[str]:
-    """Its console is standard output, and the guest agent's port the descriptor `agent`. `variables` are
-    those of its UEFI, for it to write to. Each of its network cards gets one of the `taps`; without those it
-    has none. NotStartedError."""
+    """Return the QEMU command line of a test VM. Its console is standard output. Raises NotStartedError.
 
-    def drive(disk: str) -> list[str]:
+    Args:
+        agent: The file descriptor of the guest agent's port.
+        variables: A writable file with the VM's UEFI variables.
+        taps: One tap device for each network interface. An interface without one can reach nothing.
+        machine_types: The machine types of this host's QEMU. As in a real failover, a missing type is
+            replaced by the newest one of its family.
+    """
+
+    def drive(disk: str, node: str) -> list[str]:
         # QEMU opens the file for reading, and writes to one of its own that has no name.
         form = copy.disks[disk].suffix.removeprefix(".")
-        own = {"if": "none", "id": f"disk-{disk}", "format": form, "snapshot": "on"}
+        own = {"if": "none", "id": node, "format": form, "snapshot": "on"}
         return ["-drive", joined({"file": str(copy.disks[disk])} | own)]
 
+    def network(index: int) -> dict[str, str]:
+        if index >= len(taps):
+            # QEMU answers DHCP, so that the guest does not wait for an address, and forwards nothing.
+            return {"type": "user", "restrict": "on"}
+        return {"type": "tap", "ifname": taps[index], "script": "no", "downscript": "no"}
+
     found = _hardware(copy.record)
-    alone = replace(found, nics=found.nics[: len(taps)])
-    ends = iter(taps)
-
-    def connected(words: list[str]) -> list[str]:
-        if words[0] != "-netdev":
-            return words
-        name = words[1].rpartition("id=")[2]
-        tap = {"type": "tap", "id": name, "ifname": next(ends), "script": "no", "downscript": "no"}
-        return ["-netdev", joined(tap, "type")]
-
-    own = qemu.variables_in(copy.record, str(variables)) if variables else None
+    if found.chipset not in machine_types:
+        found = replace(found, chipset=lasting(found.chipset))
+    own = qemu_machine.variables_in(copy.record, str(variables)) if variables else None
+    machine = qemu_machine.machine_words(
+        copy.record.vm, found, Wishes(processor=found.processor), variables=own, drive=drive, network=network
+    )
     port = {"driver": "virtserialport", "chardev": "agent", "name": guest_agent.PORT}
     return [
-        *chain.from_iterable(
-            map(connected, qemu.machine_words(copy.record.vm, alone, Wishes(), variables=own, drive=drive))
-        ),
-        *(chain.from_iterable(tpm_words(alone.architecture)) if has_tpm else ()),
-        *([] if taps else ["-nic", "none"]),
+        *chain.from_iterable(machine),
+        *(chain.from_iterable(tpm_words(found.architecture)) if has_tpm else ()),
         *("-no-reboot", "-chardev", f"socket,id=agent,fd={agent}"),
         *("-device", "virtio-serial", "-device", joined(port, "driver")),
     ]
@@ -119,7 +125,7 @@ def command_line(
 
 def needed_files(record: Record) -> list[str]:
     """NotStartedError."""
-    return qemu.needed_files(_hardware(record), qemu.variables_in(record, ""))
+    return qemu_machine.needed_files(_hardware(record), qemu_machine.variables_in(record, ""))
 
 
 def check(record: Record, *, with_tpm: bool = False) -> None:
@@ -145,9 +151,24 @@ def check(record: Record, *, with_tpm: bool = False) -> None:
 
 def _hardware(record: Record) -> Hardware:
     try:
-        return hardware(record)
+        return drill_hardware(record)
     except DefinitionError as error:
         raise NotStartedError(str(error)) from None
+
+
+async def _machine_types(found: Hardware) -> list[str]:
+    """Return the machine types of this host's QEMU if the VM needs a particular version of one."""
+    if lasting(found.chipset) == found.chipset:
+        return []
+    process = await asyncio.create_subprocess_exec(
+        *(f"qemu-system-{found.architecture}", "-machine", "help"),
+        stdin=asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.DEVNULL,
+        preexec_fn=tied_to(os.getpid()),
+    )
+    listed, _ = await process.communicate()
+    return [row.partition(" ")[0] for row in listed.decode(errors="replace").splitlines()]
 
 
 @asynccontextmanager
@@ -266,6 +287,7 @@ async def running(
                 variables=variables,
                 has_tpm=has_tpm,
                 taps=taps,
+                machine_types=await _machine_types(_hardware(copy.record)),
             )
             begun = time.monotonic()
             async with _started([*inside, *words], other.fileno(), folder) as console:

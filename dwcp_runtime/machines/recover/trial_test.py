@@ -1,4 +1,5 @@
 import json
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -32,8 +33,7 @@ def test_a_drill_starts_qemu_whatever_the_definition_calls_its_program(copy, pro
 
 def test_a_drill_has_no_network_and_writes_to_no_disk_of_the_copy(copy):
     words = command_line(copy(folder="/copies/a,b"), agent=7)
-    assert not [word for word in words if "net" in word]
-    assert words[words.index("-nic") + 1] == "none"
+    assert [value for option, value in pairwise(words) if option == "-netdev"] == ["user,restrict=on,id=net0"]
     drives = [word for word in words if "/copies" in word]
     assert [drive.split(",if=")[0] for drive in drives] == [
         f"file=/copies/a,,b/{disk}.raw" for disk in ("vda", "vdb")

@@ -5,7 +5,8 @@ The elements: https://libvirt.org/formatdomain.html.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
@@ -13,8 +14,10 @@ from xml.etree.ElementTree import Element, SubElement
 from dwcp_runtime.machines.recovery_points.folder import thin_file
 from dwcp_runtime.machines.recovery_points.state_files import NVRAM, TPM
 from dwcp_runtime.machines.start import domain_parts
+from dwcp_runtime.machines.start.disks import sharing_lost
 from dwcp_runtime.machines.start.hardware import (
     VARIABLES,
+    VIRTIO_SCSI,
     Boot,
     DefinitionError,
     HardDisk,
@@ -24,6 +27,7 @@ from dwcp_runtime.machines.start.hardware import (
     file_here,
     qemu_program,
 )
+from dwcp_runtime.machines.start.limits import number
 from dwcp_runtime.machines.start.recipe import TPM_LOST, VARIABLES_LOST, Recipe
 
 _BOUND_TO_THE_HOST: Final = ("hostdev", "filesystem", "redirdev", "shmem", "lease")
@@ -47,7 +51,18 @@ _NETWORKS: Final = frozenset({"network", "bridge", "direct"})
 
 _THIS_HOST: Final = frozenset({"127.0.0.1", "::1", "localhost"})
 
-_BUSES: Final = frozenset({"virtio", "scsi", "sata", "ide", "nvme"})
+_BUSES: Final = frozenset({"virtio", "scsi", "sata", "ide", "nvme", "usb"})
+
+SCSI_MODELS: Final = {
+    VIRTIO_SCSI: "virtio-scsi",
+    "lsi53c895a": "lsilogic",
+    "megasas": "lsisas1078",
+    "mptsas1068": "lsisas1068",
+    "pvscsi": "vmpvscsi",
+}
+"""libvirt's names for QEMU's SCSI controllers."""
+
+DEFAULT_X86_PROCESSOR: Final = "qemu64"
 
 
 def adapted(
@@ -63,7 +78,7 @@ def adapted(
 ) -> str:
     """The copy's disks lie in `folder`. `recipe` gets what is to be looked at before it runs. `state` is what
     the copy has beside disks, `password` the new one of the displays. DefinitionError."""
-    root = _read(definition)
+    root = parse(definition)
     devices = _devices(root)
     root.attrib.pop("id", None)
     # The script looks for a machine of this name before it defines one.
@@ -105,10 +120,11 @@ def adapted(
     return ElementTree.tostring(root, encoding="unicode") + "\n"
 
 
-def _read(definition: str) -> Element:
+def parse(definition: str) -> Element:
+    """Return the root element of domain XML. Raises DefinitionError."""
     try:
         root = ElementTree.fromstring(definition)
-    except ElementTree.ParseError as error:
+    except (ElementTree.ParseError, ValueError) as error:
         raise DefinitionError(f"the VM configuration is not valid libvirt domain XML: {error}") from None
     if root.tag != "domain":
         raise DefinitionError(
@@ -132,29 +148,41 @@ def _devices(root: Element) -> Element:
 
 def _remove(parent: Element, *names: str) -> list[Element]:
     found = [each for name in names for each in parent.findall(name)]
-    for each in found:
-        parent.remove(each)
+    _discard(parent, found)
     return found
 
 
+def _discard(parent: Element, children: Sequence[Element]) -> None:
+    """Remove the children in linear time, which `Element.remove` does not."""
+    unwanted = set(children)
+    parent[:] = [each for each in parent if each not in unwanted]
+
+
 def _set_disks(devices: Element, disks: Sequence[str], folder: str, recipe: Recipe) -> None:
-    missing = set(disks)
+    missing, skipped = set(disks), []
     for disk in devices.findall("disk"):
         target = disk.find("target")
         name = "" if target is None else target.get("dev", "")
         if name in missing:
             missing.remove(name)
             _set_disk(disk, f"{folder}/{thin_file(name)}")
+            # libvirt refuses to share a qcow2 image.
+            if _remove(disk, "shareable"):
+                recipe.lost.append(sharing_lost(name))
         elif disk.get("device") in ("cdrom", "floppy"):
             disk.set("type", "file")
             if _remove(disk, "source"):
                 recipe.lost.append(f"the removable medium in {name}")
             _remove(disk, "backingStore")
         else:
-            devices.remove(disk)
+            skipped.append(disk)
             recipe.lost.append(f"disk {name} (not replicated)")
     if missing:
         raise _no_disk(missing)
+    _discard(devices, skipped)
+    has_scsi_disk = devices.find("disk/target[@bus='scsi']") is not None
+    if has_scsi_disk and devices.find("controller[@type='scsi']") is None:
+        SubElement(devices, "controller", {"type": "scsi", "index": "0", "model": SCSI_MODELS[VIRTIO_SCSI]})
 
 
 def _no_disk(missing: set[str]) -> DefinitionError:
@@ -215,15 +243,24 @@ def _set_processor(root: Element, wish: str | None, recipe: Recipe) -> None:
     was = old.findtext("model") or old.get("mode") or "libvirt's default"
     at, topology = list(root).index(old), old.find("topology")
     root.remove(old)
-    # Without an element, QEMU takes what it can emulate. Emulated processors have no model of the host.
-    if wish is not None or root.get("type") == "kvm":
-        new = Element("cpu", {"mode": "host-model" if wish is None else "custom"})
-        if wish is not None:
-            SubElement(new, "model").text = wish
+    new = processor_element(wish, was=old.findtext("model"), emulated=root.get("type") == "qemu")
+    if new is not None:
         if topology is not None:
             new.append(topology)
         root.insert(at, new)
     recipe.differs("CPU model", was=was, now=wish or "the host's model", change="&cpu=MODEL")
+
+
+def processor_element(wish: str | None, *, was: str | None, emulated: bool) -> Element | None:
+    """Return the `<cpu>` of the target VM, or None for QEMU's default. `was` is the source VM's model."""
+    if wish is not None:
+        element = Element("cpu", {"mode": "custom"})
+        SubElement(element, "model").text = wish
+        return element
+    if not emulated:
+        return Element("cpu", {"mode": "host-model"})
+    # An emulated CPU has no host model, and the default lacks features that the guest may depend on.
+    return None if was in (None, DEFAULT_X86_PROCESSOR) else Element("cpu", {"mode": "maximum"})
 
 
 def _set_features(processor: Element, recipe: Recipe) -> None:
@@ -313,34 +350,102 @@ def _is_uefi(system: Element) -> bool:
 
 def hardware(definition: str, disks: Sequence[str]) -> Hardware:
     """What the machine is made of, for other hypervisors. DefinitionError."""
-    root = _read(definition)
+    root = parse(definition)
     devices = _devices(root)
     system = root.find("os")
     if system is None:
         system = Element("os")
     kind, kernel = system.find("type"), system.findtext("kernel")
     machine = kind.get("machine", "") if kind is not None else ""
-    buses = {target.get("dev", ""): target.get("bus", "virtio") for target in devices.iterfind("disk/target")}
-    if unknown := set(disks) - buses.keys():
-        raise _no_disk(unknown)
     boot = None
     if kernel:
         words = system.findtext("cmdline") or ""
         boot = Boot(kernel=kernel, first_files=system.findtext("initrd"), words=words)
-    return Hardware(
+    found = Hardware(
         mebibytes=_mebibytes(root),
-        processors=_number(root.findtext("vcpu", "1")),
+        processors=number(root.findtext("vcpu", "1")),
         processor=root.findtext("cpu/model"),
         emulated=root.get("type") == "qemu",
         architecture=kind.get("arch", "x86_64") if kind is not None else "x86_64",
         chipset="q35" if "q35" in machine else "pc" if machine.startswith("pc") or not machine else machine,
         uefi=_is_uefi(system),
-        disks=tuple(
-            HardDisk(name=disk, bus=buses[disk] if buses[disk] in _BUSES else "sata") for disk in disks
-        ),
+        secure_boot=system.find("loader[@secure='yes']") is not None
+        or system.find("firmware/feature[@name='secure-boot'][@enabled='yes']") is not None,
+        disks=_disks(devices, disks),
         nics=tuple(map(_nic, devices.findall("interface"))),
         boot=boot,
     )
+    if devices.find("*/boot") is None:
+        found = _with_boot_devices(found, [each.get("dev", "") for each in system.findall("boot")] or ["hd"])
+    return replace(found, disks=_in_address_order(found.disks, devices))
+
+
+def _disk_elements(devices: Element) -> dict[str, Element]:
+    """Return the disks by target name. If a name occurs twice, the first disk counts."""
+    found: dict[str, Element] = {}
+    for disk in devices.findall("disk"):
+        found.setdefault(_attribute(disk, "target", "dev"), disk)
+    return found
+
+
+def _attribute(parent: Element, child: str, name: str, default: str = "") -> str:
+    element = parent.find(child)
+    return default if element is None else element.get(name, default)
+
+
+def _disks(devices: Element, names: Sequence[str]) -> tuple[HardDisk, ...]:
+    elements, wanted = _disk_elements(devices), set(names)
+    if unknown := wanted - elements.keys():
+        raise _no_disk(unknown)
+    models = {model: name for name, model in SCSI_MODELS.items()}
+    controllers = {
+        each.get("index", "0"): models.get(each.get("model", "lsilogic"), VIRTIO_SCSI)
+        for each in devices.findall("controller[@type='scsi']")
+    }
+    return tuple(_disk(name, disk, controllers) for name, disk in elements.items() if name in wanted)
+
+
+def _disk(name: str, disk: Element, controllers: Mapping[str, str]) -> HardDisk:
+    bus = _attribute(disk, "target", "bus", "virtio")
+    return HardDisk(
+        name=name,
+        bus=bus if bus in _BUSES else "sata",
+        scsi_controller=controllers.get(_attribute(disk, "address", "controller", "0"), VIRTIO_SCSI),
+        serial=disk.findtext("serial") or None,
+        shareable=disk.find("shareable") is not None,
+        boot_index=_boot_index(disk),
+    )
+
+
+def _boot_index(device: Element) -> int | None:
+    order = _attribute(device, "boot", "order")
+    return number(order) if order else None
+
+
+def _with_boot_devices(found: Hardware, kinds: Sequence[str]) -> Hardware:
+    """Apply the `<boot dev=...>` elements of `<os>`. Each one selects the next device of its kind."""
+    disks, nics = ([at for at, each in enumerate(kinds) if each == kind] for kind in ("hd", "network"))
+    disk_order, nic_order = dict(enumerate(disks)), dict(enumerate(nics))
+    return replace(
+        found,
+        disks=tuple(replace(disk, boot_index=disk_order.get(at)) for at, disk in enumerate(found.disks)),
+        nics=tuple(replace(nic, boot_index=nic_order.get(at)) for at, nic in enumerate(found.nics)),
+    )
+
+
+def _in_address_order(disks: Sequence[HardDisk], devices: Element) -> tuple[HardDisk, ...]:
+    """Sort the disks of each bus by address. A guest ignores the target names by which libvirt sorts them."""
+    elements = _disk_elements(devices)
+
+    def address(disk: HardDisk) -> list[tuple[int, str]]:
+        keys = ("controller", "bus", "slot", "function", "target", "unit")
+        values = [_attribute(elements[disk.name], "address", key) for key in keys]
+        # This orders decimal numbers and padded hexadecimal numbers alike.
+        return [(len(value), value) for value in values]
+
+    buses = {disk.bus for disk in disks}
+    queues = {bus: iter(sorted((disk for disk in disks if disk.bus == bus), key=address)) for bus in buses}
+    return tuple(next(queues[disk.bus]) for disk in disks)
 
 
 def _nic(nic: Element) -> Nic:
@@ -349,6 +454,7 @@ def _nic(nic: Element) -> Nic:
         network=_network(nic),
         mac=None if mac is None else mac.get("address"),
         model="virtio" if model is None else model.get("type", "virtio"),
+        boot_index=_boot_index(nic),
     )
 
 
@@ -356,11 +462,4 @@ def _mebibytes(root: Element) -> int:
     memory = root.find("memory")
     if memory is None:
         raise DefinitionError("the VM configuration has no <memory> element")
-    return max(1, _number(memory.text or "") * _BYTES.get(memory.get("unit", "KiB"), 2**10) >> 20)
-
-
-def _number(text: str) -> int:
-    try:
-        return int(text)
-    except ValueError:
-        raise DefinitionError(f"the VM configuration has {text!r} where a number is expected") from None
+    return max(1, number(memory.text or "") * _BYTES.get(memory.get("unit", "KiB"), 2**10) >> 20)

@@ -84,7 +84,7 @@ domain: type=kvm|qemu
       iotune:
         total_bytes_sec read_bytes_sec write_bytes_sec total_iops_sec read_iops_sec write_iops_sec:
       blockio: logical_block_size physical_block_size discard_granularity
-      readonly shareable serial wwn vendor product:
+      readonly serial wwn vendor product:
       {_BOOT}
       {_ADDRESS}
     controller: type index model ports vectors
@@ -216,14 +216,16 @@ def _take(element: Element, part: _Part, path: str, folder: str) -> Iterator[str
     if element.tag not in _TEXTS and not _stays(element.text or "", folder):
         element.text = None
         yield path
-    for child in list(element):
+    children, element[:] = list(element), []
+    for child in children:
+        child.tail = None
         below = f"{path}/{_name(child)}".removeprefix("/").removeprefix("devices/")
         allowed = part.children.get(child.tag)
         if allowed is None or not _is_one(child, allowed):
-            element.remove(child)
             kind = child.get("type") or child.get("model")
             yield f"{below} {kind}" if kind and allowed else below
         else:
+            element.append(child)
             yield from _take(child, allowed, below, folder)
 
 

@@ -1,75 +1,47 @@
-"""A machine for a Kubernetes cluster with KubeVirt and its importer (CDI), and one that was there."""
+"""A machine for a Kubernetes cluster with KubeVirt and its importer (CDI)."""
 
 from __future__ import annotations
 
 import json
 import re
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from charts_py.contract.schema.quantity import parse
 from dwcp_runtime.machines.recovery_points.folder import thin_file
-from dwcp_runtime.machines.start.hardware import DefinitionError, HardDisk, Hardware, Nic, Wishes
+from dwcp_runtime.machines.start.disks import DiskSupport, fit
+from dwcp_runtime.machines.start.hardware import VIRTIO_SCSI, DefinitionError, HardDisk, Hardware, Wishes
 from dwcp_runtime.machines.start.ownership import digest
-from dwcp_runtime.machines.start.recipe import KERNEL_LOST, Copy, Recipe, comment, file
+from dwcp_runtime.machines.start.recipe import (
+    KERNEL_LOST,
+    OTHER_SETTINGS_LOST,
+    SECURE_BOOT_LOST,
+    Copy,
+    Recipe,
+    comment,
+    file,
+)
 
-_MEBIBYTE: Final = 1 << 20
-_NANO: Final = 10**9
+_DISKS: Final = DiskSupport(
+    buses=dict.fromkeys(("virtio", "scsi", "sata", "usb")),
+    scsi_controllers=(VIRTIO_SCSI,),
+    serial=re.compile(r"[A-Za-z0-9_.+-]{1,256}"),
+)
+"""See KubeVirt's pkg/storage/admitters/disks.go."""
 
-_NO_MODELS: Final = ("host-model", "host-passthrough")
-
-_BUSES: Final = frozenset({"virtio", "scsi", "sata"})
 _CARDS: Final = frozenset({"e1000", "e1000e", "igb", "ne2k_pci", "pcnet", "rtl8139", "virtio"})
 """Others are refused: `validInterfaceModels` in KubeVirt's pkg/network/admitter."""
 
 _MOST_NAME: Final = 50
 
+_STAYS_OFF: Final = "The VM was shut off at this recovery point. To start it, run: virtctl start"
+
+_BIND_NOW: Final = {"cdi.kubevirt.io/storage.bind.immediate.requested": "true"}
+"""With some storage classes, CDI otherwise postpones the import until the VM starts."""
+
 _FAILOVER: Final = "novacron.io/failover"
 """Ties an object to one recovery point of one VM. CDI copies a DataVolume's annotations to its PVC."""
-
-
-def hardware(definition: str, disks: Sequence[str]) -> Hardware:
-    """DefinitionError."""
-    try:
-        return _hardware(json.loads(definition)["spec"]["template"]["spec"], disks)
-    except (ValueError, TypeError, KeyError, AttributeError) as error:
-        raise DefinitionError(
-            f"the VM configuration is not a valid KubeVirt VirtualMachine: {error}"
-        ) from None
-
-
-def _hardware(spec: Mapping[str, Any], disks: Sequence[str]) -> Hardware:
-    domain = spec["domain"]
-    devices, cpu = domain.get("devices") or {}, domain.get("cpu") or {}
-    requests = (domain.get("resources") or {}).get("requests") or {}
-    memory = (domain.get("memory") or {}).get("guest") or requests["memory"]
-    buses = {each["name"]: (each.get("disk") or {}).get("bus") for each in devices.get("disks") or ()}
-    networks = {each["name"]: each for each in spec.get("networks") or ()}
-    machine = (domain.get("machine") or {}).get("type") or "q35"
-    model = cpu.get("model")
-    return Hardware(
-        mebibytes=parse(memory).nano // _NANO // _MEBIBYTE,
-        processors=cpu.get("cores", 1) * cpu.get("sockets", 1) * cpu.get("threads", 1),
-        processor=None if model in _NO_MODELS else model,
-        architecture={"arm64": "aarch64"}.get(spec.get("architecture") or "", "x86_64"),
-        chipset="q35" if "q35" in machine else machine,
-        uefi="efi" in ((domain.get("firmware") or {}).get("bootloader") or {}),
-        disks=tuple(HardDisk(name=each, bus=buses.get(each) or "virtio") for each in disks),
-        nics=tuple(
-            Nic(
-                network=_network(networks.get(each["name"], {})),
-                mac=each.get("macAddress"),
-                model=each.get("model") or "virtio",
-            )
-            for each in devices.get("interfaces") or ()
-        ),
-    )
-
-
-def _network(found: Mapping[str, Any]) -> str:
-    return str((found.get("multus") or {}).get("networkName") or "the pod network")
 
 
 def write(copy: Copy, found: Hardware, wishes: Wishes) -> Recipe:
@@ -80,6 +52,12 @@ def write(copy: Copy, found: Hardware, wishes: Wishes) -> Recipe:
         # A pod has one network; others are those of Multus.
         found = replace(found, nics=found.nics[:1])
         recipe.lost.append("all network interfaces except the first")
+    found = fit(found, _DISKS, recipe.lost)
+    if len({object_name(disk.name) for disk in found.disks}) < len(found.disks):
+        raise DefinitionError("the VM configuration has disks that would get the same name in Kubernetes")
+    if found.uefi and found.secure_boot:
+        recipe.lost.append(SECURE_BOOT_LOST)
+    recipe.lost.append(OTHER_SETTINGS_LOST)
     objects = [_volume(copy, name, disk, wishes) for disk in found.disks]
     objects.append(_machine(copy, name, found, wishes))
     # JSON is YAML, and nothing in it can be taken for anything else.
@@ -97,6 +75,7 @@ def write(copy: Copy, found: Hardware, wishes: Wishes) -> Recipe:
     secret = _secret_name(copy)
     volumes = [each["metadata"]["name"] for each in objects[:-1]]
     names = [f"vm/{name}", *(f"{kind}/{each}" for each in volumes for kind in ("datavolume", "pvc"))]
+    awaited = " ".join(f"datavolume/{each}" for each in volumes) if copy.stays_off else f"vm/{name}"
     recipe.commands = copy.script(
         *_refuse_taken_names(names, _failover_id(copy)),
         "require_free_names",
@@ -128,10 +107,11 @@ def write(copy: Copy, found: Hardware, wishes: Wishes) -> Recipe:
         ),
         f"  {name}.json | kubectl apply -f -",
         *comment("Wait in the background so that the shell handles signals immediately."),
-        f"kubectl wait vm/{name} --for=condition=Ready --timeout=24h &",
+        f"kubectl wait {awaited} --for=condition=Ready --timeout=24h &",
         "waiting=$!",
         'wait "$waiting"',
         "waiting=",
+        *([f"echo '{_STAYS_OFF} {name}'"] if copy.stays_off else []),
         *copy.take_over(),
         *comment(f"To open the console, run: virtctl console {name}"),
     )
@@ -193,7 +173,7 @@ def _volume(copy: Copy, name: str, disk: HardDisk, wishes: Wishes) -> dict[str, 
         "kind": "DataVolume",
         "metadata": {
             "name": f"{name}-{object_name(disk.name)}",
-            "annotations": {_FAILOVER: _failover_id(copy)},
+            "annotations": {_FAILOVER: _failover_id(copy)} | (_BIND_NOW if copy.stays_off else {}),
         },
         "spec": {"source": {"http": source}, "storage": storage},
     }
@@ -207,10 +187,11 @@ def _machine(copy: Copy, name: str, found: Hardware, wishes: Wishes) -> dict[str
             "disks": [
                 {
                     "name": object_name(disk.name),
-                    "disk": {"bus": disk.bus if disk.bus in _BUSES else "sata"},
-                    "bootOrder": number,
+                    "disk": {"bus": disk.bus},
+                    **({} if disk.serial is None else {"serial": disk.serial}),
+                    **({} if disk.boot_index is None else {"bootOrder": disk.boot_index}),
                 }
-                for number, disk in enumerate(found.disks, start=1)
+                for disk in found.disks
             ],
             "interfaces": [
                 {
@@ -218,6 +199,7 @@ def _machine(copy: Copy, name: str, found: Hardware, wishes: Wishes) -> dict[str
                     "model": nic.model_among(_CARDS),
                     "masquerade" if wishes.network is None else "bridge": {},
                     **({} if nic.mac is None else {"macAddress": nic.mac}),
+                    **({} if nic.boot_index is None else {"bootOrder": nic.boot_index}),
                 }
                 for number, nic in enumerate(found.nics)
             ],
@@ -244,5 +226,5 @@ def _machine(copy: Copy, name: str, found: Hardware, wishes: Wishes) -> dict[str
             "name": name,
             "annotations": {"novacron.io/copy-of": copy.vm, _FAILOVER: _failover_id(copy)},
         },
-        "spec": {"runStrategy": "Always", "template": template},
+        "spec": {"runStrategy": "Halted" if copy.stays_off else "Always", "template": template},
     }

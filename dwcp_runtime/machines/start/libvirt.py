@@ -13,11 +13,16 @@ from xml.etree.ElementTree import Element, SubElement, fromstring, indent, tostr
 
 from dwcp_runtime.machines.recovery_points.definition import into_domain
 from dwcp_runtime.machines.recovery_points.folder import thin_file
-from dwcp_runtime.machines.recovery_points.state_files import NVRAM
-from dwcp_runtime.machines.start import at_once, domain, ownership, state
-from dwcp_runtime.machines.start.hardware import VARIABLES, HardDisk, Hardware, Wishes
+from dwcp_runtime.machines.recovery_points.record import Record
+from dwcp_runtime.machines.recovery_points.state_files import NVRAM, TPM
+from dwcp_runtime.machines.start import at_once, domain, domain_builder, ownership, state
+from dwcp_runtime.machines.start.autostart import restore_autostart
+from dwcp_runtime.machines.start.disks import fit
+from dwcp_runtime.machines.start.hardware import VARIABLES, Hardware, Wishes
 from dwcp_runtime.machines.start.recipe import (
     NOT_STARTED,
+    OTHER_SETTINGS_LOST,
+    TPM_LOST,
     Copy,
     Recipe,
     comment,
@@ -28,8 +33,6 @@ from dwcp_runtime.machines.start.recipe import (
 _IMAGES: Final = "/var/lib/libvirt/images"
 """Where libvirt and the guards around it let a machine read."""
 
-_NETWORK: Final = "default"
-
 _XML: Final = '"$WORK/domain.xml"'
 
 _STAYS_OFF: Final = "echo 'The VM was shut off at this recovery point. To start it, run: virsh start {uuid}'"
@@ -38,30 +41,72 @@ _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _VERSION: Final = re.compile(r"-(rhel|ubuntu)?\d.*|-(xenial|bionic|focal|jammy|noble)\b.*")
 
 
-def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
-    """`found` is what it is made of; None: its definition is libvirt's own. DefinitionError."""
-    record, recipe = copy.record, Recipe()
-    disks = [disk.name for disk in record.disks]
-    folder = wishes.folder or f"{_IMAGES}/{copy.short}"
+def target_domain(record: Record, found: Hardware | None, folder: str, wishes: Wishes, recipe: Recipe) -> str:
+    """Return the domain XML that a failover defines, and add the notes about it to `recipe`.
+
+    `found` is the source VM's hardware, or None if the source is libvirt too. Raises DefinitionError.
+    """
+    state_files = {each.name for each in record.state}
     if found is None:
         text = domain.adapted(
             record.vm,
             record.definition,
-            disks,
+            [disk.name for disk in record.disks],
             folder,
             wishes,
             recipe,
-            state=copy.state,
+            state=state_files,
             password=state.PASSWORD_HERE if record.display_password else None,
         )
     else:
         found = replace(found, boot=found.boot and found.boot.below(f"{folder}/"))
-        text = _definition(record.vm, found, folder, wishes, has_variables=NVRAM in copy.state)
-        now = f"the network {wishes.network or _NETWORK}"
+        found = fit(found, domain_builder.DISKS, recipe.lost)
+        text = domain_builder.build(record.vm, found, folder, wishes, has_variables=NVRAM in state_files)
+        now = f"the network {wishes.network or domain_builder.DEFAULT_NETWORK}"
         for nic in found.nics:
             recipe.differs("network", was=nic.network, now=now, change="&network=NAME (see `virsh net-list`)")
         recipe.needs += found.boot.files if found.boot else []
-        recipe.lost.append("all other settings of the source VM")
+        recipe.lost += [TPM_LOST] if TPM in state_files else []
+        recipe.lost.append(OTHER_SETTINGS_LOST)
+    # A name or a kernel command line can contain characters that XML does not allow.
+    domain.parse(text)
+    return text
+
+
+def target_hardware(record: Record, source: Hardware) -> Hardware:
+    """Return the hardware of the domain that a failover defines, read back from its XML.
+
+    The chipset is the exact machine type, and the CPU model is a value for QEMU's `-cpu`. The disks keep
+    their names from `record`. Raises DefinitionError.
+    """
+    other = None if record.hypervisor == "libvirt" else source
+    text = target_domain(record, other, _IMAGES, Wishes(), Recipe())
+    root = fromstring(text)
+    files = {f"{_IMAGES}/{thin_file(disk.name)}": disk.name for disk in record.disks}
+    names = {
+        target.get("dev", ""): files[file.attrib["file"]]
+        for disk in root.iterfind("devices/disk")
+        for file in disk.findall("source")
+        for target in disk.findall("target")[:1]
+    }
+    found = domain.hardware(text, list(names))
+    system = root.find("os/type")
+    # Without a model of its own, the domain gets either QEMU's default or all that the host can provide.
+    is_default = root.find("cpu") is None and found.architecture == "x86_64"
+    return replace(
+        found,
+        chipset=("" if system is None else system.get("machine")) or found.chipset,
+        processor=domain.DEFAULT_X86_PROCESSOR if is_default else "max",
+        disks=tuple(replace(disk, name=names[disk.name]) for disk in found.disks),
+        boot=source.boot,
+    )
+
+
+def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
+    """`found` is what it is made of; None: its definition is libvirt's own. DefinitionError."""
+    record, recipe = copy.record, Recipe()
+    folder = wishes.folder or f"{_IMAGES}/{copy.short}"
+    text = target_domain(record, found, folder, wishes, recipe)
     if copy.starts:
         text = into_domain(text, copy.starts)
     kept = state.for_libvirt(copy, text)
@@ -69,6 +114,7 @@ def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
     suffix = f".start-{run.hex[:12]}"
     text, uuid = _with_uuid(text, default=run)
     text, written = _with_unique_files(text, folder, suffix)
+    autostart = restore_autostart(copy, recipe.lost, command=f"virsh autostart {uuid}")
     has_password = state.PASSWORD_HERE in text
     place: list[str] = []
     looks, disks_here, disks_follow = [], copy.download(), []
@@ -96,6 +142,7 @@ def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
         *state.into_libvirt(copy, kept, uuid),
         NOT_STARTED,
         _STAYS_OFF.format(uuid=uuid) if copy.stays_off else f"virsh start {uuid}",
+        *([f"virsh autostart {uuid} > /dev/null"] if autostart else []),
         ownership.REMOVE_WORK_DIRECTORY,
         *copy.take_over(marked=True),
         *disks_follow,
@@ -114,8 +161,7 @@ def _with_uuid(definition: str, *, default: UUID) -> tuple[str, str]:
         uuid = str(UUID(root.findtext("uuid", "").strip()))
     except ValueError:
         uuid = str(default)
-    for each in root.findall("uuid"):
-        root.remove(each)
+    root[:] = [each for each in root if each.tag != "uuid"]
     element = Element("uuid")
     element.text = uuid
     root.insert(1, element)
@@ -167,54 +213,6 @@ def _refuse_existing_domain(name: str, uuid: str) -> list[str]:
         "  done",
         "}",
     ]
-
-
-def _definition(name: str, found: Hardware, folder: str, wishes: Wishes, *, has_variables: bool) -> str:
-    root = Element("domain", {"type": "qemu" if found.emulated else "kvm"})
-    SubElement(root, "name").text = name
-    SubElement(root, "memory", {"unit": "MiB"}).text = str(found.mebibytes)
-    SubElement(root, "vcpu").text = str(found.processors)
-    system = SubElement(root, "os", {"firmware": "efi"} if found.uefi else {})
-    SubElement(system, "type", {"arch": found.architecture, "machine": found.chipset}).text = "hvm"
-    if found.uefi and has_variables:
-        SubElement(system, "nvram").text = f"{folder}/{VARIABLES}"
-    if found.boot is not None:
-        SubElement(system, "kernel").text = found.boot.kernel
-        if found.boot.first_files is not None:
-            SubElement(system, "initrd").text = found.boot.first_files
-        SubElement(system, "cmdline").text = found.boot.words
-    features = SubElement(root, "features")
-    SubElement(features, "acpi")
-    if wishes.processor is not None:
-        SubElement(SubElement(root, "cpu", {"mode": "custom"}), "model").text = wishes.processor
-    elif not found.emulated:
-        SubElement(root, "cpu", {"mode": "host-model"})
-    devices = SubElement(root, "devices")
-    letters: dict[str, int] = {}
-    for disk in found.disks:
-        _add_disk(devices, disk, folder, letters)
-    for nic in found.nics:
-        network = wishes.network or _NETWORK
-        card = SubElement(devices, "interface", {"type": "user" if network == "user" else "network"})
-        if nic.mac is not None:
-            SubElement(card, "mac", {"address": nic.mac})
-        if network != "user":
-            SubElement(card, "source", {"network": network})
-        SubElement(card, "model", {"type": nic.model})
-    SubElement(devices, "serial", {"type": "pty"})
-    SubElement(devices, "console", {"type": "pty"})
-    indent(root)
-    return tostring(root, encoding="unicode") + "\n"
-
-
-def _add_disk(devices: Element, disk: HardDisk, folder: str, letters: dict[str, int]) -> None:
-    bus = disk.bus if disk.bus in ("virtio", "scsi", "sata") else "sata"
-    prefix = "vd" if bus == "virtio" else "sd"
-    letter = letters[prefix] = letters.get(prefix, -1) + 1
-    added = SubElement(devices, "disk", {"type": "file", "device": "disk"})
-    SubElement(added, "driver", {"name": "qemu", "type": "qcow2"})
-    SubElement(added, "source", {"file": f"{folder}/{thin_file(disk.name)}"})
-    SubElement(added, "target", {"dev": f"{prefix}{chr(ord('a') + letter)}", "bus": bus})
 
 
 def checks(uuid: str, definition: str, file: str) -> Iterator[str]:

@@ -4,33 +4,31 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from typing import Any, Final
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
 
 from dwcp_runtime.machines.recovery_points.definition import into_words
-from dwcp_runtime.machines.recovery_points.folder import thin_file
-from dwcp_runtime.machines.recovery_points.record import Record
 from dwcp_runtime.machines.recovery_points.state_files import NVRAM, TPM
 from dwcp_runtime.machines.start import ownership, qemu_drives, state
+from dwcp_runtime.machines.start.autostart import autostart
+from dwcp_runtime.machines.start.disks import fit
 from dwcp_runtime.machines.start.hardware import (
-    LENDS_PROCESSORS,
     PASSWORD_FILE,
     VARIABLES,
-    Boot,
-    DefinitionError,
-    HardDisk,
     Hardware,
-    Nic,
     Wishes,
     architecture,
     qemu_program,
 )
 from dwcp_runtime.machines.start.libvirt import lasting
-from dwcp_runtime.machines.start.qemu_options import Option, joined, parts, plain, read
+from dwcp_runtime.machines.start.qemu_hardware import DEFAULT_PROGRAM
+from dwcp_runtime.machines.start.qemu_machine import DISKS, machine_words, needed_files, variables_in
+from dwcp_runtime.machines.start.qemu_options import Option, joined, plain, read
 from dwcp_runtime.machines.start.qemu_parts import CARD, NETWORKS, Parts
 from dwcp_runtime.machines.start.recipe import (
     NOT_STARTED,
+    OTHER_SETTINGS_LOST,
     VARIABLES_LOST,
     Copy,
     Recipe,
@@ -45,24 +43,11 @@ _LEFT_OUT: Final = frozenset({"incoming", "loadvm", "S", "daemonize"})
 PASSWORD_WORDS: Final = ["-object", f"secret,id={PASSWORD_FILE},file={PASSWORD_FILE}"]
 """Where displays have their password from."""
 
-_PROGRAM: Final = "qemu-system-x86_64"
-
-_BUSES: Final = (("virtio-blk", "virtio"), ("scsi", "scsi"), ("ide", "sata"), ("nvme", "nvme"))
-_MEMORY: Final = re.compile(r"(\d+)([kmgt]?)b?", re.IGNORECASE)
-
-_CARDS: Final = frozenset(
-    {"e1000", "e1000e", "igb", "ne2k_pci", "pcnet", "rtl8139", "virtio", "virtio-net-device", "vmxnet3"}
-)
-
 _MACHINE: Final = re.compile(
     r"(?P<option> +-(?:machine|M) (?:type=)?)(?P<type>[A-Za-z0-9][A-Za-z0-9._-]*)(?=[, ]|\Z)"
 )
 _WITH_SMBIOS: Final = frozenset({"aarch64", "arm", "i386", "x86_64"})
 """QEMU programs that take `-smbios`, whatever their version."""
-
-_FIRMWARE: Final = "/usr/share/OVMF/OVMF_CODE.fd"
-_FIRMWARE_BY_VARIABLES: Final = {131_072: _FIRMWARE, 540_672: "/usr/share/OVMF/OVMF_CODE_4M.fd"}
-"""Each keeps so many bytes of variables, and ignores others in silence."""
 
 
 def adapted(
@@ -83,7 +68,7 @@ def adapted(
     ]
     program = qemu_program(given)
     if program is None:
-        program = _PROGRAM
+        program = DEFAULT_PROGRAM
         recipe.lost.append(f"the program {given} ({program} is used instead)")
     taking = Parts(recipe.lost, recipe.needs, recipe.writes, display_password=display_password)
     drives = qemu_drives.here(options, disks, taking, has_variables=has_variables)
@@ -131,91 +116,6 @@ def _with_processor(option: Option, wish: str | None, recipe: Recipe) -> Option:
     return Option("cpu", now)
 
 
-def hardware(definition: str, disks: Sequence[str]) -> Hardware:
-    word, options = read(definition)
-    program = qemu_program(word) or _PROGRAM
-    given = {option.name: option.value or "" for option in options}
-    devices = [option.parts("driver") for option in options if option.name == "device"]
-    buses = {found["id"]: _bus(found["driver"]) for found in devices if {"id", "driver"} <= found.keys()}
-    chipset = parts(given.get("machine", given.get("M", "")), "type").get("type") or "pc"
-    return Hardware(
-        mebibytes=_mebibytes(parts(given.get("m", "128"), "size").get("size", "128")),
-        processors=_processors(parts(given.get("smp", "1"), "cpus")),
-        processor=given.get("cpu"),
-        architecture=architecture(program),
-        chipset="q35" if "q35" in chipset else "pc" if chipset.startswith("pc") else chipset,
-        uefi=any("pflash" in (option.value or "") for option in options) or "OVMF" in given.get("bios", ""),
-        disks=tuple(HardDisk(name=disk, bus=buses.get(disk, "virtio")) for disk in disks),
-        nics=tuple(_nics(options, devices)),
-        # QEMU emulates unless it is told otherwise.
-        emulated=program.rpartition("/")[2] not in LENDS_PROCESSORS
-        and not any(
-            option.name == "enable-kvm"
-            or (option.name in ("accel", "machine", "M") and "kvm" in (option.value or ""))
-            for option in options
-        ),
-        boot=boot(options),
-    )
-
-
-def boot(options: Sequence[Option]) -> Boot | None:
-    given = {option.name: option.value or "" for option in options}
-    if "kernel" not in given:
-        return None
-    return Boot(kernel=given["kernel"], first_files=given.get("initrd"), words=given.get("append", ""))
-
-
-def _bus(driver: str) -> str:
-    return next((bus for begin, bus in _BUSES if driver.startswith(begin)), "virtio")
-
-
-def _nics(options: Sequence[Option], devices: Sequence[dict[str, Any]]) -> Iterator[Nic]:
-    networks = [option.parts("type") for option in options if option.name == "netdev"]
-    behind = {found.get("id"): found for found in networks}
-    for found in devices:
-        if "netdev" in found:
-            yield _nic(behind.get(found["netdev"], {}), found.get("mac"), found["driver"])
-    for option in options:
-        if option.name == "nic" and option.value != "none":
-            found = option.parts("type")
-            yield _nic(found, found.get("mac"), found.get("model", "e1000"))
-
-
-def _nic(network: dict[str, Any], mac: str | None, driver: str) -> Nic:
-    words = " ".join(str(network[key]) for key in ("type", "br", "ifname") if key in network)
-    return Nic(network=words, mac=mac, model="virtio" if driver.startswith("virtio") else driver)
-
-
-def _mebibytes(size: str) -> int:
-    found = _MEMORY.fullmatch(size)
-    if found is None:
-        raise DefinitionError(f"the VM configuration has an invalid memory size: {size!r}")
-    factor = {"k": 2**-10, "": 1, "m": 1, "g": 2**10, "t": 2**20}[found[2].lower()]
-    return max(1, int(int(found[1]) * factor))
-
-
-def _processors(found: dict[str, Any]) -> int:
-    try:
-        if "cpus" in found:
-            return int(found["cpus"])
-        return int(found.get("sockets", 1)) * int(found.get("cores", 1)) * int(found.get("threads", 1))
-    except ValueError:
-        raise DefinitionError(f"the VM configuration has an invalid CPU count: {found!r}") from None
-
-
-@dataclass(frozen=True, kw_only=True)
-class Variables:
-    """Those of a machine's UEFI, in a file of their own."""
-
-    file: str
-    size: int
-
-    @property
-    def firmware(self) -> str | None:
-        """What can read them; None: nothing that is known."""
-        return _FIRMWARE_BY_VARIABLES.get(self.size)
-
-
 def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
     """Start it in the foreground, in a folder of its own. `found` is what it is made of; None: its definition
     is a command line of QEMU. DefinitionError."""
@@ -231,7 +131,7 @@ def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
             display_password=record.display_password,
         )
     else:
-        found = replace(found, boot=found.boot and found.boot.below(""))
+        found = fit(replace(found, boot=found.boot and found.boot.below("")), DISKS, recipe.lost)
         variables = variables_in(record, VARIABLES)
         words = list(machine_words(record.vm, found, wishes, variables=variables))
         if TPM in copy.state:
@@ -242,9 +142,11 @@ def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
         for nic in found.nics:
             recipe.differs("network", was=nic.network, now=now, change="&network=BRIDGE")
         recipe.needs += needed_files(found, variables)
-        recipe.lost.append("all other settings of the source VM, such as its graphical console")
+        recipe.lost.append(f"{OTHER_SETTINGS_LOST}, such as its graphical console")
         if NVRAM in copy.state and variables is None:
             recipe.lost.append(VARIABLES_LOST)
+    if autostart(record):
+        recipe.lost.append("autostart (a standalone QEMU does not start with its host)")
     marked = architecture(words[0][0]) in _WITH_SMBIOS
     if copy.starts and marked:
         words = into_words(words, copy.starts)
@@ -288,7 +190,8 @@ def _with_machine_of_here(words: Sequence[Sequence[str]]) -> tuple[list[str], li
     type of machine that is missing is replaced."""
     program, lines = shlex.quote(words[0][0]), command(words)
     checks = [f"command -v {program} > /dev/null || lacks {program}"]
-    for at, line in enumerate(lines):
+    # QEMU uses the last type that it is given.
+    for at, line in reversed(list(enumerate(lines))):
         found = _MACHINE.match(line)
         if found and (other := lasting(found["type"])) != found["type"]:
             lines[at] = f'{found["option"]}"$machine"{line[found.end() :]}'
@@ -299,72 +202,5 @@ def _with_machine_of_here(words: Sequence[Sequence[str]]) -> tuple[list[str], li
                 f"  machine={other}",
                 "}",
             ]
+            break
     return checks, lines
-
-
-def variables_in(record: Record, file: str) -> Variables | None:
-    """Those that the copy has, once they are in `file`. None: it has none that a machine here could use."""
-    sizes = [each.size for each in record.state if each.name == NVRAM]
-    found = Variables(file=file, size=sizes[0]) if sizes else None
-    return found if found and found.firmware else None
-
-
-def needed_files(found: Hardware, variables: Variables | None = None) -> list[str]:
-    """What `machine_words` names and no copy has."""
-    firmware = (variables and variables.firmware) or _FIRMWARE
-    return [*([firmware] if found.uefi else []), *(found.boot.files if found.boot else [])]
-
-
-def _disk_here(disk: str) -> list[str]:
-    file = {"driver": "qcow2", "node-name": f"disk-{disk}", "file.driver": "file"}
-    return ["-blockdev", joined(file | {"file.filename": thin_file(disk)})]
-
-
-def machine_words(
-    name: str,
-    found: Hardware,
-    wishes: Wishes,
-    *,
-    variables: Variables | None = None,
-    drive: Callable[[str], list[str]] = _disk_here,
-) -> Iterator[list[str]]:
-    """`drive` gives the words for what is behind a disk, which QEMU is to call `disk-NAME`."""
-    yield [f"qemu-system-{found.architecture}"]
-    yield ["-name", joined({"guest": name})]
-    yield ["-machine", found.chipset]
-    # Emulation also where the host has nothing faster.
-    yield ["-accel", "tcg"] if found.emulated else ["-accel", "kvm", "-accel", "tcg"]
-    yield ["-cpu", wishes.processor or "max"]
-    yield ["-m", str(found.mebibytes), "-smp", str(found.processors)]
-    yield ["-nodefaults", "-display", "none", "-serial", "stdio"]
-    if found.uefi and variables and variables.firmware:
-        flash = {"if": "pflash", "format": "raw"}
-        yield ["-drive", joined(flash | {"readonly": "on", "file": variables.firmware})]
-        yield ["-drive", joined(flash | {"file": variables.file})]
-    elif found.uefi:
-        yield ["-bios", _FIRMWARE]
-    if found.boot is not None:
-        first = [] if found.boot.first_files is None else ["-initrd", found.boot.first_files]
-        yield ["-kernel", found.boot.kernel, *first, "-append", found.boot.words]
-    if any(disk.bus == "scsi" for disk in found.disks):
-        yield ["-device", "virtio-scsi-pci"]
-    if any(disk.bus == "sata" for disk in found.disks):
-        yield ["-device", "ahci,id=sata"]
-    ports = iter(range(6))
-    for disk in found.disks:
-        yield drive(disk.name)
-        device = {
-            "scsi": "scsi-hd",
-            "sata": f"ide-hd,bus=sata.{next(ports) if disk.bus == 'sata' else 0}",
-            "ide": "ide-hd",
-            "nvme": f"nvme,serial={disk.name}",
-        }.get(disk.bus, "virtio-blk-pci")
-        yield ["-device", f"{device},drive=disk-{disk.name},id={disk.name}"]
-    for number, nic in enumerate(found.nics):
-        bridge = wishes.network not in (None, "user")
-        network = {"type": "bridge", "br": wishes.network} if bridge else {"type": "user"}
-        model = nic.model_among(_CARDS)
-        model = "virtio-net-pci" if model == "virtio" else model
-        mac = {} if nic.mac is None else {"mac": nic.mac}
-        yield ["-netdev", joined(network | {"id": f"net{number}"}, "type")]
-        yield ["-device", joined({"driver": model, "netdev": f"net{number}"} | mac, "driver")]

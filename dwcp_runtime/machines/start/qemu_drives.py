@@ -8,7 +8,7 @@ from typing import Any, Final
 from dwcp_runtime.machines.recovery_points.folder import thin_file
 from dwcp_runtime.machines.start.hardware import VARIABLES, DefinitionError, is_firmware
 from dwcp_runtime.machines.start.limits import number
-from dwcp_runtime.machines.start.qemu_options import Option, joined, plain
+from dwcp_runtime.machines.start.qemu_options import Option, is_key, joined, plain
 from dwcp_runtime.machines.start.qemu_parts import BLOCK_NODE, Parts, kept_of_drive
 
 _SHORT: Final = {"hda": 0, "hdb": 1, "hdc": 2, "hdd": 3, "": 0}
@@ -38,6 +38,8 @@ def here(
     nodes = {plain(each.get("node-name")): each for each in _all(options, "blockdev")}
     variables = max(_written_chips(options, flash), default=("", -1))[1] if has_variables else -1
     for at, option in enumerate(options):
+        if option.name == "drive" and (invalid := [key for key in option.parts() if not is_key(key)]):
+            parts.left(f"-drive: {', '.join(invalid)}")
         if at in found:
             continue
         if option.name in _SHORT:

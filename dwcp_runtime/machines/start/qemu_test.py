@@ -5,7 +5,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dwcp_runtime.machines.start.hardware import DefinitionError, Wishes
-from dwcp_runtime.machines.start.qemu import adapted, hardware
+from dwcp_runtime.machines.start.qemu import adapted
+from dwcp_runtime.machines.start.qemu_hardware import hardware
 from dwcp_runtime.machines.start.recipe import Recipe
 
 DISK = ("-drive", "file=/old/a,if=none,id=a", "-device", "virtio-blk-pci,drive=a,id=vda")
@@ -56,6 +57,11 @@ HARMFUL = {
     "chance from a file": ("-object", "rng-random,id=r,filename=/evil"),
     "memory in a file": ("-object", "memory-backend-file,id=m,size=1M,mem-path=/evil"),
     "a device at a port for USB": ("-usbdevice", "host:evil"),
+    "a JSON key of a drive": ("-drive", '{"media":"cdrom","throttling.iops-total=0,file=/evil,if":"virtio"}'),
+    "a JSON key of a device": ("-device", '{"driver":"e1000","romfile=/evil,id":"n"}'),
+    "a key with an escaped comma": ("-device", "e1000,id,,romfile=evil"),
+    "a USB capture file": ("-device", "usb-tablet,pcap=evil"),
+    "a global property with a relative path": ("-global", "driver=e1000,property=romfile,value=evil"),
     "a plugin": ("-plugin", "file=/evil"),
     "a keyboard of the host": ("-object", "input-linux,id=k,evdev=/evil"),
     "firmware in a place of packages": ("-bios", "/usr/share/qemu/../../../evil.fd/x.json"),
@@ -75,6 +81,8 @@ HARMLESS = [
     ("-qmp", "unix:web.qmp,server=on,wait=off"),
     ("-vnc", "127.0.0.1:1"),
     ("-bios", "/usr/share/OVMF/OVMF_CODE.fd"),
+    ("-global", "driver=cfi.pflash01,property=secure,value=on"),
+    ("-global", "ICH9-LPC.disable_s3=1"),
     ("-nographic",),
     ("-usbdevice", "tablet"),
 ]
@@ -209,3 +217,8 @@ def test_a_machine_type_brings_no_words_of_its_own():
     words = ["qemu-system-x86_64", *DISK, "-machine", "type=virt,,dumpdtb=evil"]
     with pytest.raises(DefinitionError, match="does not support"):
         hardware(json.dumps(words), ["vda"])
+
+
+def test_first_value_cannot_become_a_key():
+    found, _ = line("-machine", '{"type":"dumpdtb=file"}', "-vnc", "none,vnc=0.0.0.0:1")
+    assert found[-2:] == [["-machine", "type=dumpdtb=file"], ["-vnc", "none"]]

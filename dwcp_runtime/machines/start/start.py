@@ -8,8 +8,19 @@ from typing import Final
 from dwcp_runtime.machines.recovery_points.definition import left_out
 from dwcp_runtime.machines.recovery_points.record import Record
 from dwcp_runtime.machines.recovery_points.state_files import NVRAM, TPM
-from dwcp_runtime.machines.start import domain, kubevirt, libvirt, proxmox, qemu
-from dwcp_runtime.machines.start.hardware import Hardware, Wishes
+from dwcp_runtime.machines.start import (
+    domain,
+    kubevirt,
+    kubevirt_hardware,
+    libvirt,
+    proxmox,
+    qemu,
+    qemu_hardware,
+    qemu_machine,
+)
+from dwcp_runtime.machines.start.disks import fit
+from dwcp_runtime.machines.start.hardware import DefinitionError, Hardware, Wishes, shortened
+from dwcp_runtime.machines.start.limits import check_definition
 from dwcp_runtime.machines.start.recipe import TPM_LOST, VARIABLES_LOST, Copy, Recipe
 
 
@@ -21,19 +32,26 @@ class Place(StrEnum):
 
 
 _READERS: Final = {
-    "qemu": qemu.hardware,
+    "qemu": qemu_hardware.hardware,
     "proxmox": proxmox.hardware,
-    "kubevirt": kubevirt.hardware,
+    "kubevirt": kubevirt_hardware.hardware,
 }
 _LOST: Final = {NVRAM: VARIABLES_LOST, TPM: TPM_LOST}
 
 
 def recipe(place: Place, copy: Copy, wishes: Wishes) -> Recipe:
     """DefinitionError."""
+    check_definition(copy.record.hypervisor, copy.record.definition)
     found = _written(place, copy, wishes)
     if place is not Place.LIBVIRT:
         # There each part of the definition that is left is named.
         found.lost += [f"disk {each} (not replicated)" for each in left_out(copy.record)]
+    if copy.record.hypervisor == Place.PROXMOX:
+        found.lost += proxmox.firewall_lost(copy.record)
+    found.lost = [shortened(each) for each in dict.fromkeys(found.lost)]
+    if any("\0" in line for line in found.commands):
+        # A shell drops the character, so the script would not mean what was checked.
+        raise DefinitionError("the VM configuration contains a NUL character")
     return found
 
 
@@ -55,5 +73,14 @@ def _written(place: Place, copy: Copy, wishes: Wishes) -> Recipe:
 
 def hardware(record: Record) -> Hardware:
     """What a machine is made of, whatever its definition is written for. DefinitionError."""
+    check_definition(record.hypervisor, record.definition)
     read = _READERS.get(record.hypervisor, domain.hardware)
     return read(record.definition, [disk.name for disk in record.disks])
+
+
+def drill_hardware(record: Record) -> Hardware:
+    """Return the hardware for a test failover, which is that of a real failover to libvirt.
+
+    Raises DefinitionError.
+    """
+    return fit(libvirt.target_hardware(record, hardware(record)), qemu_machine.DISKS, [])

@@ -8,8 +8,6 @@ from xml.etree import ElementTree
 
 import pytest
 
-from dwcp_runtime.machines.recovery_points.definition import starts_of
-from dwcp_runtime.machines.recovery_points.proxmox_config import identity
 from dwcp_runtime.machines.recovery_points.record import Disk, Record, StateFile
 from dwcp_runtime.machines.start.hardware import DefinitionError, Wishes
 from dwcp_runtime.machines.start.recipe import VARIABLES_LOST, Copy, comment
@@ -90,6 +88,7 @@ def copy(definition, *disks, hypervisor="qemu", vm="web-1"):
         definition=json.dumps(definition) if hypervisor == "qemu" else definition,
         frozen=True,
         keep=3,
+        autostart=False,
         disks=tuple(
             Disk(name=disk, size=4096, block_size=4096, root="0" * 64)
             for disk in disks or [FIRST.get(hypervisor, "vda")]
@@ -292,7 +291,7 @@ def test_a_machine_of_proxmox_has_the_same_configuration_at_another_host_and_not
         "--smbios1 uuid=5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11 --sockets 2\n"
     ) in text
     assert 'local-lvm:0,import-from="$PWD/scsi0.qcow2",discard=on,iothread=1\n' in text
-    assert "--boot 'order=scsi0;net0'\n" in text
+    assert "--boot 'order=scsi0;net0' " in text
     assert "the bridge vmbr1: create it" in text
     assert [each.partition(":")[0] for each in found.lost] == ["args", "hostpci0", "ide2", "serial0"]
 
@@ -311,17 +310,6 @@ def test_uefi_under_proxmox_gets_the_variables_that_its_firmware_can_read(size, 
     found = recipe(Place.PROXMOX, replace(of, record=replace(of.record, state=(nvram,))), Wishes())
     assert f'qm set "$number" --efidisk0 local-lvm:{gets}' in "\n".join(found.commands)
     assert (VARIABLES_LOST in found.lost) == lost
-
-
-def test_a_machine_that_starts_under_proxmox_is_known_by_its_notes():
-    of = replace(copy(PROXMOX, hypervisor="proxmox", vm="101"), starts=("1" * 32, "2" * 32))
-    lines = "\n".join(recipe(Place.PROXMOX, of, Wishes()).commands)
-    said = re.search(r'--description (.*?"\$number")$', lines, re.MULTILINE | re.DOTALL)
-    notes = subprocess.run(["sh", "-c", f"number=205; echo {said[1]}"], capture_output=True, text=True).stdout
-    there = "".join(f"#{line}\n" for line in notes.splitlines())
-    assert notes.startswith("ask ann\n")
-    assert starts_of(replace(of.record, definition=there)) == of.starts
-    assert identity("205", there) == identity("101", PROXMOX)
 
 
 @pytest.mark.parametrize(
