@@ -48,6 +48,14 @@ async def test_last_good_point_is_refused_despite_damaged_and_diverged_ones(plac
     assert stored(store) == [good]
 
 
+async def test_point_that_awaits_verification_is_refused_while_no_other_is_good(place, store):
+    restored, damaged = store.seal(0), store.seal(1)
+    os.utime(restored / "vda.raw", (0, 0))
+    (damaged / "vda.raw").unlink()
+    status, body = await delete(place, restored)
+    assert (status, "may be the VM's last good" in body["error"]) == (409, True)
+
+
 async def test_concurrent_deletions_leave_one_point(place, store):
     sealed = [store.seal(minute) for minute in range(3)]
     results = await asyncio.gather(*(delete(place, point) for point in sealed))

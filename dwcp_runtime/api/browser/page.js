@@ -351,7 +351,7 @@ function showMachine(vm) {
   fill($("rpo"), vm.newest ? [["rpo", make("span", {}, "Actual RPO: ", age(vm.newest.instant), target, ".")]] : []);
   // A retention that does not fit is among the remarks.
   say($("retention"), vm.retention?.fits ? sentence(vm.retention.summary) : "");
-  list("remarks", vm.remarks, (text) => text === (vm.why ?? vm.retention?.summary) && runbook(vm.runbook));
+  list("remarks", vm.remarks, (text) => text === vm.remarks.at(-1) && runbook(vm.runbook));
   const copies = vm.points.toReversed();
   rows("copies", copies, (each) => [
     each.point,
@@ -371,7 +371,7 @@ function showMachine(vm) {
   ]);
   list(
     "damaged",
-    Object.entries(vm.damaged).map(([point, why]) => `recovery point ${point} is damaged: ${why}`),
+    Object.entries(vm.damaged).map(([point, why]) => `recovery point ${point} cannot be used: ${why}`),
   );
   // What a role may not do isn't offered.
   const startable = role === "admin" && vm.newest;

@@ -139,9 +139,11 @@ def deletion_refusal(points: Sequence[Point], target: Point) -> str | None:
     if not others:
         return "it is the VM's only recovery point"
     # A diverged recovery point is no substitute for a current one.
-    if not target.damage() and not any(target.late or not point.late for point in good):
-        return "it is the VM's last good recovery point"
-    return None
+    if target.is_damaged or any(target.late or not point.late for point in good):
+        return None
+    if target.damage():
+        return "it awaits verification and may be the VM's last good recovery point"
+    return "it is the VM's last good recovery point"
 
 
 def delete_point(folder: Path, vm: str, name: str) -> None:
