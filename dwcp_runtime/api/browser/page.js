@@ -299,7 +299,8 @@ function showMachines({ vms, capacity, drill }) {
   say($("count"), `VMs: ${some < vms.length ? `${some} of ` : ""}${vms.length} (${bad} with problems)`);
   rows("list", chosen, (vm) => [
     vm.name,
-    hasProblem(vm),
+    // The highlight is on the RPO, which a lack of space or an old damaged recovery point does not affect.
+    hasProblem(vm) && vm.why,
     make("a", { href: `#${new URLSearchParams({ vm: vm.name })}` }, vm.name),
     vm.newest ? age(vm.newest.instant) : "none",
     targetRpo(vm),
