@@ -26,11 +26,13 @@ What is on its way out has a name that begins with `.removed`.
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import cached_property
 from pathlib import Path
 from sys import intern
 from typing import Final
@@ -80,7 +82,7 @@ class Point:
     record: Record
     sealed: Sealed
 
-    @property
+    @cached_property
     def late(self) -> bool:
         """Whether it came from another side than the one that goes on."""
         return self.path.parent.name == LATE
@@ -105,7 +107,8 @@ class Point:
 
     def _damage(self, disk: str) -> str | None:
         sealed = self.sealed.disks.get(disk)
-        state = state_of(self.disk(disk))
+        # Listings do this for every disk image in the store, and building a Path takes longer than the call.
+        state = state_of(f"{self.path}/{disk_file(disk)}")
         if sealed is None or state is None:
             return "the disk image is missing"
         return sealed.damage or (None if state.matches(sealed.state) else AWAITS_VERIFICATION)
@@ -256,11 +259,10 @@ def stored_digests(directory: Path, disk: Disk) -> DigestTable | None:
 
 
 def read_point(path: Path) -> Point | None:
-    known = _remembered.get(path.parent, {}).get(path.name)
+    if known := _if_unchanged(_remembered.get(path.parent, {}).get(path.name)):
+        return known
     try:
         note = (path / SEALED).stat()
-        if known is not None and known[:2] == (note.st_ino, note.st_mtime_ns):
-            return known[2]
         # The record never changes.
         found = record.read((path / RECORD).read_bytes())
         sealed = Sealed.read((path / SEALED).read_bytes())
@@ -281,9 +283,7 @@ def unreadable_points(folder: Path, vm: str, *, readable: Iterable[Point]) -> It
     known = {point.path.name for point in readable}
     for place in (home, home / LATE):
         with suppress(FileNotFoundError, NotADirectoryError):
-            for path in sorted(path for path in place.iterdir() if path.name not in known):
-                if not _PLACE.fullmatch(path.name):
-                    continue
+            for path in (place / name for name in sorted(_point_names(place) - known)):
                 try:
                     record.read((path / RECORD).read_bytes())
                     Sealed.read((path / SEALED).read_bytes())
@@ -293,14 +293,35 @@ def unreadable_points(folder: Path, vm: str, *, readable: Iterable[Point]) -> It
                         yield path, getattr(error, "strerror", None) or str(error)
 
 
+def _point_names(place: Path) -> set[str]:
+    with os.scandir(place) as entries:
+        return {entry.name for entry in entries if _PLACE.fullmatch(entry.name)}
+
+
+def _if_unchanged(remembered: tuple[int, int, Point] | None) -> Point | None:
+    """Return a remembered recovery point unless its `sealed.json` was replaced."""
+    if remembered is None:
+        return None
+    inode, modified, point = remembered
+    try:
+        note = os.stat(f"{point.path}/{SEALED}")  # noqa: PTH116 - building a Path takes longer than the call
+    except OSError:
+        return None
+    return point if (note.st_ino, note.st_mtime_ns) == (inode, modified) else None
+
+
 def _points(place: Path) -> list[Point]:
     try:
-        names = [path.name for path in place.iterdir() if _PLACE.fullmatch(path.name)]
+        names = _point_names(place)
     except (FileNotFoundError, NotADirectoryError):
         _remembered.pop(place, None)
         return []
     before = _remembered.setdefault(place, {})
-    found = [point for name in names if (point := read_point(place / name)) is not None]
+    found = [
+        point
+        for name in sorted(names)
+        if (point := _if_unchanged(before.get(name)) or read_point(place / name))
+    ]
     for name in before.keys() - names:
         # Another thread may look at the same time.
         before.pop(name, None)

@@ -4,6 +4,7 @@ the store notes when the point was complete, and how its files are."""
 from __future__ import annotations
 
 import json
+import os
 import re
 import stat
 from collections.abc import Mapping
@@ -206,10 +207,10 @@ class Sealed:
         return msgspec.json.decode(text, type=cls)
 
 
-def state_of(path: Path) -> FileState | None:
+def state_of(path: Path | str) -> FileState | None:
     """How a file is now; None if there is no plain one."""
     try:
-        found = path.lstat()
+        found = os.lstat(path)
     except OSError:
         return None
     if not stat.S_ISREG(found.st_mode):
