@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import tempfile
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
@@ -12,6 +13,7 @@ from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import ExitCode
 from dwcp_runtime.cli import exit_codes, quantities
 from dwcp_runtime.cli.program import add_aliases, add_options, user_errors
+from dwcp_runtime.machines.recover import point_in_time
 from dwcp_runtime.process.options import is_loopback
 
 MOST_SECONDS: Final = 24 * 3600.0
@@ -46,7 +48,8 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         help="test failover: boot a VM from its latest recovery point, and report how long that took",
         description="Run a test failover. Boot the VM from its latest recovery point under QEMU, without a "
         "network, and stop it as soon as its console shows a login prompt or its guest agent "
-        "responds. The recovery point is not modified, and the VM's writes are discarded.",
+        "responds. The disks are verified first. The recovery point is not modified, and the VM's writes "
+        "are discarded.",
         example="dwcp drill web-1 --api http://localhost:8080 --token-file token\n"
         "dwcp drill web-1 --from /srv/copies --json",
         exit_codes=_EXIT_CODES,
@@ -76,6 +79,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             "--json": "print the result as a JSON line",
         },
     )
+    add_point_in_time(parser)
     parser.set_defaults(expect="login:", within="5m")
     parser.add_argument(
         "--scratch",
@@ -100,6 +104,22 @@ def add_api(parser: argparse.ArgumentParser, whose: str) -> None:
     )
 
 
+def add_point_in_time(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        point_in_time.OPTION,
+        metavar="TIME",
+        help="use the newest good recovery point at or before this time instead of the latest one. TIME "
+        "needs a time zone, for example 2026-12-22T06:25Z or '2026-12-22 07:25+01:00', or is the name of a "
+        "recovery point",
+    )
+
+
+def point_in_time_of(arguments: argparse.Namespace) -> datetime | None:
+    """Return the value of --point-in-time. Raises ValueError."""
+    text = arguments.point_in_time
+    return None if text is None else point_in_time.parse(text, datetime.now(UTC))
+
+
 def _run(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.cli import drill_run
 
@@ -113,6 +133,7 @@ def _run(arguments: argparse.Namespace) -> int:
             seconds=timeout(arguments),
             scratch=folder(arguments.scratch, "--scratch"),
             as_json=arguments.json,
+            point_in_time=point_in_time_of(arguments),
         )
     return drill_run.run(options)
 

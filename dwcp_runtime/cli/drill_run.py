@@ -6,7 +6,9 @@ import asyncio
 import json
 import tempfile
 import time
+from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +17,7 @@ from dwcp_runtime.cli import drill as codes
 from dwcp_runtime.cli import exit_codes, say, watched_transfer
 from dwcp_runtime.cli.quantities import duration, size
 from dwcp_runtime.machines.errors import (
+    DamagedError,
     MachineError,
     NeverError,
     NoRoomError,
@@ -22,7 +25,8 @@ from dwcp_runtime.machines.errors import (
     NotStartedError,
     RefusedError,
 )
-from dwcp_runtime.machines.recover import trial
+from dwcp_runtime.machines.recover import directory, point_in_time, trial
+from dwcp_runtime.machines.recover.selection import choose, describe_skipped, skipped_as_json, why_none
 from dwcp_runtime.machines.recover.trial import LocalCopy
 
 _CODES = {
@@ -45,13 +49,18 @@ class DrillOptions:
     seconds: float
     scratch: Path
     as_json: bool
+    point_in_time: datetime | None = None
 
 
 def run(options: DrillOptions) -> int:
     try:
         told = asyncio.run(_Drill(options).watched())
+    except DamagedError as error:
+        advice = f"To test an older recovery point, use {point_in_time.OPTION}"
+        return _failed(options, f"{error}. {advice}", codes.NOT_STARTED, point=error.point)
     except MachineError as error:
-        return _failed(options, str(error), _CODES[type(error)])
+        code = next(code for kind, code in _CODES.items() if isinstance(error, kind))
+        return _failed(options, str(error), code)
     except OSError as error:
         return _failed(options, f"{error.filename}: {error.strerror}", exit_codes.BAD_INPUT)
     if told is None:
@@ -65,7 +74,8 @@ class _Drill:
         self._options = options
         self._begun = time.monotonic()
         self._bytes = 0
-        self._does = "fetching disks"
+        self._does = "verifying disks" if options.api is None else "fetching disks"
+        self._skipped: Mapping[str, str] = {}
 
     async def watched(self) -> dict[str, Any] | None:
         """What came of it, as programs read it. None: somebody stopped it."""
@@ -74,7 +84,8 @@ class _Drill:
         return None if work.cancelled() else work.result()
 
     def _state(self) -> str:
-        came = f", {size(self._bytes)} received" if self._bytes else ""
+        verb = "read" if self._options.api is None else "received"
+        came = f", {size(self._bytes)} {verb}" if self._bytes else ""
         return f"dwcp: {line(self._options.vm)}: {self._does} for {duration(self._since())}{came}"
 
     def _since(self) -> float:
@@ -98,6 +109,7 @@ class _Drill:
                 "answered": round(answer.seconds, 3),
                 "ended": round(time.monotonic() - ending, 3),
                 "by": answer.by,
+                "skipped": skipped_as_json(self._skipped),
                 "error": None,
             }
 
@@ -105,21 +117,36 @@ class _Drill:
         options = self._options
         if options.api is None:
             assert options.folder is not None
-            return trial.newest(options.folder, options.vm)
+            point, skipped = directory.select(options.folder, options.vm, options.point_in_time)
+            self._report_skipped(skipped)
+            return await directory.verify(point, self._got)
         from dwcp_runtime.machines.recover.region import Region
 
         async with Region(options.api, options.token) as region:
-            point, record = await region.newest(options.vm)
-            return await region.copy(options.vm, point, record, folder, self._got)
+            history = await region.history(options.vm)
+            listed, skipped = choose(history, options.point_in_time)
+            if listed is None and skipped:
+                raise DamagedError(*next(iter(skipped.items())))
+            if listed is None:
+                reason = why_none(history, options.point_in_time, skipped)
+                raise NotNowError(f"{options.vm!r} has no usable recovery point: {reason}")
+            self._report_skipped(skipped)
+            record = await region.record(options.vm, listed.point)
+            return await region.copy(options.vm, listed.point, record, folder, self._got)
+
+    def _report_skipped(self, skipped: Mapping[str, str]) -> None:
+        self._skipped = skipped
+        if skipped:
+            watched_transfer.tell(f"{self._options.vm}: warning: {describe_skipped(skipped)}")
 
     def _got(self, count: int) -> None:
         self._bytes += count
 
 
-def _failed(options: DrillOptions, why: str, code: int) -> int:
+def _failed(options: DrillOptions, why: str, code: int, *, point: str | None = None) -> int:
     say.err(line(f"dwcp: {options.vm}: {why}"))
     if options.as_json:
-        say.out(json.dumps({"vm": options.vm, "point": None, "error": why}))
+        say.out(json.dumps({"vm": options.vm, "point": point, "error": why}))
     return code
 
 

@@ -1,10 +1,12 @@
 import json
 import os
+import subprocess
 
 import pytest
 
 from dwcp_runtime.cli import drill, exit_codes
 from dwcp_runtime.cli.dwcp import main
+from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore
 
 
@@ -74,3 +76,65 @@ def test_without_a_copy_or_what_it_starts_with_nothing_is_tried(run):
     run.store.seal(definition='["-kernel", "/no/kernel"]')
     code, told, _ = run("")
     assert (code, told["error"].partition(" to ")[0]) == (exit_codes.BAD_INPUT, "web-1 needs /no/kernel")
+
+
+BOOTS = "echo login:; sleep 60"
+
+
+def two_points(store):
+    return [
+        store.seal(minute, disks={"vda": b"%d" % minute * 9000}, definition='["-m", "64"]')
+        for minute in (0, 5)
+    ]
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [
+        lambda point: flip_bit(point / "vda.raw", 8999),
+        lambda point: (point / "vda.raw").write_bytes(b"x" * 9000),
+        lambda point: os.truncate(point / "vda.raw", 4096),
+        lambda point: (point / "vda.raw").unlink(),
+        lambda point: (point / "sealed.json").unlink(),
+    ],
+    ids=["flipped bit", "overwritten", "truncated", "deleted", "lost metadata"],
+)
+def test_damaged_point_exits_6_and_the_older_one_passes_with_point_in_time(run, damage):
+    older, newer = two_points(run.store)
+    damage(newer)
+    code, result, _ = run(BOOTS)
+    assert (code, result["point"]) == (drill.NOT_STARTED, newer.name)
+    assert f"recovery point {newer.name} is damaged: " in result["error"]
+    code, result, _ = run(BOOTS, "--point-in-time", "2026-12-22 07:28+01:00")
+    assert (code, result["point"]) == (0, older.name)
+
+
+def test_point_that_the_receiver_found_damaged_is_skipped_with_a_warning(run):
+    older, newer = two_points(run.store)
+    sealed = json.loads((newer / "sealed.json").read_text())
+    sealed["disks"]["vda"]["damage"] = "bad block"
+    (newer / "sealed.json").unlink()
+    (newer / "sealed.json").write_text(json.dumps(sealed))
+    os.utime(newer / "sealed.json", (1, 1))
+    code, result, errors = run(BOOTS)
+    assert (code, result["point"]) == (0, older.name)
+    assert result["skipped"] == [{"point": newer.name, "damage": "vda: bad block"}]
+    assert "warning: skipped damaged recovery point" in errors
+
+
+@pytest.mark.parametrize("options", [[], ["--touch"]], ids=["whole seconds", "new times"])
+def test_directory_restored_by_tar_passes(run, tmp_path, options):
+    _, newer = two_points(run.store)
+    archive, restored = tmp_path / "backup.tar", tmp_path / "restored"
+    restored.mkdir()
+    subprocess.run(["tar", "-cSf", archive, "-C", run.store.folder, "."], check=True)
+    subprocess.run(["tar", "-xf", archive, "-C", restored, *options], check=True)
+    code, result, _ = run(BOOTS, store=restored)
+    assert (code, result["point"]) == (0, newer.name)
+
+
+def test_point_in_time_before_the_oldest_point_names_that_point(run):
+    two_points(run.store)
+    code, result, _ = run(BOOTS, "--point-in-time", "2026-12-01T00:00Z")
+    assert code == drill.NO_COPY
+    assert result["error"].endswith("the oldest one is from 2026-12-22T06:25:37Z")

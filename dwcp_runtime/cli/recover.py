@@ -44,7 +44,11 @@ WantedBy=timers.target
 _UNITS: Final = {"service": _SERVICE, "timer": _TIMER}
 
 _EXIT_CODES: Final = (
-    ExitCode(0, "all VMs are running, or booted in the test failover. With --dry-run: all checks passed"),
+    ExitCode(
+        0,
+        "all VMs are running, or booted in the test failover, except those that were shut off. With "
+        "--dry-run: all checks passed",
+    ),
     exit_codes.BAD_INPUT,
     ExitCode(
         exit_codes.UNREACHABLE, "the API is unreachable, or the region has no recovery points; try again"
@@ -67,9 +71,11 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         description="Fail over all VMs that are replicated to a region. The VMs start on this host under "
         "libvirt, in the boot order from the region's fleet file, and each group must boot "
         "before the next one starts. The source VMs must be off. If you run the command again, "
-        "it resumes and never starts a VM twice.",
+        "it resumes and never starts a VM twice. If a recovery point is damaged, the command falls back to "
+        "the next older good one and reports that.",
         example="dwcp recover --api http://localhost:8080 --token-file token --dry-run\n"
-        "dwcp recover --api http://localhost:8080 --token-file token --only 'db-*'",
+        "dwcp recover --api http://localhost:8080 --token-file token --only 'db-*'\n"
+        "dwcp recover --api http://localhost:8080 --token-file token --point-in-time 2026-12-22T06:00Z",
         exit_codes=_EXIT_CODES,
     )
     drill.add_api(parser, "region that stores the recovery points")
@@ -80,6 +86,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         metavar="PATTERN",
         help="fail over only the VMs that match this pattern, for example 'db-*'. Repeatable",
     )
+    drill.add_point_in_time(parser)
     add_options(
         parser,
         {
@@ -90,7 +97,10 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             ),
             "--old-side-is-off": "confirm that the source VMs are off, and skip the prompt",
             "--again": "also start VMs that an earlier failover started on another host. Make sure that they "
-            "are off on that host first",
+            "are off on that host first. With --point-in-time, also replace VMs that this host restored from "
+            "another recovery point",
+            "--boot-stopped": "also start VMs that were shut off at their recovery point. By default, they "
+            "are only defined, or only verified in a test failover",
             "--strict": "if a VM fails, do not start later groups",
             "--at-a-time N": "number of VMs whose disks are downloaded in parallel (default: %(default)s)",
             "--network NAME": "libvirt network to use for all VMs instead of their own",
@@ -142,6 +152,8 @@ def _run(arguments: argparse.Namespace) -> int:
                 expected=drill.expected(arguments.expect),
                 seconds=drill.timeout(arguments),
                 again=arguments.again,
+                point_in_time=drill.point_in_time_of(arguments),
+                boot_stopped=arguments.boot_stopped,
             ),
             at_a_time=_count(arguments.at_a_time),
             strict=arguments.strict,
@@ -154,6 +166,11 @@ def _run(arguments: argparse.Namespace) -> int:
             raise ValueError("--dry-run cannot be combined with --drill")
         if arguments.unit and not arguments.drill:
             raise ValueError("--unit requires --drill: a real failover must not run from a timer")
+        if arguments.unit and arguments.point_in_time:
+            raise ValueError(
+                "--unit cannot be combined with --point-in-time: a scheduled test must use the latest "
+                "recovery points"
+            )
         if options.asks and not (sys.stdin.isatty() and sys.stderr.isatty()):
             raise ValueError(
                 "nothing was started. Two running instances of a VM would have the same addresses, and "

@@ -25,13 +25,15 @@ from dwcp_runtime.machines.protect.host import last_will
 from dwcp_runtime.machines.protect.virsh import PROGRAM
 from dwcp_runtime.machines.recover import hypervisor
 from dwcp_runtime.machines.recover.drill import Trial, site
-from dwcp_runtime.machines.recover.look import look
+from dwcp_runtime.machines.recover.look import AT_A_TIME, look
 from dwcp_runtime.machines.recover.machine import HINDRANCES, Attempt, Recovery, chosen, groups, words
 from dwcp_runtime.machines.recover.machine import Wanted as Wanted
 from dwcp_runtime.machines.recover.region import Region
+from dwcp_runtime.machines.recover.selection import Selection, describe_skipped, select, skipped_as_json
 from dwcp_runtime.machines.recover.trial import ANSWERED_BY
 
 NOT_TRIED: Final = "skipped because a VM in an earlier group failed and --strict is set"
+_LEFT_OFF: Final = "restored but not started, because it was shut off at its recovery point"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,7 +56,7 @@ def run(options: RecoverOptions) -> int:
     try:
         if options.scratch is None and (why := _unfit(options.wanted.images)):
             return say.fail(f"dwcp: {why}")
-        if options.asks and not _confirmed(asyncio.run(_machines(options))):
+        if options.asks and not _confirmed(asyncio.run(_machines(options)), options.wanted):
             return say.fail("dwcp: nothing was started")
         return asyncio.run(recover(options))
     except MachineError as error:
@@ -83,22 +85,28 @@ def _failed(error: MachineError) -> int:
     return codes.get(type(error), exit_codes.UNREACHABLE)
 
 
-async def _machines(options: RecoverOptions) -> list[Machine]:
+async def _machines(options: RecoverOptions) -> list[Selection]:
     async with Region(options.api, options.token) as region:
         return await _chosen(region, options)
 
 
-async def _chosen(region: Region, options: RecoverOptions) -> list[Machine]:
+async def _chosen(region: Region, options: RecoverOptions) -> list[Selection]:
     """MachineError where there are none."""
+    slots = asyncio.Semaphore(AT_A_TIME)
+
+    async def select_point(machine: Machine) -> Selection:
+        async with slots:
+            return await select(region, machine, options.wanted.point_in_time)
+
     if found := chosen(await region.machines(), options.only):
-        return found
+        return await asyncio.gather(*map(select_point, found))
     which = f" that match {' or '.join(options.only)}" if options.only else ""
     raise NotNowError(f"{options.api} has no recovery points for any VMs{which}")
 
 
-def _confirmed(machines: Sequence[Machine]) -> bool:
+def _confirmed(selections: Sequence[Selection], wanted: Wanted) -> bool:
     """Whether somebody says that the old ones are off."""
-    say.err("\n".join(plan_table(machines)))
+    say.err("\n".join(plan_table(selections, wanted)))
     say.err(
         "\nThe source VMs must be shut down, or cut off from power and network. Two running instances of a "
         "VM would have the same addresses, and their data would diverge.\nAre all source VMs off? Type "
@@ -135,8 +143,8 @@ class _Run:
     async def _run(self) -> int:
         options = self._options
         async with Region(options.api, options.token) as region:
-            machines = await _chosen(region, options)
-            self._count = len(machines)
+            selections = await _chosen(region, options)
+            self._count = len(selections)
             if options.scratch is None:
                 # What is wrong with libvirt is wrong for all of them.
                 try:
@@ -144,16 +152,23 @@ class _Run:
                 except HINDRANCES as error:
                     return say.fail(f"dwcp: cannot query libvirt: {words(error)}")
             if options.dry_run:
-                return self._tell_missing(machines, await look(region, options.wanted, machines))
+                return self._tell_missing(selections, await look(region, options.wanted, selections))
             if options.scratch is not None:
-                return await self._drill(region, machines, options.scratch)
-            outcomes = await self._all(
-                machines, lambda each: Recovery(region, options.wanted, each, partial(self._note, each.name))
-            )
-            return self._tell(outcomes, "running")
+                return await self._drill(region, selections, options.scratch)
+            return self._tell(await self._all(selections, partial(self._recovery, region)), "running")
+
+    def _recovery(self, region: Region, selection: Selection) -> Recovery:
+        name = selection.machine.name
+        return Recovery(
+            region,
+            self._options.wanted,
+            selection,
+            does=partial(self._note, name),
+            warn=lambda message: watched_transfer.tell(f"{name}: warning: {message}"),
+        )
 
     async def _all(
-        self, machines: Sequence[Machine], make: Callable[[Machine], Recovery | Trial]
+        self, selections: Sequence[Selection], make: Callable[[Selection], Recovery | Trial]
     ) -> list[Attempt]:
         """Start group after group as soon as it has its disks, which come several at a time. A machine that
         fails holds up no other one, unless `strict`: then the groups behind its own wait."""
@@ -164,7 +179,7 @@ class _Run:
                 await one.bring()
 
         def failed(one: Recovery | Trial, why: str) -> Attempt:
-            return Attempt(machine=one.machine, state="failed", got=one.got, why=why)
+            return Attempt(selection=one.selection, state="failed", got=one.got, why=why)
 
         async def start(one: Recovery | Trial, brought: asyncio.Task[None]) -> Attempt:
             try:
@@ -178,7 +193,7 @@ class _Run:
         # Whoever asks first for a slot gets it first.
         all_groups = [
             [(one := make(each), asyncio.create_task(bring(one))) for each in group]
-            for group in groups(machines)
+            for group in _in_boot_order(selections)
         ]
         outcomes: list[Attempt] = []
         try:
@@ -194,18 +209,21 @@ class _Run:
             await asyncio.gather(*tasks, return_exceptions=True)
         return outcomes
 
-    async def _drill(self, region: Region, machines: Sequence[Machine], scratch: Path) -> int:
+    async def _drill(self, region: Region, selections: Sequence[Selection], scratch: Path) -> int:
         options = self._options
         with TemporaryDirectory(prefix="dwcp-drill-", dir=scratch) as name, last_will(["rm", "-rf", name]):
-            async with site(region, machines, Path(name), options.wanted) as found:
+            async with site(region, selections, Path(name), options.wanted) as found:
                 outcomes = await self._all(
-                    machines, lambda each: Trial(region, found, each, partial(self._note, each.name))
+                    selections,
+                    lambda each: Trial(region, found, each, partial(self._note, each.machine.name)),
                 )
                 seconds = time.monotonic() - self._begun
         answered = sum(each.state == "answered" for each in outcomes)
         code = self._tell(outcomes, "booted")
-        if not options.only:
-            await region.drill_ended(machines=len(outcomes), answered=answered, seconds=seconds)
+        # Only a test of all VMs at their latest recovery points shows that a failover would work today.
+        if not options.only and options.wanted.point_in_time is None:
+            tested = sum(each.state != "stopped" for each in outcomes)
+            await region.drill_ended(machines=tested, answered=answered, seconds=seconds)
         return code
 
     def _note(self, name: str, does: str) -> None:
@@ -230,14 +248,19 @@ class _Run:
             say.out(json.dumps(told))
         else:
             say.out("\n".join(outcomes_table(outcomes)))
-            runs = len(outcomes) - run["failed"]
-            say.out(f"{runs} of {len(outcomes)} VMs {did} after {duration(seconds)}")
+            runs = len(outcomes) - run["failed"] - run["stopped"]
+            off = f"; {run['stopped']} left off (use --boot-stopped to start them)" if run["stopped"] else ""
+            say.out(f"{runs} of {len(outcomes)} VMs {did} after {duration(seconds)}{off}")
         return exit_codes.PARTIAL if run["failed"] else exit_codes.OK
 
-    def _tell_missing(self, machines: Sequence[Machine], missing: Mapping[str, Sequence[str]]) -> int:
+    def _tell_missing(self, selections: Sequence[Selection], missing: Mapping[str, Sequence[str]]) -> int:
+        if not self._options.as_json:
+            say.out("\n".join(plan_table(selections, self._options.wanted)))
         if self._options.as_json:
             lacks = [{"what": what, "machines": list(names)} for what, names in missing.items()]
-            say.out(json.dumps({"machines": [each.name for each in machines], "missing": lacks}))
+            names = [each.machine.name for each in selections]
+            plan = [_selection_as_json(each) for each in selections]
+            say.out(json.dumps({"machines": names, "missing": lacks, "plan": plan}))
         elif missing:
             say.out(
                 "\n".join(
@@ -245,7 +268,7 @@ class _Run:
                 )
             )
         else:
-            say.out(f"this host meets the requirements of all {len(machines)} VMs")
+            say.out(f"this host meets the requirements of all {len(selections)} VMs")
         return exit_codes.PARTIAL if missing else exit_codes.OK
 
 
@@ -257,17 +280,20 @@ def names_of(names: Sequence[str]) -> str:
 def ended(found: Attempt) -> str:
     if found.state == "failed":
         return f"failed: {found.why}"
+    if found.state == "stopped":
+        return _LEFT_OFF
     if found.answered is None:
         return "running, but it has no console or guest agent to confirm that it has booted"
     return f"running: {ANSWERED_BY[found.by or 'console']} responded {found.answered:.1f} s after the start"
 
 
 def outcomes_table(outcomes: Iterable[Attempt]) -> list[str]:
-    head = ("GROUP", "NAME", "RECOVERY POINT AGE", "DOWNLOAD TIME", "BOOT TIME", "NOTE")
+    head = ("GROUP", "NAME", "RECOVERY POINT", "AGE", "DOWNLOAD TIME", "BOOT TIME", "NOTE")
     rows = [
         (
             str(each.machine.group),
             line(each.machine.name),
+            line(each.machine.point or "-"),
             _seconds(each.machine.age),
             _seconds(each.got),
             _seconds(each.answered),
@@ -278,14 +304,25 @@ def outcomes_table(outcomes: Iterable[Attempt]) -> list[str]:
     return _table(head, rows)
 
 
-def plan_table(machines: Iterable[Machine]) -> list[str]:
+def _in_boot_order(selections: Iterable[Selection]) -> list[list[Selection]]:
+    by_machine = {each.machine: each for each in selections}
+    return [[by_machine[machine] for machine in group] for group in groups(by_machine)]
+
+
+def plan_table(selections: Iterable[Selection], wanted: Wanted) -> list[str]:
     """What is about to be started, in order."""
     rows = [
-        (str(each.group), line(each.name), _seconds(each.age), line(each.why or "-"))
-        for group in groups(machines)
+        (
+            str(each.machine.group),
+            line(each.machine.name),
+            line(each.machine.point or "-"),
+            _seconds(each.machine.age),
+            _notes(each, each.machine.why, "was shut off and stays off" if wanted.leaves_off(each) else None),
+        )
+        for group in _in_boot_order(selections)
         for each in group
     ]
-    return _table(("GROUP", "NAME", "RECOVERY POINT AGE", "NOTE"), rows)
+    return _table(("GROUP", "NAME", "RECOVERY POINT", "AGE", "NOTE"), rows)
 
 
 def _seconds(value: float | None) -> str:
@@ -302,18 +339,35 @@ def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
 
 
 def _remark(found: Attempt) -> str:
-    if found.state == "failed":
-        return line(f"FAILED: {found.why}")
-    return "-" if found.state == "answered" else "boot not confirmed: no console or guest agent"
+    remarks = {
+        "failed": f"FAILED: {found.why}",
+        "started": "boot not confirmed: no console or guest agent",
+        "stopped": _LEFT_OFF,
+    }
+    return _notes(found.selection, remarks.get(found.state))
 
 
-def as_json(found: Attempt) -> dict[str, object]:
-    machine = found.machine
+def _notes(selection: Selection, *notes: str | None) -> str:
+    has_fallback = selection.skipped and selection.machine.point is not None
+    fallback = describe_skipped(selection.skipped) if has_fallback else None
+    return line("; ".join(filter(None, (*notes, fallback))) or "-")
+
+
+def _selection_as_json(selection: Selection) -> dict[str, object]:
+    machine = selection.machine
     return {
         "vm": machine.name,
         "group": machine.group,
         "point": machine.point,
         "age": machine.age,
+        "stopped": selection.stopped,
+        "skipped": skipped_as_json(selection.skipped),
+    }
+
+
+def as_json(found: Attempt) -> dict[str, object]:
+    return {
+        **_selection_as_json(found.selection),
         "state": found.state,
         "got": None if found.got is None else round(found.got, 3),
         "answered": None if found.answered is None else round(found.answered, 3),

@@ -150,7 +150,7 @@ async def test_a_neighbour_with_the_name_of_a_machine_stays_and_the_others_start
 
 
 async def test_what_is_missing_is_told_for_all_machines_in_one_list_before_anything_is_fetched(host):
-    host.copy("db-1", network="br-a", memory=1 << 30)
+    host.copy("db-1", network="br-a", memory=1 << 22)
     host.copy("web", network="br-a")
     host.store.bring(vm="new")
     code, told = await host.recover(dry_run=True)

@@ -38,3 +38,12 @@ class NoRoomError(MachineError):
 
 class NotStartedError(MachineError):
     """A copy is damaged, or didn't start as it should."""
+
+
+class DamagedError(NotStartedError):
+    """A recovery point does not match its checksums. An older one may be intact."""
+
+    def __init__(self, point: str, damage: str) -> None:
+        super().__init__(f"recovery point {point} is damaged: {damage}")
+        self.point = point
+        self.damage = damage

@@ -7,7 +7,7 @@ import logging
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -23,6 +23,10 @@ AT_ONCE: Final = 2
 REREAD_SECONDS: Final = 60.0
 """A client can force a disk to be read again only this often, and never twice at the same time."""
 
+ABANDONED_SECONDS: Final = 30.0
+"""Stop reading a recovery point's disks if no client has polled any of them for this long. The API polls
+every 2 seconds while its client waits, and `dwcp` reconnects after 5."""
+
 _log = logs.logger("points")
 
 
@@ -30,6 +34,16 @@ _log = logs.logger("points")
 class Reading:
     done: int = 0
     error: str | None = None
+    polled_at: float = field(default_factory=time.monotonic)
+
+    def advance(self, done: int) -> None:
+        if time.monotonic() - self.polled_at > ABANDONED_SECONDS:
+            raise _AbandonedError
+        self.done = done
+
+
+class _AbandonedError(Exception):
+    """No client waits for the checksum any more."""
 
 
 class DiskChecksums:
@@ -55,6 +69,10 @@ class DiskChecksums:
     async def sha256(self, point: Point, disk: Disk, *, thin: bool) -> str | Reading:
         """That of the raw disk or of the thin one, or how far its reading is, which begins with the first who
         asks. Whoever asks again after a failure hears of it once, and then it begins anew."""
+        # The API polls one disk at a time, but its client waits for all of them.
+        for each in point.record.disks:
+            if running := self._readings.get(_place(point, each, thin=thin)):
+                running.polled_at = time.monotonic()
         found = await asyncio.to_thread(known, point, disk, thin=thin)
         if found is not None:
             return found
@@ -71,7 +89,10 @@ class DiskChecksums:
         path = _place(point, disk, thin=thin)
         read = thin_disks.read_thin if thin else partial(read_disk, sha256=True)
         try:
-            error = read(self._folder, point, disk, on_progress=partial(setattr, reading, "done"))
+            error = read(self._folder, point, disk, on_progress=reading.advance)
+        except _AbandonedError:
+            error = None
+            logs.event(_log, "checksum-abandoned", vm=point.vm, file=str(path), done=reading.done)
         except Exception as problem:
             # Nobody else hears of this thread.
             error = str(problem)

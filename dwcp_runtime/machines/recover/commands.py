@@ -20,6 +20,9 @@ _KEPT_BYTES: Final = 1 << 16
 _PROGRESS: Final = re.compile(r"\s*(% Total|Dload|\d+\s+[\d.]+[kMGTP]?\s+\d+\s).*")
 """What curl shows while it gets a disk."""
 
+_MISMATCH: Final = re.compile(r"([A-Za-z0-9_-]+\.qcow2): FAILED")
+"""A line of `sha256sum -c` in the C locale."""
+
 _BEGIN: Final = 'read -r go && exec sh "$0"'
 """So it begins only when somebody watches over it."""
 
@@ -33,6 +36,8 @@ class Said:
     """What the host has not, as they tell it."""
     why: str
     """What they said last."""
+    mismatched: tuple[str, ...] = ()
+    """The downloaded disk files that did not match their checksums."""
 
 
 async def run(commands: str, *, lock: int | None = None, until: Literal["looked", "defined"]) -> Said:
@@ -78,7 +83,8 @@ def said(code: int, text: str) -> Said:
         lacks = tuple(map(_by_options, _entries(lines[lines.index(MISSING_HEADER) + 1 :])))
     last = lines[-1:] if not lines or not lines[-1].startswith("error: ") else _errors(lines)
     why = "; ".join(lacks) or " ".join(last) or f"the script exited with code {code}"
-    return Said(done=code == 0, lacks=lacks, why=_by_options(line(why)))
+    mismatched = tuple(found[1] for each in lines if (found := _MISMATCH.fullmatch(each)))
+    return Said(done=code == 0, lacks=lacks, why=_by_options(line(why)), mismatched=mismatched)
 
 
 def _by_options(text: str) -> str:

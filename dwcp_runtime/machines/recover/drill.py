@@ -14,15 +14,14 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from dwcp_runtime.api.recovery import Machine
-from dwcp_runtime.machines.errors import NeverError, NotNowError
+from dwcp_runtime.machines.errors import NeverError, NotNowError, NotStartedError
 from dwcp_runtime.machines.recover import trial
 from dwcp_runtime.machines.recover.look import Needs, together
-from dwcp_runtime.machines.recover.machine import Attempt, Wanted
+from dwcp_runtime.machines.recover.machine import Attempt, Wanted, no_usable_point
 from dwcp_runtime.machines.recover.region import Region
+from dwcp_runtime.machines.recover.selection import Selection
 from dwcp_runtime.machines.recover.trial import LocalCopy
 from dwcp_runtime.machines.recovery_points.folder import encoded
-from dwcp_runtime.machines.recovery_points.record import Record
 from dwcp_runtime.machines.start.hardware import DefinitionError
 from dwcp_runtime.machines.start.start import hardware
 from dwcp_runtime.process.tied_child import tied_to
@@ -87,7 +86,6 @@ class Site:
     """For their disks, and what they write."""
     inside: Sequence[str]
     """What goes before a command that is to run in their network."""
-    records: Mapping[str, Record]
     taps: Mapping[str, Sequence[str]]
     running: AsyncExitStack
     """Ends them."""
@@ -96,19 +94,22 @@ class Site:
 
 @asynccontextmanager
 async def site(
-    region: Region, machines: Sequence[Machine], folder: Path, wanted: Wanted
+    region: Region, selections: Sequence[Selection], folder: Path, wanted: Wanted
 ) -> AsyncIterator[Site]:
     """For all machines that have a copy. MachineError where they have no room here."""
-    records, needs, networks = {}, {}, {}
-    for machine in machines:
+    needs, networks = {}, {}
+    for selection in selections:
+        machine = selection.machine
         if machine.point is None:
             continue
-        record = records[machine.name] = await region.record(machine.name, machine.point)
-        with suppress(DefinitionError):
+        # The VM's own `Trial` reports these errors, so that the other VMs are still tested.
+        with suppress(DefinitionError, NotNowError, NotStartedError):
+            record = await region.record(machine.name, machine.point)
             found = hardware(record)
-            room = await region.thin_size(machine.name, machine.point, record)
-            needs[machine.name] = Needs(memory=found.mebibytes << 20, room=room)
             networks[machine.name] = [nic.network for nic in found.nics]
+            room = await region.thin_size(machine.name, machine.point, record)
+            memory = 0 if wanted.leaves_off(selection) else found.mebibytes << 20
+            needs[machine.name] = Needs(memory=memory, room=room)
     if missing := together(needs, folder):
         raise NeverError(f"this host lacks {'; '.join(missing)}. Use --only to test fewer VMs")
     ends, made = taps(networks)
@@ -116,7 +117,6 @@ async def site(
         yield Site(
             folder=folder,
             inside=inside,
-            records=records,
             taps=ends,
             running=running,
             wanted=wanted,
@@ -126,20 +126,21 @@ async def site(
 class Trial:
     """One machine of the drill."""
 
-    def __init__(self, region: Region, site: Site, machine: Machine, does: Callable[[str], None]) -> None:
+    def __init__(self, region: Region, site: Site, selection: Selection, does: Callable[[str], None]) -> None:
         self._region = region
         self._site = site
-        self.machine = machine
+        self.selection = selection
+        self.machine = selection.machine
         self._does = does
-        self._folder = site.folder / encoded(machine.name)
+        self._folder = site.folder / encoded(self.machine.name)
         self._copy: LocalCopy | None = None
         self.got: float | None = None
 
     async def bring(self) -> None:
         name, point = self.machine.name, self.machine.point
         if point is None:
-            raise NotNowError(f"the VM has no complete recovery point: {self.machine.why}")
-        record = self._site.records[name]
+            raise NotNowError(no_usable_point(self.machine))
+        record = await self._region.record(name, point)
         trial.check(record, with_tpm=True)
         begun = time.monotonic()
         self._does("is downloading its disks")
@@ -152,6 +153,8 @@ class Trial:
         """It runs until the site ends."""
         assert self._copy is not None
         site, wanted = self._site, self._site.wanted
+        if wanted.leaves_off(self.selection):
+            return Attempt(selection=self.selection, state="stopped", got=self.got)
         self._does("is booting")
         answer = await site.running.enter_async_context(
             trial.running(
@@ -164,5 +167,5 @@ class Trial:
             )
         )
         return Attempt(
-            machine=self.machine, state="answered", got=self.got, answered=answer.seconds, by=answer.by
+            selection=self.selection, state="answered", got=self.got, answered=answer.seconds, by=answer.by
         )

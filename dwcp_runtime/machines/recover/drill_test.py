@@ -6,6 +6,7 @@ from dwcp_runtime.api.recovery import Machine
 from dwcp_runtime.machines.errors import NeverError
 from dwcp_runtime.machines.recover.drill import Site, Trial, taps
 from dwcp_runtime.machines.recover.machine import Wanted
+from dwcp_runtime.machines.recover.selection import Selection
 from tests.fakes.point_store import PointStore
 
 
@@ -25,7 +26,6 @@ async def test_what_this_host_lacks_is_told_before_anything_is_fetched(tmp_path,
     site = Site(
         folder=tmp_path,
         inside=(),
-        records={"web-1": record},
         taps={},
         running=AsyncExitStack(),
         wanted=Wanted(images=tmp_path, expected="login:", seconds=1, again=False),
@@ -41,8 +41,12 @@ async def test_what_this_host_lacks_is_told_before_anything_is_fetched(tmp_path,
         takeover=None,
     )
     monkeypatch.setenv("PATH", str(tmp_path))
-    nobody_to_ask = None
+
+    class RegionWithoutDisks:
+        async def record(self, vm, point):
+            return record
+
     with pytest.raises(
         NeverError, match=r"^web-1 needs /no/kernel to boot.*; qemu-system-x86_64 is not .*; swtpm is not"
     ):
-        await Trial(nobody_to_ask, site, machine, print).bring()
+        await Trial(RegionWithoutDisks(), site, Selection(machine=machine), print).bring()

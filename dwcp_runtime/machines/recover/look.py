@@ -11,19 +11,18 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.api.recovery import Machine
 from dwcp_runtime.machines.errors import NotNowError
 from dwcp_runtime.machines.recover import commands
 from dwcp_runtime.machines.recover.machine import (
     HINDRANCES,
     Home,
     Wanted,
+    already_restored,
     here,
-    is_ready,
-    runs_elsewhere,
     words,
 )
 from dwcp_runtime.machines.recover.region import Region
+from dwcp_runtime.machines.recover.selection import Selection
 from dwcp_runtime.machines.recovery_points.definition import uuid_of
 from dwcp_runtime.machines.recovery_points.folder import encoded, tag, thin_file
 from dwcp_runtime.machines.start import ownership
@@ -46,15 +45,17 @@ class Needs:
     """Bytes that are yet to come. Its disks grow while it runs."""
 
 
-async def look(region: Region, wanted: Wanted, machines: Iterable[Machine]) -> Mapping[str, Sequence[str]]:
+async def look(
+    region: Region, wanted: Wanted, selections: Iterable[Selection]
+) -> Mapping[str, Sequence[str]]:
     """What is missing, and for which machines. MachineError where the region can't be asked."""
     slots = asyncio.Semaphore(AT_A_TIME)
 
-    async def one(machine: Machine) -> tuple[str, Needs]:
+    async def one(selection: Selection) -> tuple[str, Needs]:
         async with slots:
-            return machine.name, await _needs(region, wanted, machine)
+            return selection.machine.name, await _needs(region, wanted, selection)
 
-    return together(dict(await asyncio.gather(*map(one, machines))), wanted.images)
+    return together(dict(await asyncio.gather(*map(one, selections))), wanted.images)
 
 
 def together(needs: Mapping[str, Needs], folder: Path) -> Mapping[str, Sequence[str]]:
@@ -77,20 +78,20 @@ def together(needs: Mapping[str, Needs], folder: Path) -> Mapping[str, Sequence[
     return found
 
 
-async def _needs(region: Region, wanted: Wanted, machine: Machine) -> Needs:
+async def _needs(region: Region, wanted: Wanted, selection: Selection) -> Needs:
+    machine = selection.machine
     if machine.point is None:
         return Needs(lacks=(f"a complete recovery point: {machine.why}",))
     home = Home(wanted.images, machine)
     try:
         async with home.held() as lock:
             found = await here(home, machine)
+            restored = already_restored(selection, wanted, found, home.read())
             if found is not None and found.is_on:
                 return Needs()
-            if found is None and machine.takeover is not None and not wanted.again:
-                return Needs(lacks=(runs_elsewhere(machine),))
             record = await region.record(machine.name, machine.point)
-            memory = hardware(record).mebibytes << 20
-            if found is not None and is_ready(machine, found, home.read()):
+            memory = 0 if wanted.leaves_off(restored or selection) else hardware(record).mebibytes << 20
+            if restored is not None:
                 return Needs(memory=memory)
             folder = home.folder(machine.point)
             size = await region.thin_size(machine.name, machine.point, record)

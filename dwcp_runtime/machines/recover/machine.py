@@ -10,6 +10,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from itertools import groupby
 from pathlib import Path
 from typing import Final, Literal
@@ -18,10 +19,11 @@ import msgspec
 
 from charts_py.contract.program.terminal import line
 from dwcp_runtime.api.recovery import Machine
-from dwcp_runtime.machines.errors import MachineError, NotNowError, NotStartedError
-from dwcp_runtime.machines.recover import commands, hypervisor
+from dwcp_runtime.machines.errors import DamagedError, MachineError, NotNowError, NotStartedError
+from dwcp_runtime.machines.recover import commands, hypervisor, leftovers, point_in_time
 from dwcp_runtime.machines.recover.hypervisor import Domain
 from dwcp_runtime.machines.recover.region import Region
+from dwcp_runtime.machines.recover.selection import Selection, describe_skipped, select
 from dwcp_runtime.machines.recovery_points.folder import THIN_SUFFIX, encoded
 from dwcp_runtime.machines.recovery_points.start_order import is_among
 from dwcp_runtime.process.synced_file import write_synced
@@ -31,8 +33,14 @@ _STARTS: Final = ".starts"
 _WAIT_SECONDS: Final = 10.0
 """What was killed is gone by then."""
 
-State = Literal["answered", "started", "failed"]
-"""`started`: it runs, and has nothing by which it could answer."""
+State = Literal["answered", "started", "stopped", "failed"]
+"""`started`: the VM runs, but has no console or guest agent. `stopped`: the VM was restored but not started,
+because it was shut off at its recovery point."""
+
+_MISMATCHED_TWICE: Final = "two downloads did not match their checksums"
+
+_MAX_UNCONFIRMED: Final = 3
+"""Stop after this many mismatches that the region does not confirm, because this host may be at fault."""
 
 HINDRANCES: Final = (MachineError, OSError)
 
@@ -49,6 +57,10 @@ class NotedStart:
     """Where its disks lie."""
     is_ready: bool = False
     """Whether all is here, and libvirt has the machine."""
+    stopped: bool = False
+    """True if the VM was shut off at the recovery point."""
+    point_in_time: datetime | None = None
+    """The limit with which the recovery point was selected."""
 
 
 class Home:
@@ -114,11 +126,18 @@ class Wanted:
     seconds: float
     again: bool
     """Whether to start machines, too, that were started elsewhere since."""
+    point_in_time: datetime | None = None
+    """Use no recovery point after this time."""
+    boot_stopped: bool = False
+    """Also start the VMs that were shut off at their recovery point."""
+
+    def leaves_off(self, selection: Selection) -> bool:
+        return selection.stopped and not self.boot_stopped
 
 
 @dataclass(frozen=True, kw_only=True)
 class Attempt:
-    machine: Machine
+    selection: Selection
     state: State
     got: float | None = None
     """Seconds until its disks were here; None: they had been."""
@@ -129,44 +148,123 @@ class Attempt:
     why: str | None = None
     """Why it failed."""
 
+    @property
+    def machine(self) -> Machine:
+        return self.selection.machine
+
 
 class Recovery:
-    """First `bring` its disks, then `start` it. `does` hears what is done with the machine now."""
+    """The failover of one VM: first `bring` its disks, then `start` it.
 
-    def __init__(self, region: Region, wanted: Wanted, machine: Machine, does: Callable[[str], None]) -> None:
+    `does` receives the current step, and `warn` a message for the operator.
+    """
+
+    def __init__(
+        self,
+        region: Region,
+        wanted: Wanted,
+        selection: Selection,
+        does: Callable[[str], None],
+        warn: Callable[[str], None],
+    ) -> None:
         self._region = region
         self._wanted = wanted
-        self.machine = machine
-        self._home = Home(wanted.images, machine)
+        self.selection = selection
+        self._home = Home(wanted.images, selection.machine)
         self._does = does
+        self._warn = warn
         self.got: float | None = None
+
+    @property
+    def machine(self) -> Machine:
+        return self.selection.machine
 
     async def bring(self) -> None:
         """Have the machine here, off, unless it runs. One of HINDRANCES."""
-        machine, begun = self.machine, time.monotonic()
+        begun = time.monotonic()
         async with self._home.held() as lock:
-            found, note = await here(self._home, machine), self._home.read()
-            if found is not None and is_ready(machine, found, note):
+            found, note = await here(self._home, self.machine), self._home.read()
+            if restored := already_restored(self.selection, self._wanted, found, note):
+                self.selection = restored
                 return
-            if machine.point is None:
-                raise NotNowError(f"the VM has no complete recovery point: {machine.why}")
-            if found is None and machine.takeover is not None and not self._wanted.again:
-                raise NotNowError(runs_elsewhere(machine))
             if found is not None:
                 # Without its disks, or as it was before it ran elsewhere.
                 await hypervisor.undefine(found)
-            self._does("is downloading its disks")
-            folder = self._home.folder(machine.point)
-            wishes = {**self._wanted.wishes, "folder": str(folder)}
-            how = await self._region.how_to_start(machine.name, machine.point, wishes)
-            note = NotedStart(point=how.point, start=how.start, folder=str(folder))
-            self._home.write(note)
-            said = await commands.run(how.commands, lock=lock, until="defined")
-            if not said.done:
-                raise NotNowError(said.why)
-            self._home.write(replace(note, is_ready=True))
+                # The user may have started that domain, so its disks stay.
+                note = None
+            await self._restore_with_fallback(lock, note)
         self.got = time.monotonic() - begun
         self._does("is ready to start")
+
+    async def _restore_with_fallback(self, lock: int, earlier: NotedStart | None) -> None:
+        """Download and define the VM. If its recovery point is damaged, continue with the next older one."""
+        rejected: dict[str, str] = {}
+        while (point := self.machine.point) is not None:
+            if self.selection.skipped:
+                self._warn(f"{describe_skipped(self.selection.skipped)}; falling back to {point}")
+            if earlier is not None and not earlier.is_ready and earlier.point != point:
+                await self._discard(earlier.folder, point, lock)
+            try:
+                await self._restore(point, lock)
+                return
+            except DamagedError as error:
+                rejected[point] = error.damage
+            earlier = self._home.read()
+            self.selection = await select(self._region, self.machine, self._wanted.point_in_time, rejected)
+            if self.machine.point and list(rejected.values()).count(_MISMATCHED_TWICE) >= _MAX_UNCONFIRMED:
+                raise NotNowError(
+                    f"the downloads of {_MAX_UNCONFIRMED} recovery points did not match their checksums, but "
+                    "the region reports no damage. Check this host's disk and memory, or choose an older "
+                    f"recovery point with {point_in_time.OPTION}"
+                )
+        raise NotNowError(no_usable_point(self.machine))
+
+    async def _restore(self, point: str, lock: int) -> None:
+        """Raise DamagedError if the recovery point is at fault. Repeat a download that went wrong once."""
+        for _ in range(2):
+            try:
+                result = await self._run_script(point, lock)
+            except NotNowError:
+                # The region refuses the script if it has found damage since the point was selected.
+                await self._require_intact(point)
+                raise
+            if result.done:
+                return
+            if result.mismatched:
+                self._does("is waiting for the region to verify its disks")
+                await self._region.reread(self.machine.name, point)
+            if not result.lacks:
+                await self._require_intact(point)
+            if not result.mismatched:
+                raise NotNowError(result.why)
+            await self._discard(str(self._home.folder(point)), point, lock, only=result.mismatched)
+        raise DamagedError(point, _MISMATCHED_TWICE)
+
+    async def _require_intact(self, point: str) -> None:
+        if damage := await self._region.damage(self.machine.name, point):
+            raise DamagedError(point, damage)
+
+    async def _run_script(self, point: str, lock: int) -> commands.Said:
+        self._does("is downloading its disks")
+        folder = self._home.folder(point)
+        wishes = {**self._wanted.wishes, "folder": str(folder)}
+        how = await self._region.how_to_start(self.machine.name, point, wishes)
+        note = NotedStart(
+            point=how.point,
+            start=how.start,
+            folder=str(folder),
+            stopped=self.selection.stopped,
+            point_in_time=self._wanted.point_in_time,
+        )
+        self._home.write(note)
+        result = await commands.run(how.commands, lock=lock, until="defined")
+        if result.done:
+            self._home.write(replace(note, is_ready=True))
+        return result
+
+    async def _discard(self, folder: str, point: str, lock: int, *, only: Sequence[str] = ()) -> None:
+        record = await self._region.record(self.machine.name, point)
+        await leftovers.discard(folder, self.machine.name, record, lock=lock, only=only)
 
     async def start(self) -> Attempt:
         """Start what is here unless it runs, and wait for its answer. One of HINDRANCES."""
@@ -178,6 +276,8 @@ class Recovery:
                 note = self._home.read()
                 point = None if note is None else note.point
                 await self._region.taken_over(self.machine.name, point, found.starts[-1])
+            if is_new and self._wanted.leaves_off(self.selection):
+                return Attempt(selection=self.selection, state="stopped", got=self.got)
             if is_new:
                 self._does("is starting")
                 await hypervisor.start(found)
@@ -189,7 +289,7 @@ class Recovery:
         )
         answered = None if by is None else time.monotonic() - begun
         state: State = "started" if by is None else "answered"
-        return Attempt(machine=self.machine, state=state, got=self.got, answered=answered, by=by)
+        return Attempt(selection=self.selection, state=state, got=self.got, answered=answered, by=by)
 
     async def _found(self) -> Domain:
         if (found := await here(self._home, self.machine)) is None:
@@ -221,6 +321,39 @@ def own(machine: Machine, here: Iterable[Domain], marks: Collection[str | None])
         if is_it and each.starts and each.starts[-1] in marks:
             return each
     return None
+
+
+def already_restored(
+    selection: Selection, wanted: Wanted, found: Domain | None, note: NotedStart | None
+) -> Selection | None:
+    """Return the recovery point from which an earlier run restored the VM, or None if it must be restored.
+
+    No I/O. Raises NotNowError if the VM cannot or may not be restored.
+    """
+    machine = selection.machine
+    if found is not None and is_ready(machine, found, note):
+        ours = note if note is not None and note.start == found.starts[-1] else None
+        source = ours or machine.takeover
+        if source is None:
+            return selection
+        same_request = ours is not None and ours.point_in_time == wanted.point_in_time
+        if wanted.point_in_time is None or source.point == machine.point or same_request:
+            return selection.resumed_from(source.point, stopped=(ours or selection).stopped)
+        if machine.point is not None and (found.is_on or not wanted.again):
+            raise NotNowError(
+                f"this host has already restored the VM from recovery point {source.point}. To go to "
+                f"{machine.point} instead, make sure that the VM is off and add --again. Its current disks "
+                "are kept"
+            )
+    if machine.point is None:
+        raise NotNowError(no_usable_point(machine))
+    if found is None and machine.takeover is not None and not wanted.again:
+        raise NotNowError(runs_elsewhere(machine))
+    return None
+
+
+def no_usable_point(machine: Machine) -> str:
+    return f"the VM has no usable recovery point: {machine.why}"
 
 
 def is_ready(machine: Machine, found: Domain, note: NotedStart | None) -> bool:

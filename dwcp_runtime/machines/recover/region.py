@@ -7,10 +7,12 @@ import errno
 import hashlib
 import json
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
+from datetime import datetime
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, Final, Self, TypeVar
+from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar
 from urllib.parse import urlencode
 
 import aiohttp
@@ -18,17 +20,21 @@ import msgspec
 from yarl import URL
 
 from charts_py.contract.access import http_paths
+from dwcp_runtime.api.bodies import Time
 from dwcp_runtime.api.http_answer import MAX_LISTING_BYTES, body, why
 from dwcp_runtime.api.recovery import Machine
 from dwcp_runtime.api.store import below
+from dwcp_runtime.api.vms import PLACE
 from dwcp_runtime.encoding.file_blocks import file_digests
 from dwcp_runtime.machines.errors import (
+    DamagedError,
     MachineError,
     NoRoomError,
     NotNowError,
     NotStartedError,
     RefusedError,
 )
+from dwcp_runtime.machines.recover import vm_entries
 from dwcp_runtime.machines.recover.trial import LocalCopy
 from dwcp_runtime.machines.recovery_points import record as records
 from dwcp_runtime.machines.recovery_points.folder import disk_file, thin_file
@@ -50,6 +56,7 @@ _REFUSED: Final = frozenset({HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN})
 _NOT_THERE: Final = frozenset({HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT})
 
 _T = TypeVar("_T")
+_PointName: TypeAlias = Annotated[str, msgspec.Meta(pattern=rf"^{PLACE}$")]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -66,8 +73,37 @@ class Start:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Recovery:
-    machines: tuple[Machine, ...]
+class ListedPoint:
+    """The fields of `api.vms.Point` that select a recovery point."""
+
+    point: _PointName
+    instant: Time
+    arrived: Time
+    age: float
+    late: bool
+
+    @property
+    def as_of(self) -> datetime:
+        """A snapshot precedes its arrival, even if the source host's clock was ahead."""
+        return min(self.instant, self.arrived)
+
+
+@dataclass(frozen=True, kw_only=True)
+class History:
+    """The fields of `api.vms.VmWithPoints` that select a recovery point."""
+
+    points: tuple[ListedPoint, ...]
+    damaged: Mapping[_PointName, str]
+    why: str | None
+
+
+@dataclass(frozen=True, kw_only=True)
+class _WithRecord:
+    record: dict[str, Any]
+
+
+class _ConflictError(NotNowError):
+    """The region responded with 409, as it does for a damaged file."""
 
 
 class Region:
@@ -88,7 +124,13 @@ class Region:
         await self._session.close()
 
     async def machines(self) -> tuple[Machine, ...]:
-        return (await self._answer("GET", http_paths.API_RECOVERY, _Recovery)).machines
+        text = await self._read("GET", http_paths.API_RECOVERY)
+        # Unlike msgspec, the standard parser accepts half of a surrogate pair in one VM's entry.
+        with suppress(ValueError, RecursionError):
+            match json.loads(text):
+                case {"machines": [*entries]}:
+                    return vm_entries.parse(entries)
+        raise NotNowError(f"{self._url} did not respond like the NovaCron API: there is no list of VMs")
 
     async def how_to_start(self, vm: str, point: str, wishes: Mapping[str, str]) -> Start:
         """Under libvirt."""
@@ -127,30 +169,62 @@ class Region:
         sizes = [each for each in found if each is not None]
         return sizes if len(sizes) == len(found) else None
 
-    async def newest(self, vm: str) -> tuple[str, Record]:
-        """Which copy that is, and its record."""
-        summary = await self._answer("GET", _path(vm), dict[str, Any])
-        if summary["newest"] is None:
-            raise NotNowError(f"{vm!r} has no complete recovery point: {summary['why']}")
-        point = summary["newest"]["point"]
-        return point, await self.record(vm, point)
+    async def history(self, vm: str) -> History:
+        return await self._answer("GET", _path(vm), History)
+
+    async def is_stopped(self, vm: str, point: str) -> bool:
+        """Return whether the VM was shut off at this recovery point."""
+        return (await self._answer("GET", _path(vm, point), _WithRecord)).record.get("stopped") is True
+
+    async def reread(self, vm: str, point: str) -> None:
+        """Make the replica store read the disks again, and wait until it has recorded any damage.
+
+        Older regions ignore the request and answer from their cached checksums.
+        """
+        with suppress(NotNowError):
+            await self._read("GET", f"{_path(vm, point)}/SHA256SUMS-qcow2.txt?reread=true")
+
+    async def damage(self, vm: str, point: str) -> str | None:
+        """Return the damage that the region knows of in a recovery point's disks or VM state."""
+        if damage := (await self.history(vm)).damaged.get(point):
+            return damage
+        try:
+            await self._state(_path(vm, point), await self.record(vm, point))
+        except DamagedError as error:
+            return error.damage
+        return None
 
     async def copy(
         self, vm: str, point: str, record: Record, folder: Path, got: Callable[[int], None]
     ) -> LocalCopy:
         """A copy with its disks in `folder`, checked. `got` hears of bytes that came."""
-        path, kept = _path(vm, point), {}
-        sizes = await self._thin_sizes(path, record)
-        if sizes is None:
-            disks = await self._whole_disks(path, record, folder, got)
-        else:
-            disks = await self._thin_disks(path, record, sizes, folder, got)
+        path = _path(vm, point)
+        try:
+            sizes = await self._thin_sizes(path, record)
+            if sizes is None:
+                disks = await self._whole_disks(path, record, folder, got)
+            else:
+                disks = await self._thin_disks(path, record, sizes, folder, got)
+        except _ConflictError:
+            if damage := await self.damage(vm, point):
+                raise DamagedError(point, damage) from None
+            raise
+        except DamagedError:
+            await self.reread(vm, point)
+            raise
+        return LocalCopy(record=record, disks=disks, kept=await self._state(path, record))
+
+    async def _state(self, path: str, record: Record) -> dict[str, bytes]:
+        state = {}
         for each in record.state:
-            content = await self._read("GET", below(path, state_file(each.name)), most=MOST_STATE_BYTES)
+            try:
+                content = await self._read("GET", below(path, state_file(each.name)), most=MOST_STATE_BYTES)
+            except _ConflictError:
+                raise _damaged(each.name, record) from None
             if hashlib.sha256(content).hexdigest() != each.sha256:
                 raise _damaged(each.name, record)
-            kept[each.name] = content
-        return LocalCopy(record=record, disks=disks, kept=kept)
+            state[each.name] = content
+        return state
 
     async def _thin_disks(
         self, path: str, record: Record, sizes: Sequence[int], folder: Path, got: Callable[[int], None]
@@ -172,7 +246,7 @@ class Region:
         return disks
 
     async def _sums(self, path: str) -> list[str]:
-        """The store goes on reading where nobody waits any more, which may take hours."""
+        """Retry an interrupted request. The store keeps reading for a short time without a client."""
         tries = 1
         while True:
             try:
@@ -273,6 +347,8 @@ class Region:
             words = f"{refusal['error']}; allowed: {refusal['allowed']}"
         except (ValueError, TypeError, KeyError):
             words = f"{self._url} responded with HTTP {status}. Check that it is the URL of the NovaCron API"
+        if status == HTTPStatus.CONFLICT:
+            return _ConflictError(words)
         return RefusedError(words) if status in _REFUSED else NotNowError(words)
 
 
@@ -281,8 +357,8 @@ def _path(vm: str, point: str | None = None) -> str:
     return machine if point is None else below(f"{machine}/points", point)
 
 
-def _damaged(what: str, record: Record) -> NotStartedError:
-    return NotStartedError(f"{what} of recovery point {record.place} is damaged: its checksum does not match")
+def _damaged(what: str, record: Record) -> DamagedError:
+    return DamagedError(record.place, f"{what}: its checksum does not match")
 
 
 def _sha256(path: Path) -> str:

@@ -37,7 +37,8 @@ def get(tmp_path):
     async def newest(url, *, token=ADMIN.token):
         (tmp_path / "here").mkdir(exist_ok=True)
         async with Region(url, token, pause=0) as region:
-            point, record = await region.newest("web-1")
+            point = (await region.history("web-1")).points[-1].point
+            record = await region.record("web-1", point)
             return await region.copy("web-1", point, record, tmp_path / "here", lambda count: None)
 
     return newest
@@ -107,9 +108,6 @@ async def test_what_cannot_be_got_says_why(region, get):
     url, store = region
     with pytest.raises(NotNowError, match="VM 'web-1' has no recovery points"):
         await get(url)
-    store.bring()
-    with pytest.raises(NotNowError, match="'web-1' has no complete recovery point: "):
-        await get(url)
     store.seal()
     with pytest.raises(RefusedError, match="has the reader role, which cannot access VM data"):
         await get(url, token=READER.token)
@@ -125,5 +123,5 @@ async def test_a_disk_that_is_not_what_the_host_had_sent_is_no_copy(region, get)
     disk.write_bytes(b"x" * before.st_size)
     # As a disk does it that loses what it has.
     os.utime(disk, ns=(before.st_atime_ns, before.st_mtime_ns))
-    with pytest.raises(NotStartedError, match=r"vda of recovery point .* is damaged"):
+    with pytest.raises(NotStartedError, match=r"recovery point .* is damaged: vda: "):
         await get(url)

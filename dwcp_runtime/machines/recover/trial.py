@@ -17,13 +17,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from charts_py.contract.program.terminal import line
-from dwcp_runtime.machines.errors import NeverError, NotNowError, NotStartedError
+from dwcp_runtime.machines.errors import NeverError, NotStartedError
 from dwcp_runtime.machines.protect import guest_agent
-from dwcp_runtime.machines.recovery_points import machines
-from dwcp_runtime.machines.recovery_points.folder import RECORD, handles
-from dwcp_runtime.machines.recovery_points.record import Record, RecordError
-from dwcp_runtime.machines.recovery_points.seal import use
-from dwcp_runtime.machines.recovery_points.state_files import NVRAM, TPM, content
+from dwcp_runtime.machines.recovery_points.record import Record
+from dwcp_runtime.machines.recovery_points.state_files import NVRAM, TPM
 from dwcp_runtime.machines.start import qemu_machine
 from dwcp_runtime.machines.start.hardware import VARIABLES, DefinitionError, Hardware, Wishes
 from dwcp_runtime.machines.start.libvirt import lasting
@@ -53,27 +50,6 @@ class LocalCopy:
     def age(self) -> float:
         """Seconds since its instant."""
         return (datetime.now(UTC) - self.record.instant).total_seconds()
-
-
-def newest(folder: Path, vm: str) -> LocalCopy:
-    """That of a receiver's folder. NotNowError, NotStartedError."""
-    found = machines.find(folder, vm)
-    if found is None:
-        known = ", ".join(handles(folder)) or "none"
-        raise NotNowError(f"{folder} has no recovery points of {vm!r}. VMs in that directory: {known}")
-    if found.newest is None:
-        raise NotNowError(f"{folder} has no complete recovery point of {vm!r} yet")
-    # A newer copy may arrive meanwhile, and this one be removed.
-    with suppress(OSError):
-        use(found.newest.path)
-    record = found.newest.record
-    try:
-        text = (found.newest.path / RECORD).read_bytes()
-        kept = {each.name: content(text, each) for each in record.state}
-    except RecordError as error:
-        raise NotStartedError(str(error)) from None
-    disks = {disk.name: found.newest.disk(disk.name) for disk in record.disks}
-    return LocalCopy(record=record, disks=disks, kept=kept)
 
 
 def command_line(

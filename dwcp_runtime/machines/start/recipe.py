@@ -33,6 +33,10 @@ _CHECKSUM_FAILED: Final = (
     "older one with &point=NAME."
 )
 
+_DISK_DAMAGED: Final = (
+    "$1 is damaged in this recovery point. Request the script for an older one with &point=NAME."
+)
+
 _REPLACE_UNVERIFIED: Final = "Replace an unverified download of another recovery point. No VM has used it."
 
 _END: Final = "END_OF_FILE"
@@ -147,9 +151,14 @@ class Copy:
             '  echo "$2" > "$WORK/$1.unverified"',
             '  part="$WORK/$1.$2.part"',
             "  for try in 1 2 3 4 5 6 7 8 9; do",
-            r"""    ask -fC - -H "If-Range: \"$2\"" -o "$part" "$COPY/$1" && put "$part" "$1" && return""",
+            r"""    status=$(ask -fC - -H "If-Range: \"$2\"" -w '%{http_code}' -o "$part" "$COPY/$1") &&""",
+            '      put "$part" "$1" && return',
             *(f"    {each}" for each in comment("Exit code 33 means that curl cannot resume. Start over.")),
             '    [ $? != 33 ] || rm "$part"',
+            '    [ "$status" != 409 ] || {',
+            f'      echo "{_DISK_DAMAGED}" >&2',
+            "      return 1",
+            "    }",
             "    sleep 5",
             "  done",
             "  return 1",
