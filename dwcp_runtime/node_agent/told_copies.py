@@ -23,6 +23,7 @@ from dwcp_runtime.machines.recovery_points.takeover import Takeover
 def machine(found: Machine, coming: Coming | None, double: str | None, now: datetime) -> dict[str, Any]:
     newest, mark = found.newest, found.mark
     reasons = [words for words in (why(found, coming, now), double) if words]
+    intact = {each.path.name for each in found.points if not each.damage()}
     return {
         "name": found.vm,
         "called": _called(found),
@@ -32,9 +33,9 @@ def machine(found: Machine, coming: Coming | None, double: str | None, now: date
         "newest": None if newest is None else point(newest, now),
         "why": "; ".join(reasons) or None,
         "takeover": None if found.takeover is None else takeover(found.takeover),
-        "complete": sum(not each.late and not each.damage() for each in found.points),
-        "late": sum(each.late and not each.damage() for each in found.points),
-        "damaged_points": sum(each.is_damaged for each in found.points),
+        "complete": sum(not each.late and each.path.name in intact for each in found.points),
+        "late": sum(each.late and each.path.name in intact for each in found.points),
+        "damaged_points": sum(each.path.name not in intact and each.is_damaged for each in found.points),
         "verified": _time(found.verified_at(now)),
     }
 
