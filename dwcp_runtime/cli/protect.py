@@ -26,7 +26,11 @@ _EXIT_CODES: Final = (
     ExitCode(
         exit_codes.BAD_INPUT, "an argument is invalid, or the VM's configuration does not allow replication"
     ),
-    ExitCode(exit_codes.UNREACHABLE, "the VM is off or migrating, or the receiver is unreachable; try again"),
+    ExitCode(
+        exit_codes.UNREACHABLE,
+        "the VM is off and gets no new recovery point, the VM is migrating, or the receiver is "
+        "unreachable; try again",
+    ),
     exit_codes.REFUSED,
     exit_codes.NO_SPACE,
     exit_codes.NOT_WHOLE,
@@ -42,9 +46,10 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         help="continuously replicate running VMs to a receiver",
         description="Continuously replicate a running VM to a receiver. Each sync creates a recovery "
         "point, which holds all of the VM's disks at one point in time. After the initial "
-        "sync, only changed blocks are read and sent. While the VM is off or the receiver is "
-        "unreachable, the command logs the reason and retries. With --all, it replicates every "
-        "libvirt or Proxmox VE VM on this host, including VMs that start later.",
+        "sync, only changed blocks are sent. A libvirt VM that shuts down gets a final recovery point. "
+        "While the VM is off or the receiver is unreachable, the command logs the reason and retries. "
+        "With --all, it replicates every libvirt or Proxmox VE VM on this host, including VMs that "
+        "start later.",
         example="dwcp protect --all dwcp.eu-west-1.example --except 'test-*' --except db:vdb\ndwcp protect "
         "web-1 dwcp.eu-west-1.example --every 5m\ndwcp protect 101 dwcp.eu-west-1.example\ndwcp "
         "protect web-1 dwcp.eu-west-1.example --qmp /run/web-1.qmp --once",
@@ -97,6 +102,10 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
                 "create one recovery point and exit, for example from cron. With --all, create one per VM "
                 "and exit with the most severe status"
             ),
+            "--compare-all": (
+                "with --once: read all blocks instead of relying on changed block tracking, and send those "
+                "that differ. Also creates a new recovery point of a shut-off VM that has not changed"
+            ),
             "--state DIR": (
                 "directory for the replication state, and for the blocks that the VM overwrites during a "
                 f"sync (default: {STATE} for root, otherwise ~/.local/state/dwcp-protect)"
@@ -146,6 +155,8 @@ def _run(arguments: argparse.Namespace) -> int:
                 "--unit cannot be combined with --once, because systemd would restart the command every "
                 "5 seconds. Omit --once, and set the interval with --every"
             )
+        if arguments.compare_all and not arguments.once:
+            raise ValueError("--compare-all requires --once, because it would read all disks in every sync")
         without = _without(arguments)
         if "/" in receiver:
             raise ValueError(
@@ -179,6 +190,7 @@ def _run(arguments: argparse.Namespace) -> int:
             keep=int(arguments.keep),
             state=Path(arguments.state or _state()),
             as_json=arguments.json,
+            compare_all=arguments.compare_all,
             without_tpm=arguments.without_tpm,
             without=without,
         )
@@ -225,6 +237,8 @@ def _unit(what: str, receiver: str) -> str:
 Description={systemd_unit.setting(f"Replication of {what} to {receiver}")}
 Wants=network-online.target
 After=network-online.target libvirtd.service virtqemud.service pve-cluster.service
+# Stop before the guests when the host shuts down, so that they are not recorded as stopped.
+After=libvirt-guests.service
 
 [Service]
 {systemd_unit.current_command(unit_has_value=False)}

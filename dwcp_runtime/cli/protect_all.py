@@ -16,6 +16,8 @@ from dwcp_runtime.cli.protect_run import ProtectOptions, Teller, named_briefly
 from dwcp_runtime.cli.single_run import RunningError
 from dwcp_runtime.cli.watched_transfer import tell
 from dwcp_runtime.machines.errors import AwayError, BusyError, EmptyError
+from dwcp_runtime.machines.protect import proxmox
+from dwcp_runtime.machines.protect.final_point import FinalPoint
 from dwcp_runtime.machines.protect.host import alone, share_heaps
 from dwcp_runtime.machines.protect.host_protector import MOST_AT_ONCE, HostProtector
 from dwcp_runtime.machines.protect.protector import HINDRANCES, Protector, told
@@ -120,6 +122,7 @@ class Choice:
     """Which machines are copied. It says which aren't, and why."""
 
     def __init__(self, options: ProtectOptions) -> None:
+        self._options = options
         self._patterns = options.without
         self._receiver = options.request.peer
         self._told: dict[str, str] | None = None
@@ -129,16 +132,16 @@ class Choice:
         there = await residents()
         receiver = short(self._receiver)
         named = {each.vm for each in claims() if each.by_name and each.receiver == receiver}
-        left = {each.name: why for each in there if (why := self._why_not(each.name, named))}
+        left = {each.name: why for each in there if (why := self._why_not(each, named))}
         chosen = [each for each in there if each.name not in left]
         if self._told is None:
-            names = [each.name for each in chosen]
+            names = [each.name for each in chosen if each.running]
             tell(
                 f"replicating the running VMs on this host to {self._receiver}: "
                 f"{named_briefly(names) or 'none yet'}"
             )
             for each in without_effect(self._patterns, [one.name for one in there]):
-                tell(f"--except {each} matches no running VM")
+                tell(f"--except {each} matches no VM on this host")
             news = left
         else:
             # Those that come and go under a pattern are what it is for.
@@ -150,7 +153,8 @@ class Choice:
         self._told = left
         return chosen
 
-    def _why_not(self, name: str, named: Collection[str]) -> str | None:
+    def _why_not(self, vm: Resident, named: Collection[str]) -> str | None:
+        name = vm.name
         if is_left_out(name, self._patterns):
             return BY_PATTERN
         if name in named:
@@ -159,4 +163,14 @@ class Choice:
             encoded(name)
         except PointsError as error:
             return str(error)
+        if vm.running:
+            return None
+        if proxmox.is_here():
+            return "shut off, and Proxmox VE VMs can be replicated only while they run"
+        if not FinalPoint(protect_run.memory_of(self._options, name)).was_replicated(vm.uuid):
+            # It may be a stale definition of a VM that runs elsewhere, so an administrator has to decide.
+            return (
+                "shut off since before replication began. To replicate such a VM, run "
+                f"`dwcp protect NAME {self._receiver} --once`"
+            )
         return None

@@ -11,7 +11,9 @@ from dwcp_runtime.cli.protect_all import Choice, worst
 from dwcp_runtime.cli.protect_run import ProtectOptions, beside_others, unprotected
 from dwcp_runtime.machines.errors import AwayError, EmptyError, NeverError, NotNowError
 from dwcp_runtime.machines.protect import host, residents
+from dwcp_runtime.machines.protect.final_point import FinalPoint
 from dwcp_runtime.machines.protect.residents import Resident, claimed, short
+from dwcp_runtime.machines.protect.state_directory import digest_file
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
@@ -47,11 +49,24 @@ async def test_it_says_what_it_leaves_out_and_why_and_of_patterns_only_once(ther
     assert "skipping test-1: matched by --except" in said
     assert "skipping web: already replicated to this receiver by a separate dwcp protect" in said
     assert "is not a valid VM name" in said
-    assert "--except tset-* matches no running VM" in said
+    assert "--except tset-* matches no VM on this host" in said
 
     there += ["test-2"]
     assert [each.name for each in await chosen.look()] == ["db", "web"]
     assert capsys.readouterr().err == ""
+
+
+async def test_shut_off_vm_is_chosen_only_if_it_was_replicated_before(there, tmp_path, monkeypatch, capsys):
+    async def listed():
+        return [Resident(name, f"uuid-{name}", running=False) for name in ("db", "reused", "template")]
+
+    monkeypatch.setattr(protect_all, "residents", listed)
+    FinalPoint(digest_file(tmp_path, "db", THERE)).note_running("uuid-db")
+    FinalPoint(digest_file(tmp_path, "reused", THERE)).note_running("uuid-of-a-deleted-vm")
+    FinalPoint(digest_file(tmp_path, "template", "elsewhere")).note_running("uuid-template")
+    options = SimpleNamespace(without=(), request=SimpleNamespace(peer=THERE), state=tmp_path)
+    assert [each.name for each in await Choice(options).look()] == ["db"]
+    assert "skipping reused, template: shut off since before replication began" in capsys.readouterr().err
 
 
 def test_the_exit_code_of_many_is_that_against_which_a_repetition_helps_the_least():

@@ -21,13 +21,16 @@ from dwcp_runtime.cli.program import run_async, user_errors
 from dwcp_runtime.cli.quantities import duration, size
 from dwcp_runtime.cli.watched_transfer import tell
 from dwcp_runtime.machines.errors import BusyError, MachineError, NeverError
-from dwcp_runtime.machines.protect import proxmox, renewal
+from dwcp_runtime.machines.protect import proxmox, renewal, state_directory
 from dwcp_runtime.machines.protect.disk_source import Memory
+from dwcp_runtime.machines.protect.final_point import FinalPoint
 from dwcp_runtime.machines.protect.libvirt import LibvirtMachine
 from dwcp_runtime.machines.protect.protector import HINDRANCES, Copied, Protection, Protector, Reports, told
 from dwcp_runtime.machines.protect.proxmox import ProxmoxMachine
 from dwcp_runtime.machines.protect.qemu import QemuMachine
 from dwcp_runtime.machines.protect.residents import claimed, claims, residents
+from dwcp_runtime.machines.protect.stopped_domain import DomainWithFinalPoint
+from dwcp_runtime.machines.protect.tracking_check import Mismatch
 from dwcp_runtime.machines.protect.view import RunningMachine, View
 from dwcp_runtime.machines.recovery_points.definition import disks_without_copy, left_out
 from dwcp_runtime.machines.recovery_points.folder import encoded
@@ -68,6 +71,7 @@ class ProtectOptions:
     as_json: bool
     once_every: float | None = None
     """With `--once`: the seconds between two runs, if the user has specified them."""
+    compare_all: bool = False
     without_tpm: bool = False
     without: Sequence[str] = ()
     """Patterns of what is left out: disks of one machine, or machines and `NAME:DISK` of all."""
@@ -95,7 +99,7 @@ def make_state(folder: Path) -> None:
 
 def memory_of(options: ProtectOptions, vm: str) -> Path:
     """PointsError for a name that no copy can have."""
-    return options.state / f"{encoded(vm)}@{encoded(options.request.peer)}"
+    return state_directory.digest_file(options.state, vm, options.request.peer)
 
 
 def own_memory(memory: Path, socket: Path) -> Path:
@@ -164,7 +168,7 @@ def protector_of(options: ProtectOptions, memory: Path, teller: Teller) -> Prote
     """That of the machine by whose name `options` call the copies."""
     interval = options.every or options.once_every
     return Protector(
-        _machine(options),
+        _machine(options, FinalPoint(memory, force=options.compare_all)),
         Protection(
             vm=options.request.name,
             host=platform.node(),
@@ -178,19 +182,27 @@ def protector_of(options: ProtectOptions, memory: Path, teller: Teller) -> Prote
             begun=teller.begun,
             copied=teller.copied,
             held_up=teller.held_up if options.every else teller.given_up,
+            mismatch=teller.mismatch,
         ),
+        compare_all=options.compare_all,
     )
 
 
-def _machine(options: ProtectOptions) -> RunningMachine:
-    vm = options.request.name
-    # Two protections of one machine don't touch each other's marks.
-    key = blake3(f"{vm} {options.request.peer}".encode()).hexdigest(4)
+def _machine(options: ProtectOptions, final: FinalPoint) -> RunningMachine:
+    vm, receiver = options.request.name, options.request.peer
+    key = state_directory.bitmap_key(vm, receiver)
     if options.qmp is not None:
-        return QemuMachine(path=options.qmp, key=key, scratch=options.state)
+        return QemuMachine(path=options.qmp, key=key, scratch=options.state, final=final)
     if proxmox.is_here():
         return ProxmoxMachine(vm, key=key, scratch=options.state, without=options.without)
-    return LibvirtMachine(vm, key=key, without=options.without, without_tpm=options.without_tpm)
+    running = LibvirtMachine(
+        vm,
+        key=key,
+        without=options.without,
+        without_tpm=options.without_tpm,
+        known_keys=lambda: state_directory.bitmap_keys(options.state, receiver),
+    )
+    return DomainWithFinalPoint(running, final)
 
 
 class Teller:
@@ -209,6 +221,9 @@ class Teller:
         self._lasting = lasting
         for each in news:
             tell(f"{self._vm}: {each}")
+
+    def mismatch(self, found: Mismatch) -> None:
+        tell(f"{self._vm}: warning: {found}")
 
     def copied(self, found: Copied) -> None:
         record = found.record
@@ -231,6 +246,7 @@ class Teller:
             instant=record.instant.isoformat(timespec="milliseconds"),
             age=round(found.age, 3),
             seconds=round(found.seconds, 3),
+            stopped=record.stopped,
             frozen=record.frozen,
             not_frozen_why=record.not_frozen_why,
             disks={disk.name: disk.size for disk in record.disks},
@@ -277,9 +293,12 @@ def late(why: str) -> str:
 def _of_this_copy(view: View, memory: Memory) -> Iterator[str]:
     remembered = [each for each in view.disks if each.remembers]
     lost = [each.name for each in remembered if each.changes is None]
+    is_offline = view.check_unchanged is not None
+    if view.stopped or is_offline:
+        yield "the VM is not running; creating its final recovery point"
     if memory.mark is None:
         yield "starting the initial sync of all disks"
-        if view.hypervisor == "libvirt" and remembered:
+        if view.hypervisor == "libvirt" and remembered and not is_offline:
             yield (
                 "before you run `virsh snapshot-revert`, delete the VM's checkpoints that start with "
                 "dwcp-; otherwise the revert fails and leaves the VM shut off"
@@ -336,7 +355,7 @@ def beside_others(vm: str, receiver: str, state: Path) -> Iterator[None]:
 async def _tell_of_others(receiver: str, state: Path) -> None:
     await asyncio.sleep(SETTLE_SECONDS)
     with suppress(MachineError, OSError):
-        names = [each.name for each in await residents()]
+        names = [each.name for each in await residents() if each.running]
         alone = unprotected(names, {each.vm for each in claims()}, state)
         if alone:
             tell(

@@ -47,6 +47,7 @@ def test_a_unit_has_the_words_of_its_command_and_nothing_else_happens(protect, t
         (["web-1", "localhost:1", "--all"], "but got `web-1 localhost:1`"),
         (["web-1", "localhost:1", "--except", "db"], "--except requires --all"),
         (["localhost:1", "--all", "--qmp", "/run/qmp"], "--qmp replicates one VM"),
+        (["web-1", "localhost:1", "--compare-all"], "--compare-all requires --once"),
     ],
 )
 def test_words_that_don_t_go_together_are_refused_before_anything_happens(words, told, monkeypatch, capsys):

@@ -93,7 +93,7 @@ async def send(copy: SnapshotCopy, request: SendRequest, dial: Dial) -> int:
             request,
             dial=dial,
             memory=Path(copy.served.memory if copy.served else f"{folder}/blocks"),
-            reports=Reports(begun=_silent, copied=_silent, held_up=_silent),
+            reports=Reports(begun=_silent, copied=_silent, held_up=_silent, mismatch=_warn),
         )
         try:
             copied = await protector.copy()
@@ -102,6 +102,10 @@ async def send(copy: SnapshotCopy, request: SendRequest, dial: Dial) -> int:
     if copied.late is not None:
         return say.fail(late(copied.late), exit_codes.REFUSED)
     return exit_codes.OK
+
+
+def _warn(problem: object) -> None:
+    say.err(f"warning: {problem}")
 
 
 def _silent(*_: object) -> None:

@@ -16,6 +16,18 @@ class AwayError(NotNowError):
     """The machine doesn't run here, or is about to leave."""
 
 
+class ShutOffError(AwayError):
+    """The VM is defined on this host, and shut off."""
+
+
+class NoPointDueError(AwayError):
+    """The VM is shut off and needs no recovery point from this host, which is not a problem."""
+
+
+class UnreadableWhileOffError(AwayError):
+    """The VM is shut off, and one of its disks can be read only while it runs."""
+
+
 class BusyError(NotNowError):
     """Somebody else works with the machine, and is soon done."""
 

@@ -11,6 +11,7 @@ from xml.etree import ElementTree
 
 from dwcp_runtime.machines.errors import NeverError, NotNowError
 from dwcp_runtime.machines.move.decision import Here
+from dwcp_runtime.machines.protect.domain import has_autostart
 from dwcp_runtime.machines.protect.virsh import VirshError, checked, virsh, virsh_each
 
 LOOK_SECONDS: Final = 1.0
@@ -52,7 +53,7 @@ class LibvirtHere:
         return state_of(checked(state).strip(), checked(info), checked(blocks))
 
     async def starts_with_host(self) -> bool:
-        return bool(re.search(r"^Autostart: +enable", await virsh("dominfo", self._name), re.MULTILINE))
+        return has_autostart(await virsh("dominfo", self._name))
 
     async def start_with_host(self, wanted: bool) -> None:
         await virsh("autostart", self._name, *([] if wanted else ["--disable"]))

@@ -25,6 +25,7 @@ from dwcp_runtime.machines.move.decision import (
 )
 from dwcp_runtime.machines.move.here import LibvirtHere
 from dwcp_runtime.machines.move.there import LibvirtThere
+from dwcp_runtime.machines.protect.state_directory import move_note, moved_marker
 from dwcp_runtime.process.synced_file import sync_folder, write_synced
 
 
@@ -32,7 +33,8 @@ class NoteFile:
     """Keeps the note of a move, one for each machine of this host. OSError where the disk fails."""
 
     def __init__(self, folder: Path, uuid: str) -> None:
-        self.path = folder / f"move-{uuid}.json"
+        self.path = move_note(folder, uuid)
+        self._moved = moved_marker(folder, uuid)
 
     def read(self) -> Note | None:
         """UnclearError if nobody can read it: it may say that the machine runs elsewhere."""
@@ -47,6 +49,10 @@ class NoteFile:
 
     def write(self, note: Note) -> None:
         write_synced(self.path, msgspec.json.encode(note))
+
+    def mark_moved(self) -> None:
+        """Keep `dwcp protect` from sending a final recovery point of the disks that stay behind."""
+        write_synced(self._moved, b"")
 
     def remove(self) -> None:
         self.path.unlink(missing_ok=True)
@@ -152,6 +158,7 @@ class Mover:
                     raise UnfinishedError(
                         f"the VM is now running on {there.name}, but a final step failed: {error}"
                     ) from error
+                self.notes.mark_moved()
                 self.notes.remove()
         return None
 
@@ -183,6 +190,7 @@ class Mover:
         # First: without it nothing lets the machine run here again.
         self.notes.remove()
         await self.here.end()
+        self.notes.mark_moved()
         return self._done[Step.COPY_LAST]
 
     async def _go_on_here(self) -> None:

@@ -35,6 +35,7 @@ class World:
     written: int = 0
     """As the machine's clients know it."""
     finished: bool = False
+    is_marked_moved: bool = False
     away: bool = False
     """Whether the new host can't be reached."""
 
@@ -138,6 +139,9 @@ class Hosts(World):
     def write(self, note):
         self.note = note
 
+    def mark_moved(self):
+        self.is_marked_moved = True
+
     def remove(self):
         self.note = None
 
@@ -169,3 +173,4 @@ def test_wherever_it_is_cut_it_runs_once_and_loses_no_write_and_gets_there(seed)
             assert Here.RUNS is world.here
         world.lives()
     assert (world.here, world.there, world.autostart) == (Here.OFF, There.RUNS, False)
+    assert world.is_marked_moved

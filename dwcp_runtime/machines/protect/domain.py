@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
@@ -123,10 +124,26 @@ def _path(image: Element) -> str | None:
 
 def _backing(disk: Element) -> Iterator[Layer]:
     """The XML of a running domain lists the whole chain, and ends it with an empty element."""
-    for image in disk.iterfind(".//backingStore[source]"):
-        parts = [part for child in image if child.tag != "backingStore" for part in child.iter()]
-        source = " ".join(f"{part.tag}{sorted(part.attrib.items())}" for part in parts)
-        yield Layer(source=source, path=_path(image))
+    return map(_layer, disk.iterfind(".//backingStore[source]"))
+
+
+def _layer(image: Element) -> Layer:
+    parts = [part for child in image if child.tag != "backingStore" for part in child.iter()]
+    source = " ".join(f"{part.tag}{sorted(part.attrib.items())}" for part in parts)
+    return Layer(source=source, path=_path(image))
+
+
+def file_layer(path: str, image_format: str) -> Layer:
+    """Describe a backing file as the XML of a running domain would."""
+    image = Element("backingStore")
+    SubElement(image, "format", type=image_format)
+    SubElement(image, "source", file=path)
+    return _layer(image)
+
+
+def has_autostart(info: str) -> bool:
+    """Parse the output of `virsh dominfo`."""
+    return re.search(r"^Autostart: +enable", info, re.MULTILINE) is not None
 
 
 def is_old_qcow2(header: bytes) -> bool:

@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from typing import Final, NoReturn, Self, TypeVar
 
-from dwcp_runtime.machines.errors import AwayError
+from dwcp_runtime.machines.errors import AwayError, NoPointDueError, UnreadableWhileOffError
 from dwcp_runtime.machines.protect.protector import HINDRANCES, Protector, Schedule, of_this_host, told
 from dwcp_runtime.machines.protect.residents import Resident
 
@@ -218,7 +218,8 @@ class HostProtector:
             await guest.protector.copy()
         except HINDRANCES as error:
             guest.schedule, pause, news = before.held_up(told(error), now=loop.time())
-            if isinstance(error, AwayError) and before.failures < AWAY_TRIES:
+            may_pass = isinstance(error, AwayError) and not isinstance(error, UnreadableWhileOffError)
+            if isinstance(error, NoPointDueError) or (may_pass and before.failures < AWAY_TRIES):
                 guest.schedule, news = replace(before, failures=before.failures + 1), False
             if news and guest.resident in self._guests:
                 guest.protector.reports.held_up(told(error), pause)

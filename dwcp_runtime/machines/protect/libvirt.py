@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import os
 import re
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
@@ -18,8 +18,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.machines.errors import AwayError, EmptyError, NeverError, NotNowError
-from dwcp_runtime.machines.protect import checkpoints, state_reader
+from dwcp_runtime.machines.errors import AwayError, EmptyError, NeverError, NotNowError, ShutOffError
+from dwcp_runtime.machines.protect import checkpoints, leftovers, state_reader
 from dwcp_runtime.machines.protect import domain as domains
 from dwcp_runtime.machines.protect.disk_identity import bitmap_name, fingerprint, inspect_process
 from dwcp_runtime.machines.protect.domain import BITMAP, Domain, DomainDisk
@@ -61,15 +61,22 @@ END_OWN: Final = (
 
 class LibvirtMachine:
     """A libvirt domain. `key` tells the checkpoints of one protection from those of others. `without` are
-    patterns of the names of disks that are left out."""
+    patterns of the names of disks that are left out. For `known_keys`, see `leftovers.abandoned_prefixes`."""
 
     def __init__(
-        self, name: str, *, key: str, without: Sequence[str] = (), without_tpm: bool = False
+        self,
+        name: str,
+        *,
+        key: str,
+        without: Sequence[str] = (),
+        without_tpm: bool = False,
+        known_keys: Callable[[], Mapping[str, str]] = dict,
     ) -> None:
-        self._name = name
-        self._without = without
-        self._without_tpm = without_tpm
-        self._marks = f"{PREFIX}{key}-"
+        self.name = name
+        self.without = without
+        self.without_tpm = without_tpm
+        self.prefix = f"{PREFIX}{key}-"
+        self._known_keys = known_keys
 
     @asynccontextmanager
     async def view(self, mark: str, *, since: str | None) -> AsyncIterator[View]:
@@ -82,12 +89,12 @@ class LibvirtMachine:
                 # After a snapshot, the old bitmaps are in a backing file. Deleting them later would change
                 # its fingerprint again, and cause a second full read.
                 with suppress(VirshError):
-                    await checkpoints.delete(self._name, found.outdated, found.with_bitmaps)
+                    await checkpoints.delete(self.name, found.outdated, found.with_bitmaps)
                 found = await self._inspect(mark, since)
             for left in (_socket(folder), *_scratch(found.domain, folder).values()):
                 left.unlink(missing_ok=True)
             connections: list[Connection] = []
-            with last_will([*END_OWN, self._name, str(_socket(folder))]):
+            with last_will([*END_OWN, self.name, str(_socket(folder))]):
                 try:
                     yield await self._begin(found, folder, connections)
                 except DwcpError as error:
@@ -99,9 +106,10 @@ class LibvirtMachine:
                     await asyncio.shield(self._finish(found, folder, connections))
 
     async def _inspect(self, mark: str, since: str | None) -> _Found:
-        name = self._name
-        state, job, shown, secure, definition, backup, listed = await virsh_each(
+        name = self.name
+        state, info, job, shown, secure, definition, backup, listed = await virsh_each(
             ("domstate", name),
+            ("dominfo", name),
             ("domjobinfo", name),
             ("dumpxml", name),
             # By this alone libvirt tells that a display has a password. Not everybody may ask.
@@ -113,26 +121,29 @@ class LibvirtMachine:
         if isinstance(state, VirshError) and "failed to get domain" in str(state):
             raise AwayError(f"libvirt has no VM named {name} on this host") from state
         if (now := checked(state).strip()) not in ("running", "paused", "idle", "pmsuspended"):
-            raise AwayError(f"the VM is not running (libvirt state: {now})")
+            kind = ShutOffError if now == "shut off" else AwayError
+            raise kind(f"the VM is not running (libvirt state: {now})")
         if "None" not in checked(job) and "Backup" not in checked(job):
             raise AwayError("libvirt is migrating or saving the VM")
         shown = checked(shown) if isinstance(secure, VirshError) else secure
         whole = await asyncio.to_thread(_with_old_files, domains.domain(shown))
-        domain = domains.without(whole, self._without)
+        domain = domains.without(whole, self.without)
         if not domain.disks:
             raise EmptyError("the VM has no disk to replicate, or all of its disks are excluded")
         if domain.has_threads:
             await _check_threads(domain)
-        ours = [each for each in checked(listed).split() if each.startswith(self._marks)]
+        existing = checked(listed).split()
+        ours = await asyncio.to_thread(self._own_bitmaps, whole, existing)
         images = await asyncio.to_thread(_fingerprints, domain)
 
         def names(of: str) -> dict[str, str]:
-            return {disk: bitmap_name(self._marks + of, disk, each) for disk, each in images.items()}
+            return {disk: bitmap_name(self.prefix + of, disk, each) for disk, each in images.items()}
 
-        usable = {disk: each for disk, each in names(since).items() if each in ours} if since else {}
+        usable = {disk: each for disk, each in names(since).items() if each in existing} if since else {}
         return _Found(
             domain=domain,
             definition=checked(definition),
+            autostart=domains.has_autostart(checked(info)),
             backup=None if isinstance(backup, VirshError) else backup,
             since=usable,
             new=names(mark),
@@ -140,12 +151,18 @@ class LibvirtMachine:
             with_bitmaps=tuple(each.name for each in whole.disks if each.remembers),
         )
 
+    def _own_bitmaps(self, domain: Domain, checkpoint_names: Sequence[str]) -> list[str]:
+        """Return the checkpoints and bitmaps of this replication, including those that libvirt forgot."""
+        prefixes = (self.prefix, *leftovers.abandoned_prefixes(self._known_keys(), domain))
+        names = dict.fromkeys([*checkpoint_names, *leftovers.stored_bitmaps(domain)])
+        return [name for name in names if name.startswith(prefixes)]
+
     async def _end(self, folder: Path) -> None:
         """End our own backup, whether it is this run's or that of one that was killed."""
         deadline = asyncio.get_running_loop().time() + END_SECONDS
         while True:
             try:
-                running = await virsh("backup-dumpxml", self._name)
+                running = await virsh("backup-dumpxml", self.name)
             except VirshError:
                 return
             if str(_socket(folder)) not in running:
@@ -153,10 +170,10 @@ class LibvirtMachine:
             if asyncio.get_running_loop().time() > deadline:
                 raise NotNowError(
                     "libvirt has not stopped the backup job of the previous sync; run `virsh domjobabort "
-                    f"{self._name}`"
+                    f"{self.name}`"
                 )
             with suppress(VirshError):
-                await virsh("domjobabort", self._name)
+                await virsh("domjobabort", self.name)
             await asyncio.sleep(0.05)
 
     async def _finish(self, found: _Found, folder: Path, connections: Sequence[Connection]) -> None:
@@ -165,8 +182,8 @@ class LibvirtMachine:
             # While it is served the backup is ours, so there is no need to ask whose it is.
             if connections and connections[0].is_served():
                 with suppress(VirshError):
-                    abort = [("domjobabort", self._name)]
-                    await checkpoints.delete(self._name, found.outdated, found.with_bitmaps, first=abort)
+                    abort = [("domjobabort", self.name)]
+                    await checkpoints.delete(self.name, found.outdated, found.with_bitmaps, first=abort)
                 ended = [asyncio.to_thread(each.wait_ended, END_SECONDS) for each in connections]
                 if all(await asyncio.gather(*ended)):
                     return
@@ -174,7 +191,7 @@ class LibvirtMachine:
             if not connections and found.new:
                 # Otherwise every failed attempt would add checkpoints.
                 with suppress(VirshError):
-                    await checkpoints.delete(self._name, list(found.new.values()), found.with_bitmaps)
+                    await checkpoints.delete(self.name, list(found.new.values()), found.with_bitmaps)
         finally:
             for each in connections:
                 each.close()
@@ -189,7 +206,7 @@ class LibvirtMachine:
                 return await self._start(files)
 
         # They begin shortly before the view, so the next view reads the writes in between again.
-        await checkpoints.create(self._name, found.new)
+        await checkpoints.create(self.name, found.new)
         known = found.since
         try:
             instant, not_frozen_why = await start(known)
@@ -197,10 +214,10 @@ class LibvirtMachine:
             if not known or "bitmap" not in str(error):
                 raise
             # A disk lacks its bitmap: QEMU was killed, or another image is attached under the disk's name.
-            await checkpoints.delete(self._name, list(known.values()), found.with_bitmaps)
+            await checkpoints.delete(self.name, list(known.values()), found.with_bitmaps)
             known = {}
             instant, not_frozen_why = await start(known)
-        kept = await asyncio.to_thread(_kept, found.domain, without_tpm=self._without_tpm)
+        kept = await asyncio.to_thread(firmware_state, found.domain, without_tpm=self.without_tpm)
         shown = []
         for disk in disks:
             changes = _CHANGES if disk.name in known else None
@@ -228,16 +245,17 @@ class LibvirtMachine:
             given_up=lambda: _given_up(folder, files),
             kept=kept,
             display_password=found.domain.display_password,
+            autostart=found.autostart,
         )
 
     async def _start(self, files: Sequence[str]) -> tuple[datetime, str | None]:
         """Begin the backup that the files describe while the guest is frozen. The instant, and why it isn't
         frozen if it isn't."""
-        async with frozen(self._name) as freeze:
+        async with frozen(self.name) as freeze:
             instant = datetime.now(UTC)
-            thaw = [("domfsthaw", self._name)] if freeze.why_not is None else []
+            thaw = [("domfsthaw", self.name)] if freeze.why_not is None else []
             begun, *thawed = await virsh_each(
-                ("backup-begin", self._name, *files), *thaw, seconds=BEGIN_SECONDS
+                ("backup-begin", self.name, *files), *thaw, seconds=BEGIN_SECONDS
             )
             freeze.is_thawed = not any(isinstance(each, VirshError) for each in thawed)
         checked(begun)
@@ -249,6 +267,7 @@ class _Found:
     domain: Domain
     definition: str
     """As another host can have it."""
+    autostart: bool
     backup: str | None
     since: Mapping[str, str]
     """By disk, the checkpoint of the previous view, if it exists and the backing images are unchanged."""
@@ -298,7 +317,7 @@ def _folder(found: Domain) -> Path:
     )
 
 
-def _kept(found: Domain, *, without_tpm: bool) -> Kept:
+def firmware_state(found: Domain, *, without_tpm: bool) -> Kept:
     files = []
     if found.variables is not None:
         files.append((NVRAM, domains.VARIABLES, partial(state_reader.file, Path(found.variables))))

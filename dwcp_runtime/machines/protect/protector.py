@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final, NoReturn
+from typing import Final, NoReturn, TypeVar
 
 from dwcp_runtime.machines.errors import MachineError, NotNowError
 from dwcp_runtime.machines.protect.disk_source import DiskSource, KnownBlocks, Memory, TextSource
+from dwcp_runtime.machines.protect.state_directory import companion_file
+from dwcp_runtime.machines.protect.tracking_check import Mismatch, Position, compare_slices
 from dwcp_runtime.machines.protect.view import RunningMachine, View
 from dwcp_runtime.machines.recovery_points.capacity import RetentionCost
 from dwcp_runtime.machines.recovery_points.definition import starts_of
@@ -32,6 +34,8 @@ from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
+
+T = TypeVar("T")
 
 DISKS_AT_A_TIME: Final = 4
 """Each transfer spends a few round trips on its beginning and end."""
@@ -105,6 +109,8 @@ class PointSender:
                 sent = [group.create_task(self._send_disk(each, limit)) for each in sources]
         except ExceptionGroup as errors:
             raise first_error(errors) from None
+        if self._view.check_unchanged is not None:
+            await self._view.check_unchanged()
         found = self._record([each.result() for each in sent])
         text = TextSource(await asyncio.to_thread(written, found, self._view.kept.contents))
         sender = self._sender(None, text, count=text.size)
@@ -169,6 +175,8 @@ class PointSender:
             disks=tuple(disks),
             state=described(self._view.kept.contents),
             display_password=self._view.display_password,
+            stopped=self._view.stopped,
+            autostart=self._view.autostart,
         )
 
     def progress(self) -> Progress:
@@ -195,6 +203,7 @@ class Reports:
     copied: Callable[[Copied], None]
     held_up: Callable[[str, float], None]
     """Why, and in how many seconds it tries again."""
+    mismatch: Callable[[Mismatch], None] = lambda _: None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -231,6 +240,8 @@ class Protector:
     dial: Dial
     memory: Path
     reports: Reports
+    compare_all: bool = False
+    """Whether to read all blocks, including those that changed block tracking reports as unchanged."""
     _sender: PointSender | None = None
 
     def progress(self) -> Progress | None:
@@ -283,15 +294,18 @@ class Protector:
             # Another machine may have taken the name.
             memory = memory.of(view.uuid)
             self.reports.begun(view, memory)
-            sender = self._sender = PointSender(view, self.protection, request, self.dial, memory.known)
+            known, position = await self._trusted_digests(view, memory)
+            sender = self._sender = PointSender(view, self.protection, request, self.dial, known)
             try:
-                record = await _unless_given_up(sender, view)
+                record = await _unless_given_up(sender.run(), view)
                 age = (datetime.now(UTC) - record.instant).total_seconds()
                 seconds = time.monotonic() - began
             finally:
                 self._sender = None
-                if sender.known is not None:
+                # Without a new bitmap, the stored digests remain the base of the next sync.
+                if sender.known is not None and view.check_unchanged is None:
                     Memory(mark=view.mark or mark, uuid=view.uuid, known=sender.known).write(self.memory)
+        position.write(self._position_file)
         copied = Copied(
             record=record,
             age=age,
@@ -303,6 +317,28 @@ class Protector:
         )
         self.reports.copied(copied)
         return copied
+
+    @property
+    def _position_file(self) -> Path:
+        return companion_file(self.memory, "compared")
+
+    async def _trusted_digests(self, view: View, memory: Memory) -> tuple[Known, Position]:
+        """Check changed block tracking against the source. Returns the digests that this sync can rely on,
+        and the position of the next check."""
+        position = Position.read(self._position_file)
+        if not self.compare_all:
+            interval = self.protection.every_seconds
+            comparing = compare_slices(view.disks, memory.known, position, now=time.time(), interval=interval)
+            position, mismatch = await _unless_given_up(comparing, view)
+            if mismatch is None:
+                return memory.known, position
+            if view.check_unchanged is not None:
+                # A VM that has started in the meantime explains the difference.
+                await view.check_unchanged()
+            self.reports.mismatch(mismatch)
+        # If this sync is killed, the next one must not rely on the digests either.
+        replace(memory, known={}).write(self.memory)
+        return {}, position
 
     async def _reach(self, line: ControlLine) -> Capability:
         """What the receiver and this side can do."""
@@ -330,8 +366,8 @@ def told(error: Exception) -> str:
     return error.told if isinstance(error, DwcpError) else str(error)
 
 
-async def _unless_given_up(sender: PointSender, view: View) -> Record:
-    sending = asyncio.ensure_future(sender.run())
+async def _unless_given_up(work: Awaitable[T], view: View) -> T:
+    sending = asyncio.ensure_future(work)
     watching = asyncio.ensure_future(view.given_up())
     try:
         await asyncio.wait({sending, watching}, return_when=asyncio.FIRST_COMPLETED)

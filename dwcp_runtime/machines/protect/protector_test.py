@@ -150,7 +150,8 @@ async def test_after_the_first_copy_only_what_was_written_is_read(ends, tmp_path
     machine.write("vda", BLOCKS)
     # What is remembered outlives the process.
     copied = await copy(machine, ends, tmp_path)
-    assert machine.were_read == {7, BLOCKS}
+    # Block 0 is the slice that checks changed block tracking.
+    assert machine.were_read == {0, 7, BLOCKS}
     assert copied.written == MIN_BLOCK + 5
 
 

@@ -88,14 +88,20 @@ class ProxmoxMachine:
                 )
 
 
-def running() -> Iterator[tuple[str, str]]:
-    """The machines that run on this host: their numbers, and what they are known by."""
+def vms() -> Iterator[tuple[str, str, bool]]:
+    """The ID and UUID of each VM on this host, and whether it is running."""
     for path in (ROOT / _MACHINES).glob("*.conf"):
         # One may go meanwhile.
         with suppress(OSError):
-            process = (ROOT / _RUNNING / f"{path.stem}.pid").read_text().strip()
-            if (Path("/proc") / process).exists():
-                yield path.stem, proxmox_config.identity(path.stem, path.read_text(errors="replace")) or ""
+            uuid = proxmox_config.identity(path.stem, path.read_text(errors="replace"))
+            yield path.stem, uuid or "", _is_running(path.stem)
+
+
+def _is_running(number: str) -> bool:
+    try:
+        return (Path("/proc") / (ROOT / _RUNNING / f"{number}.pid").read_text().strip()).exists()
+    except OSError:
+        return False
 
 
 def _configuration(number: str) -> str:

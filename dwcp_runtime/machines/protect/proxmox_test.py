@@ -80,12 +80,16 @@ async def test_it_is_seen_that_somebody_waits_for_the_lock_of_a_machine(tmp_path
     assert waiting.wait() == 0
 
 
-async def test_all_machines_of_a_host_are_those_that_run(host):
+async def test_host_lists_its_vms_and_whether_they_run(host):
     for number, process in ((101, os.getpid()), (102, 1 << 30)):
         configured(host, number)
         (host / f"var/run/qemu-server/{number}.pid").write_text(f"{process}\n")
     configured(host, 103)
-    assert [each.name for each in await residents.residents()] == ["101"]
+    assert {each.name: each.running for each in await residents.residents()} == {
+        "101": True,
+        "102": False,
+        "103": False,
+    }
 
 
 def test_a_copy_has_no_password():

@@ -8,8 +8,8 @@ import re
 import socket
 import sys
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass
+from contextlib import AbstractContextManager, asynccontextmanager, nullcontext, suppress
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from fnmatch import fnmatchcase
 from functools import partial
@@ -20,6 +20,7 @@ from dwcp_runtime.machines.errors import AwayError, EmptyError, NeverError, NotN
 from dwcp_runtime.machines.protect import guest_agent, qemu_disks, state_reader
 from dwcp_runtime.machines.protect.disk_identity import bitmap_name, fingerprint, inspect_process
 from dwcp_runtime.machines.protect.domain import TPM, VARIABLES
+from dwcp_runtime.machines.protect.final_point import FinalPoint
 from dwcp_runtime.machines.protect.host import alone, has_space, last_will, no_space, run_folder
 from dwcp_runtime.machines.protect.nbd import ALLOCATION, Connection, NbdError, connect
 from dwcp_runtime.machines.protect.qemu_disks import CHANGES, GRANULARITY, QemuDisk
@@ -73,6 +74,8 @@ class QemuMachine:
     """Patterns of disks that are left out."""
     unfrozen_why: str | None = None
     """Why the guest must not be frozen."""
+    final: FinalPoint | None = None
+    """Enables a final recovery point if QEMU outlives its guest, as it does with `-no-shutdown`."""
 
     @property
     def _marks(self) -> str:
@@ -93,15 +96,30 @@ class QemuMachine:
             await self._forget(monitor, disks, but=known)
             # Else the scratch files of a killed run would grow until the next one.
             files = () if self.lock is None else (self.lock,)
-            with last_will([*_LAST_WILL, str(self.path)], keeps=files):
+            once = await self._final_point(monitor)
+            with once or nullcontext(), last_will([*_LAST_WILL, str(self.path)], keeps=files):
                 try:
-                    yield await self._begin(monitor, server, disks, self._bitmaps(mark, images), known)
+                    view = await self._begin(monitor, server, disks, self._bitmaps(mark, images), known)
+                    yield replace(view, stopped=True, not_frozen_why=None) if once else view
                 except DwcpError as error:
                     # Where the machine stopped, that is the reason.
                     await _check_state(monitor)
                     raise error from None
                 finally:
                     await asyncio.shield(_end(monitor, server))
+
+    async def _final_point(self, monitor: Monitor) -> AbstractContextManager[None] | None:
+        """Return the context for the sync of a guest that has shut down, or None if it has not."""
+        if self.final is None:
+            return None
+        uuid = await _uuid(monitor)
+        if (await monitor.do("query-status"))["status"] != "shutdown":
+            self.final.note_running(uuid)
+            return None
+        # The guest may have been reset and have shut down again since the last sync.
+        devices = [each["stats"] for each in await monitor.do("query-blockstats")]
+        writes = sum(each["wr_operations"] + each["unmap_operations"] for each in devices)
+        return self.final.once(uuid, f"{inspect_process(monitor.process).run} {writes}")
 
     @asynccontextmanager
     async def _monitor(self) -> AsyncIterator[Monitor]:

@@ -19,7 +19,7 @@ from blake3 import blake3
 
 from dwcp_runtime.machines.protect import proxmox
 from dwcp_runtime.machines.protect.host import run_folder
-from dwcp_runtime.machines.protect.virsh import virsh
+from dwcp_runtime.machines.protect.virsh import checked, virsh_each
 from dwcp_runtime.machines.recovery_points.folder import encoded, named
 
 _UUID_CHARACTERS: Final = 36
@@ -32,19 +32,26 @@ class Resident:
     name: str
     uuid: str
     """The next machine of that name has another one."""
+    running: bool = True
 
 
 async def residents() -> list[Resident]:
-    """Those that run, in the order of their names. NotNowError, NeverError."""
+    """All VMs of this host, in the order of their names. NotNowError, NeverError."""
     if proxmox.is_here():
-        return sorted(Resident(number, uuid) for number, uuid in proxmox.running())
-    return listed(await virsh("list", "--uuid", "--name"))
+        return sorted(Resident(*each) for each in proxmox.vms())
+    command = ("list", "--uuid", "--name")
+    inactive, active = await virsh_each((*command, "--inactive"), command)
+    # A VM that starts between the two commands is in both lists.
+    found = [*listed(checked(inactive), running=False), *listed(checked(active))]
+    return sorted({each.uuid: each for each in found}.values())
 
 
-def listed(text: str) -> list[Resident]:
+def listed(text: str, *, running: bool = True) -> list[Resident]:
     """What `virsh list --uuid --name` prints. A name may have spaces."""
     lines = [line for line in text.splitlines() if line.strip()]
-    return sorted(Resident(line[_UUID_CHARACTERS + 1 :].strip(), line[:_UUID_CHARACTERS]) for line in lines)
+    return sorted(
+        Resident(line[_UUID_CHARACTERS + 1 :].strip(), line[:_UUID_CHARACTERS], running) for line in lines
+    )
 
 
 def is_left_out(name: str, patterns: Iterable[str]) -> bool:

@@ -63,6 +63,12 @@ class View:
     kept: Kept = Kept()
     display_password: bool = False
     """Whether a display asks for one."""
+    stopped: bool = False
+    autostart: bool | None = None
+    """Both as in the record of the recovery point."""
+    check_unchanged: Callable[[], Awaitable[None]] | None = None
+    """Set if the disks are read directly instead of from a snapshot. It raises NotNowError if they may have
+    changed since the view began. Such a view starts no dirty bitmap."""
 
 
 class RunningMachine(Protocol):

@@ -1,0 +1,217 @@
+"""Replication across a VM's life cycle: shutdowns, renames, restarts, and writes that tracking misses.
+
+Like the VMs of `identity_scenarios`, these have no operating system and stay paused.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+from dwcp_runtime.machines.recovery_points.folder import points
+from tests import worker
+from tests.e2e.wait import until
+from tests.vm.identity_scenarios import SIZE, Domain, Images, Qemu
+from tests.vm.site import HERE, Site, scenario, told
+
+WRITE = 64 << 10
+
+
+def _run(*command: str | Path) -> str:
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
+
+
+def _bitmaps(image: Path) -> list[str]:
+    details = json.loads(_run("qemu-img", "info", "--output=json", image))["format-specific"]["data"]
+    return [each["name"] for each in details.get("bitmaps", [])]
+
+
+def _write(image: Path, offset: int = 0) -> None:
+    """Write to the image of a shut-off VM through QEMU, which updates the bitmaps."""
+    _run("qemu-io", "-c", f"write -P {os.urandom(1)[0]} {offset} {WRITE}", image)
+
+
+def _write_untracked(image: Path, offset: int) -> None:
+    """Change a byte of the guest's data in the file itself, as a faulty tool or storage system would."""
+    extents = json.loads(_run("qemu-img", "map", "--force-share", "--output=json", image))
+    extent = next(each for each in extents if each["start"] + each["length"] > offset)
+    with image.open("r+b", buffering=0) as file:
+        at = extent["offset"] + offset - extent["start"]
+        os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, at)[0] ^ 1]), at)
+
+
+@scenario("life cycle: writes that changed block tracking missed are found and repaired")
+def untracked_writes(site: Site) -> None:
+    site.receive()
+    images, domain = Images(site, site.name), Domain(site)
+    disks = {"sda": images.random("one"), "sdb": images.random("two")}
+    domain.start(**disks)
+    domain.protect()
+    _write_untracked(disks["sda"], 1 << 20)
+    _write_untracked(disks["sdb"], SIZE - 1)
+    assert domain.protect() == 0, "the first slice does not reach the changed blocks"
+    assert not images.is_replicated("sda", disks["sda"])
+    result = site.protect(domain.host)
+    assert "warning: changed block tracking missed a write to sda near byte 1048576" in result["said"], result
+    images.check("a mismatch", **disks)
+    assert domain.protect() == 0
+
+    _write_untracked(disks["sdb"], 0)
+    assert site.protect(domain.host, "--compare-all")["compared"] == 2 * SIZE
+    images.check("--compare-all", **disks)
+    assert not images.wrong, images.wrong
+
+
+@scenario("life cycle: a shut-off VM gets one final recovery point")
+def final_point(site: Site) -> None:
+    site.receive()
+    images, domain = Images(site, site.name), Domain(site)
+    one, overlay = images.random("one"), images.overlay("overlay", images.random("base"))
+    domain.start(sda=one, sdb=overlay)
+    domain.protect()
+    assert (site.newest().record.stopped, site.newest().record.autostart) == (False, False)
+
+    domain.stop()
+    _write(overlay)
+    result = site.protect(domain.host)
+    assert (result["stopped"], result["compared"]) == (True, WRITE), result
+    images.check("a shutdown", sda=one, sdb=overlay)
+    assert "has not changed since its final recovery point" in site.protect(domain.host, code=3)["error"]
+    domain.virsh("autostart")
+    domain.protect()
+    assert (site.newest().record.stopped, site.newest().record.autostart) == (True, True)
+
+    # A final recovery point of another image must not leave its digests for the original one.
+    domain.start(sda=images.random("other"), sdb=overlay)
+    domain.stop()
+    assert domain.protect() == SIZE + WRITE
+    domain.start(sda=one, sdb=overlay)
+    result = site.protect(domain.host)
+    assert (result["stopped"], result["compared"]) == (False, WRITE), result
+    images.check("a restart", sda=one, sdb=overlay)
+
+    domain.virsh("snapshot-create-as", "--disk-only", "--no-metadata")
+    pid = int((domain.host.folder / f"run/libvirt/qemu/{site.name}.pid").read_text())
+    _run(*domain.host.inside, "sh", "-c", f"kill -KILL {pid}")
+    until("libvirt notices the crash", lambda: "shut off" in domain.virsh("domstate"), seconds=60)
+    result = site.protect(domain.host)
+    assert (result["stopped"], result["frozen"]) == (False, False), "a failover must start a crashed VM"
+    images.check("a snapshot and a crash", sda=one, sdb=overlay)
+    site.protect(domain.host, code=3)
+    assert not images.wrong, images.wrong
+
+
+@scenario("life cycle: a VM can start during its final sync, which then creates no recovery point")
+def start_during_final_sync(site: Site) -> None:
+    site.receive()
+    images, domain = Images(site, site.name), Domain(site)
+    disk = images.random("one")
+    domain.start(sda=disk)
+    domain.stop()
+    sender = site.protecting(domain.host, "--once", "--rate", "1M")
+    until("the sync begins", lambda: "final recovery point" in sender.log.read_text(), seconds=60)
+    domain.virsh("start", "--paused")
+    assert sender.handle.wait(60) == 3, sender.log_end()
+    assert "was started during the sync" in sender.log.read_text(), sender.log_end()
+    assert not points(site.received, site.name)
+    domain.stop()
+
+    sender = site.protecting(domain.host, "--once", "--rate", "1M")
+    until("the sync begins", lambda: "final recovery point" in sender.log.read_text(), seconds=60)
+    os.killpg(sender.handle.pid, signal.SIGKILL)
+    until(
+        "qemu-nbd exits with its client",
+        lambda: "qemu-nbd" not in _run(*domain.host.inside, "sh", "-c", "cat /proc/*/cmdline || true"),
+        seconds=60,
+    )
+    domain.protect()
+    assert images.is_replicated("sda", disk)
+
+
+@scenario("life cycle: --all sends a final recovery point, and names a VM that it never saw running")
+def final_points_of_all_vms(site: Site) -> None:
+    site.receive()
+    images, domain = Images(site, site.name), Domain(site)
+    domain.start(sda=images.random("one"))
+    domain.stop()
+    command = replace(site, name="--all").command(domain.host, "--every", "1")
+    command += ["--state", str(site.supervisor.folder / f"{site.name}-state")]
+    service = site.supervisor.start(f"{site.name}-all", command, environment=HERE)
+    until("--all names it", lambda: f"skipping {site.name}: shut off" in service.log.read_text(), seconds=60)
+
+    def stopped() -> list[bool]:
+        return [each.record.stopped for each in points(site.received, site.name)]
+
+    domain.virsh("start", "--paused")
+    until("it is replicated", lambda: bool(stopped()), seconds=60, seen=service.log_end)
+    domain.stop()
+    until("it has a final recovery point", lambda: any(stopped()), seconds=60, seen=service.log_end)
+    service.kill()
+    subprocess.run([*command, "--once"], check=True, env={**os.environ, **HERE})
+    assert sum(stopped()) == 1, stopped()
+
+
+@scenario("life cycle: plain QEMU with -no-shutdown gets one final recovery point")
+def final_point_under_qemu(site: Site) -> None:
+    site.receive()
+    qemu = Qemu(site, proxmox=False)
+    qemu.add_image("one", Images(site, qemu.vm).random("one"))
+    qemu.attach(scsi0="one")
+    assert not told(qemu.command)["stopped"]
+    qemu.do("set-action", reboot="shutdown", shutdown="pause")
+    qemu.do("cont")
+    qemu.do("system_reset")
+    until("the guest is off", lambda: qemu.do("query-status")["status"] == "shutdown", seconds=60)
+    assert told(qemu.command)["stopped"]
+    assert "has not changed" in told(qemu.command, code=3)["error"]
+    qemu.do("human-monitor-command", command_line='qemu-io -d scsi0 "aio_write -P 7 0 64k"')
+    assert qemu.protect() == WRITE
+
+
+@scenario("life cycle: bitmaps do not pile up after a rename, a reattached disk or a transient restart")
+def leftover_bitmaps(site: Site) -> None:
+    site.receive()
+    images, domain = Images(site, site.name), Domain(site)
+    host, one, two = domain.host, images.random("one"), images.random("two")
+    domain.start(sda=one, sdb=two)
+    second = replace(site, name=f"{site.name}-second", port=worker.port())
+    second.receive()
+    domain.virsh("checkpoint-create-as", "foreign")
+    replace(site, port=second.port).protect(host)
+    neighbors = set(domain.virsh("checkpoint-list", "--name").split())
+    domain.protect()
+    domain.protect()
+    old = set(domain.virsh("checkpoint-list", "--name").split()) - neighbors
+
+    domain.virsh("detach-disk", "sdb")
+    domain.protect()
+    domain.virsh("attach-disk", str(two), "sdb", "--subdriver", "qcow2", "--targetbus", "scsi")
+    domain.protect()
+    domain.stop()
+    assert old.isdisjoint(_bitmaps(two)), "bitmaps from before the disk was detached"
+
+    old = set(domain.virsh("checkpoint-list", "--name").split()) - neighbors
+    domain.virsh("domrename", "renamed")
+    host.virsh("start", "renamed", "--paused")
+    renamed = replace(site, name="renamed")
+    state = ("--state", str(site.supervisor.folder / f"{site.name}-state"))
+    renamed.protect(host, *state)
+    checkpoints = set(host.virsh("checkpoint-list", "renamed", "--name").split())
+    assert old.isdisjoint(checkpoints), checkpoints
+    assert neighbors <= checkpoints, checkpoints
+
+    definition = host.folder / "transient.xml"
+    definition.write_text(host.virsh("dumpxml", "renamed", "--inactive"))
+    host.virsh("undefine", "renamed", "--checkpoints-metadata")
+    for _ in range(2):
+        host.virsh("destroy", "renamed", "--graceful")
+        host.virsh("create", str(definition), "--paused")
+        renamed.protect(host, *state)
+    host.virsh("destroy", "renamed", "--graceful")
+    bitmaps = [*_bitmaps(one), *_bitmaps(two)]
+    assert neighbors <= set(bitmaps), bitmaps
+    assert len(set(bitmaps) - neighbors) == 2, f"expected one of ours per disk: {bitmaps}"
