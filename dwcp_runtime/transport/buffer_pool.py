@@ -26,6 +26,12 @@ class Garbage:
     def leave(self, size: int) -> None:
         self._left += size
 
+    def expect(self, size: int) -> None:
+        """Call before allocating up to `size` bytes that only the collector will free, such as the per-block
+        state of a transfer. A large transfer then first frees the state of the finished ones."""
+        self.leave(size)
+        self.make_room()
+
     def make_room(self) -> None:
         """Collects only when much was left: it takes 20 ms and more, which is too long for each
         small file."""

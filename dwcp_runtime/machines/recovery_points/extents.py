@@ -9,8 +9,7 @@ from collections.abc import Hashable
 from pathlib import Path
 from typing import Final
 
-_FIEMAP: Final = 0xC020660B
-"""FS_IOC_FIEMAP, see https://docs.kernel.org/filesystems/fiemap.html."""
+from dwcp_runtime.transport.receive.fragmentation import FS_IOC_FIEMAP
 
 _HEADER: Final = struct.Struct("=QQIII4x")
 _EXTENT: Final = struct.Struct("=QQQ16xI12x")
@@ -46,7 +45,7 @@ def _physical_extents(file: int, offset: int, length: int) -> tuple[tuple[int, i
     request = bytearray(_HEADER.size + _MAX_EXTENTS * _EXTENT.size)
     _HEADER.pack_into(request, 0, offset, length, 0, 0, _MAX_EXTENTS)
     try:
-        fcntl.ioctl(file, _FIEMAP, request)
+        fcntl.ioctl(file, FS_IOC_FIEMAP, request)
     except OSError:
         return ()
     count = _HEADER.unpack_from(request)[3]

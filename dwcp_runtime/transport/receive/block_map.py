@@ -12,11 +12,14 @@ from contextlib import contextmanager
 from typing import Final
 
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
+from dwcp_runtime.transport.buffer_pool import BUFFERS
 from dwcp_runtime.transport.receive.journal import Record
 from dwcp_runtime.transport.wire.runs import Run, merged, portions, sifted
 
 PORTION_BLOCKS: Final = 4096
 """Blocks of a run that are looked at together. The copies that this takes are small beside the map."""
+
+_MAX_BYTES_PER_BLOCK: Final = 18
 
 
 class BlockMap:
@@ -32,6 +35,7 @@ class BlockMap:
         self.durable_blocks = 0
         self.unsynced = 0
         """Bytes written since the last sync."""
+        BUFFERS.expect(self.blocks * _MAX_BYTES_PER_BLOCK)
         self._digests = DigestTable(self.blocks)
         self._stored = bytearray(self.blocks)
         self._durable = bytearray(self.blocks)

@@ -14,7 +14,7 @@ from typing import Final
 EXTENT_BUDGET: Final = 1 << 16
 """On XFS, a clone takes about 20 microseconds and writes 70 bytes per extent: 1.3 s and 4.6 MB for these."""
 
-_FS_IOC_FIEMAP: Final = 0xC020660B
+FS_IOC_FIEMAP: Final = 0xC020660B
 _FIEMAP: Final = struct.Struct("=QQIIII")
 """Start, length, flags, extents found, capacity for extents, and padding. With a capacity of 0, the kernel
 only counts: see Documentation/filesystems/fiemap.rst in Linux."""
@@ -31,9 +31,7 @@ def is_too_fragmented(block_extents: int, *, block_bytes: int, file_bytes: int) 
 def count_extents(file: int, at: int, length: int) -> int:
     """The number of extents in a range of an open file, or 0 if the file system does not report them."""
     try:
-        found: int = _FIEMAP.unpack(fcntl.ioctl(file, _FS_IOC_FIEMAP, _FIEMAP.pack(at, length, 0, 0, 0, 0)))[
-            3
-        ]
+        found: int = _FIEMAP.unpack(fcntl.ioctl(file, FS_IOC_FIEMAP, _FIEMAP.pack(at, length, 0, 0, 0, 0)))[3]
     except OSError:
         return 0
     return found

@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.encoding.encoded import Encoded
+from dwcp_runtime.transport.buffer_pool import BUFFERS
 from dwcp_runtime.transport.progress import BlockTally
 from dwcp_runtime.transport.send.block_schedule import BlockSchedule
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.runs import Run
+
+_MAX_BYTES_PER_BLOCK: Final = 19
+"""A digest, and three bytes of the schedule."""
 
 
 class FileState:
@@ -18,7 +23,9 @@ class FileState:
     def __init__(self, *, size: int, block_size: int) -> None:
         self.size = size
         self.block_size = block_size
-        self.schedule = BlockSchedule(-(-size // block_size))
+        blocks = -(-size // block_size)
+        BUFFERS.expect(blocks * _MAX_BYTES_PER_BLOCK)
+        self.schedule = BlockSchedule(blocks)
         self.digests = DigestTable(self.schedule.count)
         self.durable = 0
         """Bytes that the receiver has on disk."""
