@@ -61,7 +61,9 @@ nav:
           - guides/vm-test-failover.md
           - guides/vm-failover.md
           - guides/vm-failback.md
+          - guides/vm-restore-files.md
           - guides/vm-retention.md
+          - guides/vm-second-replica.md
       - Transfer files:
           - guides/file-transfer.md
           - guides/file-transfer-recipes.md

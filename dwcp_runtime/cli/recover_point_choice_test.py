@@ -186,14 +186,16 @@ async def test_going_back_after_a_failover_needs_the_vm_off_and_again(host):
 
 
 async def test_stopped_vm_is_defined_and_starts_only_with_boot_stopped(host):
-    add_point(host, 0, stopped=True)
-    add_point(host, 0, "db-1")
+    add_point(host, 0, stopped=True, autostart=True)
+    add_point(host, 0, "db-1", autostart=False)
     for _ in range(2):
         code, result = await host.recover()
         assert (code, states(result), host.started) == (0, {"db-1": "answered", "web": "stopped"}, ["db-1"])
     assert (host.libvirt / "web.xml").exists()
+    assert not list(host.libvirt.glob("*.autostart"))
     code, result = await host.recover(wanted=wanted(host, boot_stopped=True))
     assert (code, states(result)["web"], host.started) == (0, "answered", ["db-1", "web"])
+    assert [each.stem for each in host.libvirt.glob("*.autostart")] == ["web"]
 
 
 async def test_invalid_entry_in_the_regions_answer_fails_only_its_vm(host, monkeypatch):

@@ -73,6 +73,8 @@ def run(command, *words):
             found(words[0]).unlink()
         case "start":
             start(words[0])
+        case "autostart":
+            found(words[0]).with_suffix(".autostart").touch()
         case "dominfo" | "qemu-agent-command":
             found(words[0])
         case "net-list":

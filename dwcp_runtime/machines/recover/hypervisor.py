@@ -67,6 +67,11 @@ async def start(found: Domain) -> None:
     await virsh("start", found.uuid)
 
 
+async def enable_autostart(found: Domain) -> None:
+    """Raises VirshError."""
+    await virsh("autostart", found.uuid)
+
+
 async def undefine(found: Domain) -> None:
     """Forget a machine that never ran, or is off. Its disks stay, and what opens them. VirshError."""
     if found.is_on:

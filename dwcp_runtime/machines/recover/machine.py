@@ -26,6 +26,7 @@ from dwcp_runtime.machines.recover.region import Region
 from dwcp_runtime.machines.recover.selection import Selection, describe_skipped, select
 from dwcp_runtime.machines.recovery_points.folder import THIN_SUFFIX, encoded
 from dwcp_runtime.machines.recovery_points.start_order import is_among
+from dwcp_runtime.machines.start.autostart import autostart
 from dwcp_runtime.process.synced_file import write_synced
 
 _STARTS: Final = ".starts"
@@ -59,6 +60,8 @@ class NotedStart:
     """Whether all is here, and libvirt has the machine."""
     stopped: bool = False
     """True if the VM was shut off at the recovery point."""
+    autostart: bool = False
+    """True if the source VM started when its host booted."""
     point_in_time: datetime | None = None
     """The limit with which the recovery point was selected."""
 
@@ -254,6 +257,7 @@ class Recovery:
             start=how.start,
             folder=str(folder),
             stopped=self.selection.stopped,
+            autostart=bool(autostart(await self._region.record(self.machine.name, point))),
             point_in_time=self._wanted.point_in_time,
         )
         self._home.write(note)
@@ -270,16 +274,18 @@ class Recovery:
         """Start what is here unless it runs, and wait for its answer. One of HINDRANCES."""
         async with self._home.held():
             found = await self._found()
-            is_new = not found.is_on
+            is_new, note = not found.is_on, self._home.read()
             if not _is_told(self.machine, found):
                 # First: the region knows whether the machine has gone on elsewhere since.
-                note = self._home.read()
                 point = None if note is None else note.point
                 await self._region.taken_over(self.machine.name, point, found.starts[-1])
             if is_new and self._wanted.leaves_off(self.selection):
                 return Attempt(selection=self.selection, state="stopped", got=self.got)
             if is_new:
                 self._does("is starting")
+                # Only after the commit, or a reboot of this host could start a second instance.
+                if note is not None and note.autostart and note.start == found.starts[-1]:
+                    await hypervisor.enable_autostart(found)
                 await hypervisor.start(found)
                 found = await self._found()
         self._does("is booting")

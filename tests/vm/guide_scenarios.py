@@ -1,0 +1,173 @@
+"""Run the commands of the restore and failback guides, with only names, addresses and paths replaced."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from dwcp_runtime.machines.recovery_points import folder
+from tests import worker
+from tests.fakes.bit_rot import flip_bit
+from tests.page_example import examples, with_novacron
+from tests.vm.libvirt import Libvirt
+from tests.vm.site import Region, Site, last_count, scenario
+
+FAILBACK: Final = "vm-failback.md"
+FILES: Final = "vm-restore-files.md"
+SECOND: Final = "vm-second-replica.md"
+EXAMPLE_POINT: Final = "20261222T062537.123Z"
+
+
+def _block(guide: str, marker: str) -> str:
+    (text,) = examples(f"docs/guides/{guide}", marker)
+    return text
+
+
+def _run(site: Site, text: str, replacements: Mapping[str, str], host: Libvirt | None = None) -> str:
+    """Run a guide's commands in the scenario's working directory, and return their output."""
+    replacements = {
+        "web-1": site.name,
+        # The test VM has no login prompt.
+        "dwcp recover ": "dwcp recover --expect 'vm: up' ",
+        "dwcp drill ": "dwcp drill --expect 'vm: up' ",
+        **replacements,
+    }
+    pattern = "|".join(map(re.escape, sorted(replacements, key=len, reverse=True)))
+    script = f"cd {_directory(site)}\n{re.sub(pattern, lambda found: replacements[found[0]], text)}"
+    log = _directory(site) / "output"
+    with log.open("w") as output:
+        done = subprocess.run(
+            [*(host.inside if host else ()), "bash", "-e", "-o", "pipefail", "-c", script],
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            env=with_novacron(),
+            timeout=900,
+        )
+    assert done.returncode == 0, f"{script}\nexited with {done.returncode}:\n{log.read_text()}"
+    return log.read_text()
+
+
+def _directory(site: Site) -> Path:
+    path = site.supervisor.folder / f"{site.name}-shell"
+    path.mkdir(exist_ok=True)
+    return path
+
+
+def _receiver(site: Site, host: Libvirt) -> str:
+    return f"127.0.0.1:{site.port} --insecure --state {host.folder}/state"
+
+
+def _api(region: Region) -> dict[str, str]:
+    return {"--api http://localhost:8080 --token-file token": " ".join(region.options)}
+
+
+def _restore_counter(site: Site, source: str, replacements: Mapping[str, str]) -> int:
+    """Restore the guest's counter file, and return its last number."""
+    cleanup = _block(FILES, "losetup --detach")
+    # Detach the loop device also if a command fails.
+    script = f"{source}clean() {{\nset +e\n{cleanup}}}\ntrap clean EXIT\n{_block(FILES, 'losetup --find')}"
+    _run(site, script, {"etc/hostname": "count", **replacements})
+    assert not (_directory(site) / "guest").exists()
+    return int((_directory(site) / "count").read_text().splitlines()[-1].split()[0])
+
+
+@scenario("guides: two replicas, a single-file restore, a failover past a damaged point, and a failback")
+def failback(site: Site) -> None:
+    recovery, (home, home_region) = site.region(), site.second()
+    old, console = site.domain(site.images())
+    old.virsh("autostart", site.name)
+    written = console.count
+    receivers = {
+        "dwcp.eu-west-1.example --tls /etc/novacron-tls": _receiver(site, old),
+        "dwcp.ap-south-1.example --tls /etc/novacron-tls-ap": _receiver(home, old),
+    }
+    for _ in range(2):
+        console.counts_on(beyond=console.count)
+        _run(site, _block(SECOND, "dwcp protect"), receivers, old)
+    assert len(home_region.points(site.name)) == 2
+    good, damaged = recovery.points(site.name)
+    old.virsh("destroy", site.name)
+
+    (_directory(site) / "me").write_text(f"Authorization: Bearer {recovery.token}\n")
+    api = {"http://localhost:8080": recovery.url, EXAMPLE_POINT: good}
+    assert good in _run(site, _block(FILES, "Accept: text/plain"), api)
+    assert _restore_counter(site, _block(FILES, "qemu-img convert"), api) >= written
+
+    _damage_own_block(folder.machine(site.received, site.name), damaged, other=good)
+    new = site.libvirt("-recovery")
+    site.bring_kernel(new)
+    output = _run(site, f"dwcp recover {' '.join(recovery.options)} --source-is-off", {}, new)
+    assert f"skipped damaged recovery point {damaged}" in output, output
+    assert recovery.vm(site.name)["takeover"]["point"] == good
+    assert site.name in new.virsh("list", "--autostart", "--name")
+    at_recovery_site = new.console(site.name)
+    at_recovery_site.counts_on()
+
+    to_home = {"dwcp.us-east-1.example": _receiver(home, new), **_api(home_region)}
+    _run(site, _block(FAILBACK, "virsh autostart --disable"), {}, old)
+    _run(site, _block(FAILBACK, "dwcp protect web-1 dwcp.us-east-1").strip() + " --once", to_home, new)
+    _run(site, _block(FAILBACK, "virsh dumpxml"), {}, old)
+    site.bring_kernel(old)
+    _run(site, _block(FAILBACK, "--only web-1 --dry-run"), to_home, old)
+    _run(site, _block(FAILBACK, "dwcp move web-1 dwcp.us-east-1"), to_home, new)
+    _run(site, _block(FAILBACK, "--only web-1 --source-is-off"), to_home, old)
+    assert last_count(old.console(site.name)) >= at_recovery_site.count
+
+    to_recovery = {"dwcp.eu-west-1.example": _receiver(site, old)}
+    _run(site, _block(FAILBACK, "dwcp protect web-1 dwcp.eu-west-1"), to_recovery, old)
+    vm = recovery.vm(site.name)
+    assert (vm["takeover"], vm["newest"]["point"] > damaged) == (None, True), vm
+    _run(site, _block(FAILBACK, "virsh domblklist"), {}, new)
+    assert site.name not in new.virsh("list", "--all", "--name")
+
+
+def _damage_own_block(vm: Path, point: str, *, other: str) -> None:
+    ours, theirs = ((vm / each / "vda.raw").read_bytes() for each in (point, other))
+    offset = next(at for at in range(len(ours)) if ours[at] != theirs[at])
+    flip_bit(vm / point / "vda.raw", offset)
+
+
+@scenario("guides: a receiver's directory restored by tar passes a drill, yields a file, and fails over")
+def restored_directory(site: Site) -> None:
+    receiver = site.receive()
+    old, console = site.domain(site.images())
+    written = console.count
+    point = site.protect(old)["point"]
+    old.end()
+    receiver.kill()
+    restored = _directory(site) / "restored"
+    paths = {"/srv/copies": str(site.received), "/srv/restored": str(restored)}
+    _run(site, _block(SECOND, "tar --sparse") + _block(SECOND, "tar -xf"), paths)
+
+    paths = {"/srv/copies": str(restored), EXAMPLE_POINT: point}
+    assert _restore_counter(site, _block(FILES, "cp --sparse"), paths) >= written
+
+    new = site.libvirt("-recovery")
+    site.bring_kernel(new)
+    ports = {f":{port}": f":{worker.port()}" for port in (8888, 9101, 8080, 8081)}
+    _run(site, _block("vm-failover.md", "dwcp-runtime network"), paths | ports, new)
+    assert last_count(new.console(site.name)) >= written
+
+
+@scenario("guides: a VM that was shut down is defined by a failover, and started by --boot-stopped")
+def stopped_vm(site: Site) -> None:
+    region = site.region()
+    old, console = site.domain(site.images())
+    site.protect(old)
+    old.virsh("destroy", site.name)
+    written = console.count
+    site.protect(old)
+    old.end()
+
+    new = site.libvirt("-recovery")
+    site.bring_kernel(new)
+    command = f"dwcp recover {' '.join(region.options)} --source-is-off"
+    assert "0 of 1 VMs booted" in _run(site, f"{command} --drill --scratch .", {})
+    assert "1 left off" in _run(site, command, {}, new)
+    assert "shut off" in new.virsh("domstate", site.name)
+    _run(site, f"{command} --boot-stopped", {}, new)
+    assert last_count(new.console(site.name)) >= written
