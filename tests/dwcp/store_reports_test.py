@@ -1,0 +1,70 @@
+"""A real replica store reports what its scrub finds and why a sync failed."""
+
+import asyncio
+from contextlib import asynccontextmanager
+
+import pytest
+
+from charts_py.contract.processes import metrics as contract
+from dwcp_runtime.machines.protect.protector_test import Machine, protector
+from dwcp_runtime.machines.recovery_points import scrub
+from dwcp_runtime.node_agent.agent import Agent, AgentOptions
+from dwcp_runtime.node_agent.config import load_config
+from dwcp_runtime.transport.wire.errors import DwcpError
+from tests.dwcp.full_store_test import MIB, volume
+from tests.fakes.bit_rot import flip_bit
+from tests.fakes.point_store import PointStore
+from tests.fakes.transfer_agent import LOOPBACK, alive, ask, metric
+from tests.fakes.transfer_ends import Ends
+
+__all__ = ["volume"]
+
+pytestmark = pytest.mark.slow
+
+
+@asynccontextmanager
+async def running(tmp_path, data, settings=""):
+    config = tmp_path / "dwcp.yaml"
+    config.write_text(f"environment: lab\nregion: lab-1\n{settings}")
+    options = AgentOptions(config=config, listen=LOOPBACK, admin=LOOPBACK, tls=None, data=data, grace=1.0)
+    agent = Agent(options, load_config(config))
+    async with alive(agent):
+        yield agent
+
+
+async def vm_when(agent, field):
+    while not (vm := (await ask(agent.admin.port, "GET", "/points/web-1"))[1])[field]:
+        await asyncio.sleep(0.02)
+    return vm
+
+
+async def test_agent_scrubs_with_its_settings_and_exports_the_result(tmp_path, monkeypatch):
+    monkeypatch.setattr(scrub, "POLL_SECONDS", 0.05)
+    store = PointStore(tmp_path / "data")
+    store.seal(0)
+    flip_bit(store.seal(1) / "vda.raw")
+    async with running(tmp_path, store.folder, "scrub: {mibPerSecond: 5, intervalDays: 2}") as agent:
+        assert (await vm_when(agent, "verified"))["damaged_points"] == 1
+        assert agent.scrubber.policy.bytes_per_second == 5 * MIB
+        await agent.copies.refresh()
+        _, text = await ask(agent.admin.port, "GET", "/metrics")
+    damaged, verified, due = (
+        metric(text, f'{each.name}{{vm="web-1"}}')
+        for each in (contract.VM_DAMAGED_COPIES, contract.VM_VERIFIED_TIME, contract.VM_VERIFICATION_DUE)
+    )
+    assert (damaged, round(due - verified)) == (1, 6 * 24 * 3600)
+
+
+async def test_sync_refused_as_full_is_shown_before_it_is_overdue_and_after_a_restart(tmp_path, volume):
+    vm = Machine(vda=10 * MIB, vdb=10 * MIB)
+    async with running(tmp_path, volume) as agent:
+        ends = Ends(folder=volume, receiver=agent.engine.incoming, port=agent.dwcp_port.port)
+        await protector(vm, ends, tmp_path).copy()
+        for disk in vm.disks:
+            vm.write(disk, 0)
+        with pytest.raises(DwcpError, match="no space"):
+            await protector(vm, ends, tmp_path).copy()
+        await agent.engine.incoming.wait_idle()
+        assert "no space" in (await vm_when(agent, "why"))["why"]
+    async with running(tmp_path, volume) as agent:
+        assert "the last sync failed" in (await vm_when(agent, "why"))["why"]
