@@ -266,10 +266,11 @@ VM_COPY_TIME: Final = _gauge(
 )
 VM_COPY_DUE: Final = _gauge(
     "novacron_dwcp_vm_copy_due_timestamp_seconds",
-    "Time at which the VM's latest recovery point becomes overdue. Absent if the VM has no replication "
-    "interval, or while it is running from a recovery point.",
+    "Time at which the VM's latest recovery point becomes overdue. Absent if the replication interval is "
+    "unknown, if the VM is shut off, or while it is running from a recovery point.",
     "vm",
-    more="A recovery point is overdue after three replication intervals.",
+    more="A recovery point is overdue after three replication intervals. If the host reports no interval, it "
+    "is inferred from evenly spaced recovery points.",
 )
 VM_DAMAGED_COPIES: Final = _gauge(
     "novacron_dwcp_vm_damaged_copies",

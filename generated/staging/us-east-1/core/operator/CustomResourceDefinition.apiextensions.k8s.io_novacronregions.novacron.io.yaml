@@ -521,6 +521,25 @@ spec:
                     default:
                       keepHourly: 0
                       keepWeekly: 0
+                  scrub:
+                    type: object
+                    description: Background verification of the stored recovery points, which detects bit rot.
+                    properties:
+                      mibPerSecond:
+                        type: integer
+                        minimum: 1
+                        maximum: 100000
+                        description: Read budget of the scrub for all VMs together, in MiB per second.
+                        default: 32
+                      intervalDays:
+                        type: integer
+                        minimum: 1
+                        maximum: 365
+                        description: Days between two verifications of a VM's recovery points. Verification is overdue after three intervals.
+                        default: 7
+                    default:
+                      mibPerSecond: 32
+                      intervalDays: 7
                   recovery:
                     type: object
                     description: 'Failover plan for the VMs replicated to this region: their start order, and how often a test failover is due.'
@@ -565,6 +584,9 @@ spec:
                   history:
                     keepHourly: 0
                     keepWeekly: 0
+                  scrub:
+                    mibPerSecond: 32
+                    intervalDays: 7
                   recovery:
                     order: []
               dwcp:

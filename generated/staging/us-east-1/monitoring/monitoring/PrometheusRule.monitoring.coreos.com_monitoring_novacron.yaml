@@ -289,6 +289,32 @@ spec:
           VM {{ $labels.vm }} has had no complete recovery point for a day. It cannot be failed over to this region.
           CLUSTER=staging-us-east-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-copy-missing.md
+    - alert: NovaCronVmCopyDamaged
+      expr: max by (vm) (max_over_time(novacron_dwcp_vm_damaged_copies{job=~"novacron-dwcp-network|novacron-dwcp-store"}[1h])) > 0
+      for: 5m
+      labels:
+        severity: warning
+        environment: staging
+        region: us-east-1
+      annotations:
+        summary: Recovery points of a VM are damaged
+        description: |-
+          Verification found {{ $value }} damaged recovery points of VM {{ $labels.vm }}. They cannot be used for a failover, and the replica store's volume may be failing.
+          CLUSTER=staging-us-east-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-copy-damaged.md
+    - alert: NovaCronVmVerificationLate
+      expr: time() - min by (vm) (novacron_dwcp_vm_verification_due_timestamp_seconds{job=~"novacron-dwcp-network|novacron-dwcp-store"}) > 0
+      for: 1h
+      labels:
+        severity: warning
+        environment: staging
+        region: us-east-1
+      annotations:
+        summary: Recovery points of a VM have not been verified in time
+        description: |-
+          The verification of VM {{ $labels.vm }} is overdue by {{ $value | humanizeDuration }}. Damage to its recovery points could go unnoticed until a failover.
+          CLUSTER=staging-us-east-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-verification-late.md
     - alert: NovaCronVmDrillLate
       expr: time() - max(novacron_dwcp_vm_drill_due_timestamp_seconds{job=~"novacron-dwcp-network|novacron-dwcp-store"}) > 0
       for: 5m
