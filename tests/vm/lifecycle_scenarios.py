@@ -11,11 +11,12 @@ import signal
 import subprocess
 from dataclasses import replace
 from pathlib import Path
+from uuid import uuid4
 
 from dwcp_runtime.machines.recovery_points.folder import points
 from tests import worker
 from tests.e2e.wait import until
-from tests.vm.identity_scenarios import SIZE, Domain, Images, Qemu
+from tests.vm.identity_scenarios import DOMAIN, SIZE, Domain, Images, Qemu
 from tests.vm.site import HERE, Site, scenario, told
 
 WRITE = 64 << 10
@@ -149,7 +150,12 @@ def final_points_of_all_vms(site: Site) -> None:
     domain.virsh("start", "--paused")
     until("it is replicated", lambda: bool(stopped()), seconds=60, seen=service.log_end)
     domain.stop()
-    until("it has a final recovery point", lambda: any(stopped()), seconds=60, seen=service.log_end)
+    until(
+        "the final recovery point is complete",
+        lambda: "is complete" in service.log.read_text().partition("its final recovery point")[2],
+        seconds=60,
+        seen=service.log_end,
+    )
     service.kill()
     subprocess.run([*command, "--once"], check=True, env={**os.environ, **HERE})
     assert sum(stopped()) == 1, stopped()
@@ -215,3 +221,34 @@ def leftover_bitmaps(site: Site) -> None:
     bitmaps = [*_bitmaps(one), *_bitmaps(two)]
     assert neighbors <= set(bitmaps), bitmaps
     assert len(set(bitmaps) - neighbors) == 2, f"expected one of ours per disk: {bitmaps}"
+
+
+@scenario("life cycle: block devices and pool volumes get a final recovery point")
+def block_device_and_volume(site: Site) -> None:
+    site.receive()
+    images, domain = Images(site, site.name), Domain(site)
+    volume = images.random("volume")
+    raw = volume.with_name("device.raw")
+    raw.write_bytes(os.urandom(SIZE))
+    device = _run("losetup", "--find", "--show", raw).strip()
+    try:
+        domain.host.virsh("pool-create-as", "images", "dir", "--target", str(volume.parent))
+        disks = (
+            f"<disk type='block'><source dev='{device}'/><target dev='sda' bus='scsi'/></disk>"
+            "<disk type='volume'><driver name='qemu' type='qcow2'/>"
+            f"<source pool='images' volume='{volume.name}'/><target dev='sdb' bus='scsi'/></disk>"
+        )
+        definition = domain.host.folder / "domain.xml"
+        definition.write_text(DOMAIN.format(name=site.name, uuid=uuid4(), disks=disks))
+        domain.host.virsh("define", str(definition))
+        assert "another host may be writing" in site.protect(domain.host, code=3)["error"]
+        domain.virsh("start", "--paused")
+        domain.stop()
+        assert site.protect(domain.host)["stopped"]
+        site.protect(domain.host, code=3)
+        _run("qemu-io", "-f", "raw", "-c", f"write -P 7 0 {WRITE}", device)
+        domain.protect()
+        images.check("a write to the device", sda=Path(device), sdb=volume)
+        assert not images.wrong, images.wrong
+    finally:
+        _run("losetup", "--detach", device)
