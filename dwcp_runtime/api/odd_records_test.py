@@ -5,7 +5,6 @@ import os
 import random
 import shutil
 import time
-from contextlib import closing
 from datetime import timedelta
 
 import pytest
@@ -106,8 +105,8 @@ async def check_confined(place, root, vm="odd"):
     assert (listed["good"]["complete"], listed["good"]["problem"]) == (1, None)
     assert order["good"]["point"] == listed["good"]["newest"]["point"]
     assert order[vm]["problem"] == listed[vm]["problem"]
-    with closing(CopyWatch(root)) as watch:
-        await watch.refresh()
+    watch = CopyWatch(root)
+    await watch.refresh()
     assert {each.vm: each.copies for each in watch.figures} == {"good": 1, vm: listed[vm]["complete"]}
     return listed[vm]
 
@@ -161,8 +160,8 @@ async def test_vm_that_cannot_be_loaded_is_named_overdue_and_can_be_deleted(poin
     listed = await check_confined(place, store.folder)
     assert (listed["newest"], listed["why"]) == (None, listed["problem"])
     assert "the stored data of VM 'odd' cannot be read" in listed["problem"]
-    with closing(CopyWatch(store.folder)) as watch:
-        await watch.refresh()
+    watch = CopyWatch(store.folder)
+    await watch.refresh()
     assert watch.figures[1].due <= time.time()
     assert (await place.ask("/v1/vms/odd", "DELETE", ADMIN.token))[0] == 204
 
