@@ -327,6 +327,23 @@ async def test_the_commands_that_start_a_copy_are_run_as_they_are(tmp_path, name
     assert (told["newest"]["point"][9:13], told["late"]) == ("0627", 1)
 
 
+async def test_checksum_mismatch_in_a_failover_script_marks_the_point(tmp_path, monkeypatch, place, store):
+    monkeypatch.setattr(sha256_sums, "LOOK_SECONDS", 0.01)
+    qemu = tmp_path / "qemu-system-x86_64"
+    qemu.write_text("#!/bin/sh\n")
+    qemu.chmod(0o755)
+    disk = store.seal(definition=json.dumps(QEMU), disks={"vda": b"data"}) / "vda.raw"
+    await curl(place, f"/v1/vms/web-1/points/{POINT}/SHA256SUMS-qcow2.txt")
+    flip_bit(disk)
+    _, _, script = await place.ask("/v1/vms/web-1/start?for=qemu", token=ADMIN.token, Accept="text/plain")
+    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    done = await asyncio.to_thread(
+        subprocess.run, ["sh"], input=script, text=True, capture_output=True, cwd=tmp_path, env=environment
+    )
+    assert (done.returncode, f"{POINT} is damaged: " in done.stderr) == (1, True)
+    assert (await place.ask("/v1/vms/web-1"))[2]["damaged_points"] == 1
+
+
 async def test_how_to_start_is_told_to_programs_and_what_can_t_be_done_in_words(tmp_path, place, store):
     async def ask(query):
         status, _, told = await place.ask(f"/v1/vms/web-1/start{query}", token=ADMIN.token)

@@ -165,6 +165,11 @@ class Copy:
             "}",
             *(f"get {thin_file(disk.name)} {tag(disk)}" for disk in self.record.disks),
             'ask -fsS "$COPY/SHA256SUMS-qcow2.txt" | sha256sum -c || {',
+            *(
+                f"  {each}"
+                for each in comment("Have the replica store check whether its own data is damaged.")
+            ),
+            """  ask -s "$COPY/SHA256SUMS-qcow2.txt?reread=true" | grep ' is damaged: ' >&2 || :""",
             f'  echo "{_CHECKSUM_FAILED}" >&2',
             "  exit 1",
             "}",
