@@ -3,20 +3,16 @@
 from __future__ import annotations
 
 import io
-import re
 import subprocess
 import sys
 import tempfile
-import tomllib
 import zipfile
-from collections.abc import Iterable
 from configparser import ConfigParser
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract.program.user_error import UserError
-from images import file_tree
+from images import file_tree, lock_file
 from images.architecture import PYTHON, Architecture
 from images.command import output
 from images.file_tree import Entry, Tree
@@ -32,12 +28,9 @@ _OF_THE_INSTALLER: Final = ("INSTALLER", "RECORD", "REQUESTED", "direct_url.json
 
 def dependencies(checkout: Path, architecture: Architecture) -> dict[str, Entry]:
     """What the runtime imports, as `requirements.lock` pins it by hashes."""
-    project = tomllib.loads((checkout / "dwcp_runtime" / "pyproject.toml").read_text())
-    needs = project["tool"]["hatch"]["metadata"]["hooks"]["custom"]["needs"]
-    needed = chosen((checkout / "requirements.lock").read_text(), needs)
     with tempfile.TemporaryDirectory(prefix="novacron-image-") as folder:
         wanted, site = Path(folder, "requirements.txt"), Path(folder, "site")
-        wanted.write_text(needed)
+        wanted.write_text(lock_file.requirements(checkout))
         output(
             *(sys.executable, "-m", "uv", "pip", "install", "--quiet", "--no-deps", "--require-hashes"),
             *("--only-binary", ":all:", "--link-mode", "copy", "--python", sys.executable),
@@ -95,60 +88,6 @@ def _read(folder: Path) -> dict[str, Entry]:
             mode = 0o755 if path.stat().st_mode & 0o100 else 0o644
             found[path.relative_to(folder).as_posix()] = file_tree.file(path.read_bytes(), mode=mode)
     return found
-
-
-_NAME = re.compile(r"[A-Za-z0-9._-]+")
-
-
-@dataclass(frozen=True, kw_only=True)
-class Locked:
-    name: str
-    text: str
-    """Its lines: version, condition and hashes."""
-    needed_by: frozenset[str]
-    """The packages that ask for it."""
-
-
-def canonical(name: str) -> str:
-    """A package's name in the one spelling that all of its spellings mean."""
-    return re.sub(r"[-_.]+", "-", name).lower()
-
-
-def parse(lock: str) -> list[Locked]:
-    """The packages of a lock file that `uv pip compile` wrote, with its notes on who needs what."""
-    found: list[tuple[list[str], set[str]]] = []
-    for line in lock.splitlines():
-        if line and not line[0].isspace() and not line.startswith("#"):
-            found.append(([line], set()))
-        elif found and line.lstrip().startswith("#"):
-            note = line.lstrip(" #").removeprefix("via").strip()
-            if note:
-                found[-1][1].add(canonical(note.partition(" ")[0]))
-        elif found and line.strip():
-            found[-1][0].append(line)
-    return [
-        Locked(name=canonical(_name(lines[0])), text="\n".join(lines) + "\n", needed_by=frozenset(notes))
-        for lines, notes in found
-    ]
-
-
-def chosen(lock: str, names: Iterable[str]) -> str:
-    """The part of a lock file that `names` and all that they need stand in."""
-    packages = parse(lock)
-    known = {package.name for package in packages}
-    wanted = {canonical(name) for name in names}
-    if missing := sorted(wanted - known):
-        raise UserError(f"requirements.lock does not list {', '.join(missing)}; run: make lock")
-    while more := {each.name for each in packages if each.name not in wanted and each.needed_by & wanted}:
-        wanted |= more
-    return "".join(package.text for package in packages if package.name in wanted)
-
-
-def _name(line: str) -> str:
-    found = _NAME.match(line)
-    if found is None:
-        raise UserError(f"requirements.lock: the line {line!r} does not name a package; run: make lock")
-    return found[0]
 
 
 STANDARD_LIBRARY: Final = f"usr/lib/python{PYTHON}"

@@ -12,7 +12,8 @@ VERSION: Final = "3.1.0"
 """The version of both wheels, the tag of the container images, and `version` in a new fleet file."""
 
 COMMIT_FILE: Final = "charts_py/contract/commit.txt"
-"""Holds the result of `commit_record` in wheels, source distributions and images. A checkout has none."""
+"""Holds the result of `commit_record` in wheels, source distributions and images. A checkout has none. The
+Dockerfile writes only the ID, because only the image builder needs the time."""
 
 
 def commit_record() -> str | None:
