@@ -69,6 +69,11 @@ tools: $(ENV) ## Build the tools of the tests and of make e2e from pinned Go mod
 images: $(ENV) ## Build the container images into .novacron/images (ARCH=arm64, SOURCES=file)
 	$(BIN)/python -m images build $(if $(ARCH),--arch $(ARCH)) $(if $(SOURCES),--sources $(SOURCES))
 
+.PHONY: wheels
+wheels: $(ENV) ## Build the wheels and source distributions of novacron and novacron-runtime into dist/
+	$(BIN)/uv build --quiet --out-dir dist .
+	$(BIN)/uv build --quiet --out-dir dist dwcp_runtime
+
 .PHONY: lock-images
 lock-images: $(ENV) ## Update the locked Debian packages of the images
 	$(BIN)/python -m images lock $(if $(SOURCES),--sources $(SOURCES))

@@ -145,3 +145,4 @@ nav:
       - development/add-a-component.md
       - development/wire-protocol.md
       - development/storage-formats.md
+      - development/dependencies.md

@@ -35,3 +35,23 @@ jobs:
           path: .novacron/bin
           key: tools-${{ matrix.job }}-${{ runner.os }}-${{ hashFiles('tools/**') }}
       - run: bash .ci/${{ matrix.job }}
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
+        with:
+          python-version: "3.13"
+      - run: python -m pip install .
+      - name: Create and generate a repository outside the checkout
+        working-directory: ${{ runner.temp }}
+        run: |
+          novacron --version
+          novacron init --app platform
+          novacron synth --root platform
+      - name: Check that macOS generates the same manifests as Linux
+        run: novacron synth --check

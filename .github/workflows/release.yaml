@@ -1,4 +1,5 @@
 # Builds, tests, scans, signs and publishes a release's images, then opens a pull request to deploy them.
+# It also builds the wheels and the documentation site, and keeps them as artifacts of the run.
 # Pushing a tag such as v3.1.0 starts this workflow.
 name: release
 on:
@@ -25,7 +26,8 @@ jobs:
         with:
           persist-credentials: false
       - name: Check that the tag matches the project version
-        run: grep --line-regexp --fixed-strings "VERSION: Final = \"${GITHUB_REF_NAME#v}\"" charts_py/contract/version.py
+        run: |
+          grep --line-regexp --fixed-strings "VERSION: Final = \"${GITHUB_REF_NAME#v}\"" charts_py/contract/version.py
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make images
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
@@ -37,6 +39,34 @@ jobs:
             .novacron/images/*.txt
           include-hidden-files: true
           compression-level: 0
+          if-no-files-found: error
+
+  packages:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - run: make wheels docs
+      - name: Install each wheel, and check its version and commit
+        run: |
+          for wheel in dist/*.whl; do
+            .venv/bin/uv venv --quiet --clear "$RUNNER_TEMP/venv"
+            .venv/bin/uv pip install --quiet --python "$RUNNER_TEMP/venv" "$wheel"
+            diff <("$RUNNER_TEMP/venv/bin/dwcp" --version 2>&1) \
+              <(printf 'dwcp %s\ncommit %s\n' "${GITHUB_REF_NAME#v}" "$(git rev-parse HEAD)")
+          done
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: wheels
+          path: dist/*
+          if-no-files-found: error
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: docs-site
+          path: .novacron/site
+          include-hidden-files: true
           if-no-files-found: error
 
   try:
@@ -70,7 +100,7 @@ jobs:
           exit-code: 1
 
   publish:
-    needs: try
+    needs: [packages, try]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -90,6 +120,7 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
+          pattern: images-*
           path: .novacron/built
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
       - run: make env
