@@ -38,6 +38,8 @@ _ODD_SPACE = re.compile(rf"^\s*(- +)?[{ODD_SPACES}]|^[^#'\"]*[:-] *[{ODD_SPACES}
 """Where only a plain space can stand."""
 _NO_COLON = "could not find expected ':'"
 _HINTS = {
+    # Newer versions of libyaml have their own limit, which the scanner can reach before it yields any event.
+    "exceeded maximum nesting depth": f"nested deeper than {DEEPEST} levels",
     "mapping values are not allowed in this context": (
         "unexpected `key: value`; check the indentation, and quote any text that contains `: `"
     ),

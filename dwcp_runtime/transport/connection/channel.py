@@ -162,7 +162,8 @@ class Channel(ABC):
         """
         if self._closed:
             raise self._gone()
-        running = self._borrower = in_thread(threads, work, *arguments)
+        running = in_thread(threads, work, *arguments)
+        self._borrower = running
         running.add_done_callback(self._given_back)
         try:
             return await asyncio.shield(running)

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final
 
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.send.sender import Sender
@@ -83,4 +83,5 @@ def added(before: Progress, other: Progress) -> Progress:
         name: dict(Counter(getattr(before, name)) + Counter(getattr(other, name))) for name in _ADDED_BY_KIND
     }
     most = max(before.most_streams, other.most_streams)
-    return replace(other, transfer=before.transfer, name=before.name, most_streams=most, **(sums | by_kind))
+    counters: dict[str, Any] = {**sums, **by_kind}
+    return replace(other, transfer=before.transfer, name=before.name, most_streams=most, **counters)
