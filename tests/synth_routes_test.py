@@ -10,11 +10,11 @@ import yaml
 
 from charts_py.charts.node import node_executable, npm_command
 from charts_py.contract.manifest import ObjectId
+from tests.packaging.cdk8s_cli import install_cdk8s_cli
 from tests.repository import ROOT, Repository, clone, printed, ran
 
 BIN = Path(sys.executable).parent
 HELM = Path(shutil.which("helm") or ROOT / ".novacron" / "bin" / "helm")
-NO_REGISTRY = ("ENOTFOUND", "EAI_AGAIN", "ECONNREFUSED", "ECONNRESET", "ETIMEDOUT", "ENETUNREACH")
 
 
 @pytest.fixture
@@ -31,17 +31,6 @@ def unpublished(tmp_path):
 def run(command, folder):
     path = os.pathsep.join([str(BIN), str(node_executable().parent), os.environ["PATH"]])
     return ran(*command, cwd=folder, PATH=path, PYTHONPATH=str(folder), CDK8S_CHECK_UPGRADE="false")
-
-
-def install_cdk8s_cli(folder):
-    """The locked CLI into the clone, where npx looks first; skips the test if there is no registry."""
-    for name in ("package.json", "package-lock.json"):
-        shutil.copyfile(ROOT / "tools" / "cdk8s-cli" / name, folder / name)
-    install = [*npm_command(), "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"]
-    result = ran(*install, cwd=folder)
-    if result.returncode and any(code in result.stderr for code in NO_REGISTRY):
-        pytest.skip("npm's registry cannot be reached: `npx cdk8s-cli synth` was not tried")
-    assert result.returncode == 0, result.stderr
 
 
 @pytest.mark.long(seconds=12)

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from charts_py.commands import exit_codes, policy_trial
 from charts_py.commands.kubectl import Kubectl
+from charts_py.contract.names import PRODUCT
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import TOOLS
@@ -30,6 +31,7 @@ HELP = "check the prerequisites on this computer or in a region's cluster, and s
 EXAMPLE = "novacron doctor --json\nnovacron doctor --cluster production/us-east-1 --context us-east-1"
 
 _PACKAGES = ("cdk8s", "constructs", "jsii", "jsonschema-rs", "pyyaml")
+_RUNTIME_PACKAGE = f"{PRODUCT}-runtime"
 _NODE_MAJORS = (22, 24)
 """The Node releases that jsii supports without a warning."""
 
@@ -89,11 +91,15 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.json:
         answer(json.dumps([asdict(check) for check in checks], indent=2))
     else:
-        marks = [("ok" if each.ok else "MISSING" if each.needed else "absent") for each in checks]
-        rows = zip(marks, checks, strict=True)
-        answer(_table([(mark, each.name, each.found, each.advice) for mark, each in rows]))
+        answer(_table([(_status(each), each.name, each.found, each.advice) for each in checks]))
     broken = any(check.needed and not check.ok for check in checks)
     return exit_codes.MISSING_TOOL if broken else exit_codes.OK
+
+
+def _status(check: Check) -> str:
+    if check.name == _RUNTIME_PACKAGE:
+        return "CONFLICT"
+    return "ok" if check.ok else "MISSING" if check.needed else "absent"
 
 
 def _checks(folder: Path) -> Iterator[Check]:
@@ -110,6 +116,15 @@ def _checks(folder: Path) -> Iterator[Check]:
             found=version or "missing",
             ok=version is not None,
             advice="reinstall novacron with pip, or run `make env` in a clone",
+        )
+    if _package_version(PRODUCT) and (runtime := _package_version(_RUNTIME_PACKAGE)):
+        yield Check(
+            name=_RUNTIME_PACKAGE,
+            found=runtime,
+            ok=False,
+            needed=False,
+            advice=f"{PRODUCT} has the same files, so upgrading or removing either package breaks the other; "
+            f"run `pip uninstall {PRODUCT} {_RUNTIME_PACKAGE}`, then install only {PRODUCT}",
         )
     yield _node()
     yield _program("git", "--version", advice="install git")

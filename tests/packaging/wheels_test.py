@@ -2,6 +2,7 @@
 
 import ast
 import sys
+import tarfile
 import zipfile
 from importlib.metadata import packages_distributions
 
@@ -9,6 +10,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from charts_py.contract.version import COMMIT_FILE, VERSION, commit_record
 from dwcp_runtime.cli import dwcp
 from images import python_files
 from tests.packaging.wheels import RUNTIME, WHOLE, Installed, build
@@ -174,3 +176,36 @@ def test_what_only_some_versions_of_python_need_is_not_missed_on_the_others(whee
     assert moved(runtime, tmp_path, old, "old") == old
     new = old.replace(b"77\n", b"78\n")
     assert moved(runtime, tmp_path, new, "new", "--baseline", str(tmp_path / "old")) == new
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("project", [WHOLE, RUNTIME], ids=["novacron", "novacron-runtime"])
+def test_source_distribution_builds_the_same_wheel_as_the_checkout(wheels, project, tmp_path):
+    printed(sys.executable, "-P", "-m", "hatchling", "build", "-t", "sdist", "-d", tmp_path, cwd=project)
+    (archive,) = tmp_path.glob("*.tar.gz")
+    with tarfile.open(archive) as sdist:
+        sdist.extraction_filter = getattr(tarfile, "data_filter", None)
+        sdist.extractall(tmp_path)
+    rebuilt = build(tmp_path / archive.name.removesuffix(".tar.gz"), tmp_path / "wheel")
+
+    def contents(wheel):
+        files = zipfile.ZipFile(wheel).infolist()
+        return sorted((each.filename, each.CRC) for each in files if not each.filename.endswith("/RECORD"))
+
+    assert contents(rebuilt) == contents(wheels[project])
+    assert zipfile.ZipFile(rebuilt).read(COMMIT_FILE).decode() == f"{commit_record()}\n"
+
+
+@pytest.mark.slow
+def test_version_of_the_installed_runtime_includes_the_commit(runtime):
+    expected = f"dwcp {VERSION}\ncommit {commit_record().split()[0]}\n"
+    assert ended(runtime.command("dwcp", "--version")) == expected
+
+
+@pytest.mark.slow
+def test_doctor_reports_an_environment_with_both_wheels(wheels, tmp_path):
+    installed = Installed.of(wheels[WHOLE], tmp_path)
+    zipfile.ZipFile(wheels[RUNTIME]).extractall(tmp_path)
+    report, _ = installed.command("novacron", "doctor").communicate(timeout=60)
+    assert "CONFLICT" in report
+    assert "pip uninstall novacron novacron-runtime" in report
