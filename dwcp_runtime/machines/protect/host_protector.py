@@ -106,7 +106,7 @@ class _Guest:
     def look(self, now: float) -> None:
         """Note whether the copy goes on."""
         progress = self.protector.progress()
-        arrived = progress.durable + progress.wire if progress else 0
+        arrived = progress.durable + progress.wire if progress else self.protector.checked_blocks
         if arrived != self.arrived:
             self.arrived, self.turn = arrived, replace(self.turn, moved=now)
 

@@ -103,6 +103,7 @@ class Host:
         yield SimpleNamespace(
             copy=lambda: self.copy(found),
             progress=lambda: None,
+            checked_blocks=0,
             memory=self.memories / found.name,
             reports=reports,
         )

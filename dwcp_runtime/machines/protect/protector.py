@@ -242,6 +242,8 @@ class Protector:
     reports: Reports
     compare_all: bool = False
     """Whether to read all blocks, including those that changed block tracking reports as unchanged."""
+    checked_blocks: int = 0
+    """Blocks that the tracking check has covered. It shows progress while nothing is being sent."""
     _sender: PointSender | None = None
 
     def progress(self) -> Progress | None:
@@ -322,13 +324,23 @@ class Protector:
     def _position_file(self) -> Path:
         return companion_file(self.memory, "compared")
 
+    def _count_checked(self, blocks: int) -> None:
+        self.checked_blocks += blocks
+
     async def _trusted_digests(self, view: View, memory: Memory) -> tuple[Known, Position]:
         """Check changed block tracking against the source. Returns the digests that this sync can rely on,
         and the position of the next check."""
         position = Position.read(self._position_file)
         if not self.compare_all:
             interval = self.protection.every_seconds
-            comparing = compare_slices(view.disks, memory.known, position, now=time.time(), interval=interval)
+            comparing = compare_slices(
+                view.disks,
+                memory.known,
+                position,
+                now=time.time(),
+                interval=interval,
+                on_progress=self._count_checked,
+            )
             position, mismatch = await _unless_given_up(comparing, view)
             if mismatch is None:
                 return memory.known, position

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -96,9 +96,11 @@ async def compare_slices(
     *,
     now: float,
     interval: int | None,
+    on_progress: Callable[[int], None] = lambda _: None,
 ) -> tuple[Position, Mismatch | None]:
     """Compare the next slice of each disk that will not be read in full anyway.
 
+    `on_progress` receives the number of blocks in each completed batch.
     Returns the position for the next sync and the first mismatch. Raises DwcpError if a disk is unreadable.
     """
     elapsed = 0.0 if position.at is None else now - position.at
@@ -120,6 +122,7 @@ async def compare_slices(
                     disk=disk.name, offset=offset
                 )
             next_block[disk.name] = batch.stop % blocks
+            on_progress(len(batch))
     return Position(at=now, next_block=next_block), None
 
 

@@ -74,7 +74,9 @@ async def test_untracked_write_is_found_by_later_process_and_all_disks_are_repai
     machine.disks["vda"][-1] ^= 1
     machine.disks["vdb"][-1] ^= 1
     for block in range(3):
-        copied = await protector(machine, ends, tmp_path, reports=reports).copy()
+        process = protector(machine, ends, tmp_path, reports=reports)
+        copied = await process.copy()
+        assert process.checked_blocks == 2
         assert (machine.were_read, copied.written, mismatches) == ({block}, 0, [])
     await copy(machine, ends, tmp_path, reports=reports)
     assert mismatches == [Mismatch(disk="vda", offset=3 * MIN_BLOCK)]
