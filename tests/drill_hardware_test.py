@@ -10,6 +10,7 @@ import re
 import socket
 import subprocess
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -85,7 +86,7 @@ def inventory(execute):
     )
     return {
         "machine": get("/machine", "type"),
-        "firmware": [file for file in flash if "CODE" in file],
+        "firmware": [Path("/usr/share/OVMF", file).resolve() for file in flash if "CODE" in file],
         "cpus": [get(cpu["qom-path"], "type") for cpu in execute("query-cpus-fast")],
         "memory": execute("query-memory-size-summary")["base-memory"],
         "disks": disks,

@@ -66,20 +66,17 @@ def test_new_vm_keeps_its_notes_identity_and_failover_ids(host):
     assert identity("100", text) == identity(point.record.vm, point.record.definition)
 
 
-@pytest.mark.parametrize(
-    "commands", [("qm", "curl"), pytest.param(("",), marks=pytest.mark.long(seconds=40))], ids=["qm", "all"]
-)
-def test_rerun_after_an_interruption_gives_the_same_single_vm(host, tmp_path, programs, commands):
-    calls = succeed(host, script_for(host))
-    for step in (step for step, call in enumerate(calls, start=1) if call.startswith(commands)):
-        for failure in ("error", "kill") if commands == ("",) else ("kill",):
-            other = TargetHost(tmp_path / f"{step}-{failure}", programs)
-            other.run(script_for(other), fail_at=step, failure=failure)
-            interrupted = state(other)
-            # A reboot of the host must not start a VM that lacks disks.
-            assert "100.on" in interrupted or "onboot" not in interrupted.get("100.conf", "")
-            succeed(other, script_for(other))
-            assert state(other) == state(host), (failure, calls[step - 1])
+@pytest.mark.long(seconds=25)
+@pytest.mark.parametrize("failure", ["error", "kill"])
+def test_rerun_after_an_interruption_at_any_step_gives_the_same_single_vm(host, tmp_path, programs, failure):
+    for step, call in enumerate(succeed(host, script_for(host)), start=1):
+        other = TargetHost(tmp_path / str(step), programs)
+        other.run(script_for(other), fail_at=step, failure=failure)
+        interrupted = state(other)
+        # A reboot of the host must not start a VM that lacks disks.
+        assert "100.on" in interrupted or "onboot" not in interrupted.get("100.conf", "")
+        succeed(other, script_for(other))
+        assert state(other) == state(host), call
 
 
 def test_concurrent_runs_create_one_vm(host):
