@@ -58,6 +58,7 @@ async def test_who_may_remove_files_removes_no_copy(tmp_path):
             process = await start(*words, "--insecure")
             _, said = await process.communicate()
             assert process.returncode, (words, said)
-            assert sorted(store.folder.glob("recovery-points/**/*")) == before, words
+            # The scrub may add files of its own meanwhile.
+            assert all(path.exists() for path in before), words
     (point,) = points(store.folder, "web-1")
     assert not point.damage()

@@ -22,7 +22,7 @@ def main() -> None:
         browser() as chromium,
     ):
         _copies(site)
-        tab = chromium.new_page(viewport={"width": WIDTH, "height": 680})
+        tab = chromium.new_page(viewport={"width": WIDTH, "height": 704})
         sign_in(tab, site.url, site.token())
         tab.locator("#list tr").first.wait_for()
         tab.locator("#health:not(:empty)").wait_for()

@@ -98,9 +98,9 @@ async def test_sync_completes_when_its_base_point_is_deleted_during_the_copy(end
     await vm.copy(changed={0})
     base, inherit = vm.arrived.parent, arrival.inherit
 
-    def delete_base_then_inherit(*arguments):
+    def delete_base_then_inherit(*arguments, **options):
         delete_point(ends.folder, "web-1", base.name)
-        return inherit(*arguments)
+        return inherit(*arguments, **options)
 
     monkeypatch.setattr(arrival, "inherit", delete_base_then_inherit)
     vm.write(1)
