@@ -87,6 +87,13 @@ async def test_fallback_is_reported_in_text(host, capsys):
     assert good.name in row and f"skipped damaged recovery point {damaged.name}" in row
 
 
+async def test_point_without_block_checksums_is_skipped(host):
+    good, damaged = add_point(host, 0), add_point(host, 1)
+    (damaged / "vda.blocks").unlink()
+    code, result = await host.recover()
+    assert (code, result["machines"][0]["point"], skipped(result)) == (0, good.name, [damaged.name])
+
+
 async def test_damaged_tpm_state_counts_as_damage_of_its_point(host):
     good, damaged = add_point(host, 0), add_point(host, 1, kept={"tpm": b"a key"})
     record = json.loads((damaged / "point.json").read_text())

@@ -188,8 +188,18 @@ class Region:
         """Return the damage that the region knows of in a recovery point's disks or VM state."""
         if damage := (await self.history(vm)).damaged.get(point):
             return damage
+        path, record = _path(vm, point), await self.record(vm, point)
+        for disk in record.disks:
+            # The store refuses a qcow2 image whose block checksums are lost, before any scrub records that.
+            try:
+                await self._read("HEAD", below(path, thin_file(disk.name)))
+            except _ConflictError:
+                return f"{disk.name}: its block checksums are missing or damaged"
+            except NotNowError:
+                # Older regions have no qcow2 images.
+                continue
         try:
-            await self._state(_path(vm, point), await self.record(vm, point))
+            await self._state(path, record)
         except DamagedError as error:
             return error.damage
         return None
