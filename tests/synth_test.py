@@ -130,7 +130,8 @@ def test_a_waiver_of_nothing_is_a_finding(repository):
     told = ended(repository, "synth", code=1)
 
     assert "waiver-unused" in told
-    assert "fleet/staging.yaml:40:5: waivers[0]" in told
+    last_line = len((repository.root / "fleet/staging.yaml").read_text().splitlines())
+    assert f"fleet/staging.yaml:{last_line}:5: waivers[0]" in told
 
 
 @pytest.mark.slow

@@ -292,7 +292,7 @@ def _claim_name(volume: Manifest) -> str | None:
 def _definition(machine: Manifest, instance: Manifest) -> str:
     """The machine as it runs, without what may hold passwords."""
     spec = instance["spec"]
-    volumes = [
+    volumes: list[Manifest] = [
         {key: {} if key in _INLINE else value for key, value in each.items()}
         for each in spec.get("volumes") or ()
     ]
