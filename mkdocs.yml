@@ -63,6 +63,7 @@ nav:
           - guides/vm-failback.md
           - guides/vm-restore-files.md
           - guides/vm-retention.md
+          - guides/vm-verification.md
           - guides/vm-second-replica.md
       - Transfer files:
           - guides/file-transfer.md
@@ -134,9 +135,11 @@ nav:
       - runbooks/novacron-postgresql-writes-blocked.md
       - runbooks/novacron-redis-keys-unserved.md
       - runbooks/novacron-region-not-ready.md
+      - runbooks/novacron-vm-copy-damaged.md
       - runbooks/novacron-vm-copy-late.md
       - runbooks/novacron-vm-copy-missing.md
       - runbooks/novacron-vm-drill-late.md
+      - runbooks/novacron-vm-verification-late.md
       - runbooks/novacron-volume-space.md
       - runbooks/restore-consensus.md
       - runbooks/undo-deleted-keys.md
