@@ -148,7 +148,7 @@ ifdef KUBECONFIG
 	$(BIN)/python tools/build.py delivery
 else
 	$(BIN)/python -m tests.pods.needs
-	$(BIN)/python tools/build.py pods
+	$(BIN)/python tools/build.py pods kube-router
 	$(BIN)/python -m images build
 endif
 	$(BIN)/python -m tests.pods $(E2E_OPTIONS)

@@ -110,6 +110,7 @@ TOOLS_BY_NAME = {
             "runc", "runc", "github.com/opencontainers/runc", main="", tags=("seccomp",), libraries=_SECCOMP
         ),
         _tool("coredns", "coredns", "github.com/coredns/coredns", main="."),
+        _tool("kube-router", "kube-router", "github.com/cloudnativelabs/kube-router/v2"),
         _tool("etcd", "etcd", "go.etcd.io/etcd/server/v3", main=""),
         _tool("etcdctl", "etcd", "go.etcd.io/etcd/etcdctl/v3", main=""),
         _tool("etcdutl", "etcd", "go.etcd.io/etcd/etcdutl/v3", main=""),

@@ -18,6 +18,7 @@ import yaml
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
+from charts_py.contract.access import ports
 from tests import worker
 from tests.e2e.granted import Use, audited
 from tests.e2e.kubectl import Kubectl, Object
@@ -26,6 +27,8 @@ from tests.e2e.processes import Supervisor
 from tests.e2e.wait import answers
 
 LOOPBACK = "127.0.0.1"
+API_SERVER_PORT = ports.KUBE_API_SECURE.number
+
 SERVICES = "10.96.0.0/16"
 """Addresses of Services."""
 
@@ -132,7 +135,8 @@ def start_control_plane(
     tokens = _private(folder / "tokens.csv", f'{token},admin,admin,"system:masters"\n')
     signing_key = _private(folder / "service-account.pem", _signing_key())
     policy = _private(folder / "audit-policy.yaml", yaml.safe_dump(_AUDITED))
-    port = worker.port()
+    # Real nodes have a private network, and the generated NetworkPolicies allow only the usual ports.
+    port = API_SERVER_PORT if real_nodes else worker.port()
     server = f"https://{address}:{port}"
     apiserver = supervisor.start(
         f"{name}-apiserver",

@@ -24,13 +24,15 @@ class Machine:
     versions: dict[str, str]
 
 
-def look(group: str) -> Machine:
+def look(*groups: str) -> Machine:
     """Check that every tool of a group of `tools/build.py` is built."""
     build = _builder()
-    tools = build.wanted([group])
+    tools = build.wanted(groups)
     missing = [tool.name for tool in tools if not (BINARIES / tool.name).exists()]
     if missing:
-        raise MissingToolError(f"not built: {', '.join(missing)}; run `python tools/build.py {group}`")
+        raise MissingToolError(
+            f"not built: {', '.join(missing)}; run `python tools/build.py {' '.join(groups)}`"
+        )
     versions = {
         tool.name: build.pinned_version((build.TOOLS / tool.module / "go.mod").read_text(), tool.pinned)
         for tool in tools

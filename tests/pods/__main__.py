@@ -24,6 +24,7 @@ from tests.pods.delivery import run_delivery
 from tests.pods.enclosure import enclosed
 from tests.pods.guide_scenario import run_guide
 from tests.pods.night_scenario import run_night
+from tests.pods.policy_scenario import run_policies
 from tests.pods.release_scenario import run_release
 from tests.pods.transfer_scenario import run_transfers
 from tests.pods.user_site import LEFT_OUT, user_site
@@ -31,6 +32,7 @@ from tests.pods.week_scenario import MONITORING, run_week
 from tests.pods.without_git_scenario import run_without_git
 
 PARTS: Final = {
+    "policies": run_policies,
     "consensus": run_consensus,
     "transfers": run_transfers,
     "release": run_release,
@@ -65,7 +67,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         if not kubeconfig:
             needs.check()
-        machine = look("delivery" if kubeconfig else "pods")
+        machine = look("delivery") if kubeconfig else look("pods", "kube-router")
         archives = [] if kubeconfig else images.find(options.images)
         definitions = third_party(
             {"argoproj.io", MONITORING}, mirror=mirror_folder(options.crds), go=machine.go
@@ -101,7 +103,9 @@ def _run_here(
     report.played.update(site.PLAYED)
     with ExitStack() as stack:
         up = f"a cluster with {site.NODES} real nodes is up"
-        cluster = report.make(up, lambda: site.start(supervisor, name, archives, stack))
+        cluster = report.make(
+            up, lambda: site.start(supervisor, name, archives, stack, enforce_policies=True)
+        )
         if cluster and only == WITHOUT_GIT:
             run_without_git(cluster, report)
         elif cluster and only == WEEK:

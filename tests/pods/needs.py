@@ -21,6 +21,7 @@ COMMANDS = {
     "conntrack": "conntrack",
     "git": "git",
     "ip": "iproute2",
+    "ipset": "ipset",
     "iptables": "iptables",
     "mount": "mount",
     "nsenter": "util-linux",

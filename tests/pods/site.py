@@ -16,6 +16,7 @@ from tests.e2e.metrics_api import MetricsApi
 from tests.e2e.processes import Supervisor
 from tests.pods import images, network
 from tests.pods.node import DISK, Node, join, start_machine, until_joined
+from tests.pods.policy_enforcer import start_enforcer
 
 NODES = 3
 """As many as three consensus members need, each on a node of its own."""
@@ -24,7 +25,6 @@ PLAYED = {
     "PersistentVolume": "folders of this machine, made beforehand, as a provisioner would for each claim",
     "disk of the nodes": f"{DISK} each, as a kubelet says that knows its disk",
     "metrics.k8s.io": "a fixed load per pod, for the autoscaler and kubectl top",
-    "NetworkPolicy": "accepted, and not enforced: the network plugin is the plain bridge",
 }
 """What a real cluster has and this one imitates -> how."""
 
@@ -43,7 +43,14 @@ class Site:
     nodes: Sequence[Node] = ()
 
 
-def start(supervisor: Supervisor, run_name: str, archives: Sequence[Path], stack: ExitStack) -> Site:
+def start(
+    supervisor: Supervisor,
+    run_name: str,
+    archives: Sequence[Path],
+    stack: ExitStack,
+    *,
+    enforce_policies: bool = False,
+) -> Site:
     network.lay_site()
     pause = supervisor.folder / "pause.tar"
     images.write_pause(pause)
@@ -56,6 +63,8 @@ def start(supervisor: Supervisor, run_name: str, archives: Sequence[Path], stack
         kubelets = [join(supervisor, node, plane, run_name) for node in nodes]
         for node, kubelet in zip(nodes, kubelets, strict=True):
             until_joined(supervisor, node, kubelet, plane)
+            if enforce_policies:
+                start_enforcer(supervisor, node, plane)
     plane.kubectl.apply([volume(supervisor.folder / "volumes", number) for number in range(VOLUMES)])
     network.ask_cluster_dns(supervisor.folder / "resolv.conf")
     stack.enter_context(MetricsApi.served(plane))

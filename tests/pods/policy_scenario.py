@@ -1,0 +1,107 @@
+"""Checks that the generated NetworkPolicies refuse unlisted connections, and that `allow_from` opens one."""
+
+from __future__ import annotations
+
+import cdk8s
+
+from charts_py import Manifests, RegionApp, load_region, render
+from charts_py.contract import names
+from charts_py.contract.access import ports
+from tests.e2e.control_plane import API_SERVER_PORT
+from tests.e2e.kubectl import Object
+from tests.e2e.report import Report, check_same
+from tests.e2e.wait import until
+from tests.pods.delivery import Delivery
+from tests.pods.fleet import ENVIRONMENT, REGION
+from tests.pods.network import SITE
+
+NAMESPACE = "shop"
+ALLOWED, UNLISTED = "web", "intruder"
+TIMEOUT_SECONDS = 90
+
+_CONNECT = """
+import socket, sys
+try:
+    socket.create_connection((sys.argv[1], int(sys.argv[2])), timeout=5).close()
+except OSError:
+    print("refused")
+else:
+    print("connected")
+"""
+
+REFUSED = "NetworkPolicies refuse unlisted connections to and from the region's pods"
+
+
+def run_policies(run: Delivery, report: Report) -> None:
+    report.step(REFUSED, lambda: _check_refused(run))
+    report.step(
+        "only the pod that `allow_from` names reaches consensus", lambda: _check_allowed(run), needs=REFUSED
+    )
+    run.kubectl("delete", "namespace", NAMESPACE, "--ignore-not-found", "--wait=false")
+
+
+def _check_refused(run: Delivery) -> None:
+    clients = [_client(run, name) for name in (ALLOWED, UNLISTED)]
+    run.kubectl.apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}])
+    until(
+        "the default ServiceAccount", lambda: run.kubectl.find("sa", "default", "-n", NAMESPACE), seconds=30
+    )
+    run.kubectl.apply(clients)
+    run.kubectl(
+        "wait", "pods", "--all", "-n", NAMESPACE, "--for=condition=Ready", f"--timeout={TIMEOUT_SECONDS}s"
+    )
+    api, member = run.pods(names.API)[0], run.pods(names.CONSENSUS)[0]
+    agent = run.pods(names.DWCP)[0]
+    # Each refused port is also reached over a listed flow, which proves that something listens on it.
+    expected = [
+        (clients[0], _address(api), ports.API_HTTP.number, "connected"),
+        (api, _address(member), ports.CONSENSUS_HTTP.number, "connected"),
+        (clients[0], _address(member), ports.CONSENSUS_HTTP.number, "refused"),
+        (agent, _address(member), ports.CONSENSUS_HTTP.number, "refused"),
+        (member, SITE, API_SERVER_PORT, "connected"),
+        (api, SITE, API_SERVER_PORT, "refused"),
+    ]
+    for source, address, port, result in expected:
+        flow = f"{source['metadata']['name']} to {address}:{port}"
+        check_same(flow, result, _connect(run, source, address, port))
+
+
+def _check_allowed(run: Delivery) -> None:
+    allowed, unlisted = _client(run, ALLOWED), _client(run, UNLISTED)
+    app = RegionApp(load_region(f"{ENVIRONMENT}/{REGION}", run.fleet.copy.root))
+    chart = cdk8s.Chart(app, "shop")
+    app.core.consensus.allow_from(Manifests(chart, ALLOWED, [allowed]))
+    policies = [each for _, each in render(chart) if each["kind"] == "NetworkPolicy"]
+    run.kubectl.apply(policies)
+    target = _address(run.pods(names.CONSENSUS)[0]), ports.CONSENSUS_HTTP.number
+    until("the connection", lambda: _connect(run, allowed, *target) == "connected", seconds=TIMEOUT_SECONDS)
+    check_same("another pod in the namespace", "refused", _connect(run, unlisted, *target))
+    for each in policies:
+        run.kubectl("delete", "networkpolicy", each["metadata"]["name"], "-n", each["metadata"]["namespace"])
+
+
+def _client(run: Delivery, name: str) -> Object:
+    """Return an idle pod with the API's image, which contains Python."""
+    image = run.pods(names.API)[0]["spec"]["containers"][0]["image"]
+    container = {
+        "name": "client",
+        "image": image,
+        "command": ["python3", "-c", "import signal; signal.pause()"],
+    }
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": name, "namespace": NAMESPACE, "labels": {"app": name}},
+        "spec": {"containers": [container], "terminationGracePeriodSeconds": 0},
+    }
+
+
+def _address(pod: Object) -> str:
+    return str(pod["status"]["podIP"])
+
+
+def _connect(run: Delivery, pod: Object, address: str, port: int) -> str:
+    name, namespace = pod["metadata"]["name"], pod["metadata"]["namespace"]
+    return run.kubectl(
+        "exec", name, "-n", namespace, "--", "python3", "-c", _CONNECT, address, str(port)
+    ).strip()
