@@ -19,6 +19,7 @@ from typing import Any, Final
 from charts_py.contract.program.terminal import line
 from dwcp_runtime.machines.errors import NeverError, NotStartedError
 from dwcp_runtime.machines.protect import guest_agent
+from dwcp_runtime.machines.recover.boot_files import is_boot_image
 from dwcp_runtime.machines.recovery_points.record import Record
 from dwcp_runtime.machines.recovery_points.state_files import NVRAM, TPM
 from dwcp_runtime.machines.start import qemu_machine
@@ -112,6 +113,12 @@ def check(record: Record, *, with_tpm: bool = False) -> None:
         f"{record.vm} needs {file} to boot: copy that file to this host"
         for file in needed_files(record)
         if not Path(file).is_file()
+    ]
+    boot = _hardware(record).boot
+    missing += [
+        f"{record.vm} boots from {file}, which is not a readable kernel or initramfs"
+        for file in (boot.files if boot else ())
+        if Path(file).is_file() and not is_boot_image(Path(file))
     ]
     programs = {f"qemu-system-{_hardware(record).architecture}": "qemu-system"}
     if with_tpm and any(each.name == TPM for each in record.state):
