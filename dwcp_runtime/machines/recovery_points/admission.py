@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dwcp_runtime.machines.recovery_points import limits
 from dwcp_runtime.machines.recovery_points.record import Record, RecordError
-from dwcp_runtime.machines.start.limits import DefinitionError, check_definition
+from dwcp_runtime.machines.start.hardware import DefinitionError
+from dwcp_runtime.machines.start.limits import check_definition
 from dwcp_runtime.transport.wire.limits import MAX_BLOCK, MAX_BLOCKS, MIN_BLOCK
 
 

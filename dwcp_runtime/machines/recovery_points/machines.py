@@ -42,7 +42,7 @@ class Machine:
         """Return the time from which the verification deadline counts, or None without recovery points."""
         if not self.points:
             return None
-        started = self.scrub.position and self.scrub.position.started_at
+        started = self.scrub.position.started_at if self.scrub.position else None
         times = (self.verified_at(now), self.scrub.verified_at, started)
         return next((each for each in times if each is not None and each <= now), self.points[0].as_of)
 
