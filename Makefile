@@ -153,6 +153,16 @@ else
 endif
 	$(BIN)/python -m tests.pods $(E2E_OPTIONS)
 
+RELEASE ?= c649cb13
+RELEASE_DIR := .novacron/releases/$(RELEASE)
+
+.PHONY: e2e-upgrade
+e2e-upgrade: $(ENV) ## Upgrade a running region from an earlier release, as root (RELEASE=commit)
+	[ -d $(RELEASE_DIR) ] || git clone --quiet --no-checkout . $(RELEASE_DIR)
+	git -C $(RELEASE_DIR) checkout --quiet $(RELEASE)
+	$(MAKE) -C $(RELEASE_DIR) images
+	$(MAKE) e2e-pods E2E_OPTIONS='--upgrade-from $(RELEASE_DIR) $(E2E_OPTIONS)'
+
 .PHONY: lab
 lab: $(ENV) ## Run a local region until Ctrl-C, as root
 	$(BIN)/python -m tests.pods.needs

@@ -61,10 +61,12 @@ class Repository:
     root: Path
 
     @classmethod
-    def copy(cls, folder: Path, *, published: bool = True, only: str | None = None) -> Repository:
+    def copy(
+        cls, folder: Path, *, published: bool = True, only: str | None = None, source: Path = ROOT
+    ) -> Repository:
         """A copy in `folder`; without the published tree if not `published`, or with only one fleet file."""
         for name in ("fleet", "schemas", *(("generated", "argocd") if published else ())):
-            shutil.copytree(ROOT / name, folder / name)
+            shutil.copytree(source / name, folder / name)
         for file in (folder / "fleet").glob("*.yaml"):
             if only and file.stem != only:
                 file.unlink()

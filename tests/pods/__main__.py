@@ -13,7 +13,7 @@ from typing import Final
 
 from images.build import STATE
 from tests.e2e.crds import Definitions, mirror_folder, third_party
-from tests.e2e.machine import MissingToolError, look
+from tests.e2e.machine import CHECKOUT, MissingToolError, look
 from tests.e2e.processes import Interrupted, Supervisor
 from tests.e2e.report import Report
 from tests.e2e.user_cluster import UnfitClusterError
@@ -27,6 +27,7 @@ from tests.pods.night_scenario import run_night
 from tests.pods.policy_scenario import run_policies
 from tests.pods.release_scenario import run_release
 from tests.pods.transfer_scenario import run_transfers
+from tests.pods.upgrade_scenario import run_upgrade
 from tests.pods.user_site import LEFT_OUT, user_site
 from tests.pods.week_scenario import MONITORING, run_week
 from tests.pods.without_git_scenario import run_without_git
@@ -61,6 +62,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
         choices=[*PARTS, WITHOUT_GIT, WEEK],
         help="after the delivery only this part, on nodes of the run's own",
     )
+    parser.add_argument(
+        "--upgrade-from",
+        type=Path,
+        metavar="DIR",
+        help="test only the upgrade from this checkout of an earlier release, in which `make images` has run",
+    )
     parser.add_argument("--keep", action="store_true", help="keep the folder with logs and volumes")
     options = parser.parse_args(arguments)
     kubeconfig = os.environ.get("KUBECONFIG")
@@ -69,6 +76,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
             needs.check()
         machine = look("delivery") if kubeconfig else look("pods", "kube-router")
         archives = [] if kubeconfig else images.find(options.images)
+        previous = options.upgrade_from and options.upgrade_from.resolve()
+        if previous:
+            archives += images.find(previous / STATE.relative_to(CHECKOUT))
         definitions = third_party(
             {"argoproj.io", MONITORING}, mirror=mirror_folder(options.crds), go=machine.go
         )
@@ -77,10 +87,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
             return whole_run(on_users, machine.versions, keep=options.keep)
 
         def run(name: str, part: str | None) -> int:
-            here = partial(_run_here, name=name, archives=archives, definitions=definitions, only=part)
+            here = partial(
+                _run_here, name=name, archives=archives, definitions=definitions, only=part, previous=previous
+            )
             return whole_run(here, machine.versions, keep=options.keep)
 
-        parts = [options.only] if options.only else [None, WITHOUT_GIT, WEEK]
+        parts = [options.only] if options.only or previous else [None, WITHOUT_GIT, WEEK]
         return max([enclosed(partial(run, part=part), keep=options.keep) for part in parts])
     except (MissingToolError, UnfitClusterError, LookupError, OSError) as error:
         print(f"error: {error}", file=sys.stderr)
@@ -98,6 +110,7 @@ def _run_here(
     archives: Sequence[Path],
     definitions: Definitions,
     only: str | None,
+    previous: Path | None,
 ) -> None:
     """On nodes of the run's own. `name` is the run's."""
     report.played.update(site.PLAYED)
@@ -106,7 +119,9 @@ def _run_here(
         cluster = report.make(
             up, lambda: site.start(supervisor, name, archives, stack, enforce_policies=True)
         )
-        if cluster and only == WITHOUT_GIT:
+        if cluster and previous:
+            run_upgrade(cluster, definitions, report, previous)
+        elif cluster and only == WITHOUT_GIT:
             run_without_git(cluster, report)
         elif cluster and only == WEEK:
             run_week(cluster, definitions, report)

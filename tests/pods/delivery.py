@@ -126,11 +126,16 @@ def run_delivery(
         return Delivery(site=site, fleet=fleet, argo=running, say=report.say)
 
     run = report.make("Argo CD is running and tracks a bare Git repository", start)
-    return run if run and report.step(PUSHED, lambda: _first_push(run, balanced=bool(host))) else None
+    if run is None:
+        return None
+    deployed = report.step(
+        PUSHED, lambda: deploy(run, run.fleet.publish("Describe our region"), balanced=bool(host))
+    )
+    return run if deployed else None
 
 
-def _first_push(run: Delivery, *, balanced: bool) -> None:
-    revision = run.fleet.publish("Describe our region")
+def deploy(run: Delivery, revision: str, *, balanced: bool) -> None:
+    """Apply the root Applications, and wait until the cluster runs `revision`."""
     run.kubectl("apply", "--server-side", "--field-manager=novacron", "-f", run.fleet.settings)
     for root in run.fleet.roots:
         run.kubectl("apply", "-f", root)

@@ -12,7 +12,7 @@ from charts_py.contract.access import ports
 from charts_py.contract.access.certificates import CLUSTER_DOMAIN
 from tests.e2e.git_repository import GitRepository
 from tests.e2e.tree import RegionTree, read_regions
-from tests.repository import Repository
+from tests.repository import ROOT, Repository
 
 ENVIRONMENT, REGION = "example", "local"
 FILE = f"fleet/{ENVIRONMENT}.yaml"
@@ -30,14 +30,14 @@ class ExampleFleet:
     git: GitRepository
 
     @classmethod
-    def make(cls, folder: Path) -> ExampleFleet:
+    def make(cls, folder: Path, *, release: Path = ROOT) -> ExampleFleet:
         """Copy the example, and say that its cluster's own Argo CD follows a new repository.
 
         Clients of the run write keys without a certificate, as programs may that know no TLS.
         """
         folder.mkdir()
         git = GitRepository(folder)
-        copy = Repository.copy(git.work, published=False, only=ENVIRONMENT)
+        copy = Repository.copy(git.work, published=False, only=ENVIRONMENT, source=release)
         copy.change(
             FILE, "\nregions:\n", f"\nargocd: {{mode: per-cluster, repoURL: '{git.url}'}}\n\nregions:\n"
         )

@@ -31,13 +31,11 @@ def run_guide(run: Delivery, report: Report) -> None:
     ):
         report.step(f"guide: {command.strip()}", partial(run.kubectl.shell, command))
     report.step(f"guide: {FORWARD}", lambda: _forward(run))
-    report.step(
-        "doctor finds out that the plain bridge enforces no network policy", lambda: _try_policies(run)
-    )
+    report.step("doctor confirms that NetworkPolicies are enforced", lambda: _try_policies(run))
 
 
 def _try_policies(run: Delivery) -> None:
-    """`novacron doctor` tries network policies. A user's cluster may enforce them."""
+    """`novacron doctor` tries network policies. A user's cluster may not enforce them."""
     site = run.site
     done = subprocess.run(
         [sys.executable, "-m", "charts_py.cli", "doctor", "--cluster", "example/local", "--json", OPTION],
@@ -50,7 +48,7 @@ def _try_policies(run: Delivery) -> None:
     if not done.stdout:
         raise CheckError(done.stderr)
     (found,) = (each for each in json.loads(done.stdout) if each["name"] == "network policies")
-    if not found["known"] or (site.nodes and found["ok"]):
+    if not found["known"] or (site.nodes and not found["ok"]):
         raise CheckError(f"{found['found']}: {found['advice']}")
     until("the trial's namespace is gone", lambda: not site.kubectl.find("namespace", NAMESPACE), seconds=60)
 

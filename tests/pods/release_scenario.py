@@ -40,9 +40,9 @@ def run_release(run: Delivery, report: Report) -> None:
     report.step("`git revert` brings the old version back", lambda: _revert(run, pushed), needs=ROLLED)
 
 
-def make_token(run: Delivery) -> str:
+def make_token(run: Delivery, role: tokens.Role = tokens.Role.READER) -> str:
     """A token that may look, as somebody makes one who installs NovaCron; it is valid when this returns."""
-    made = tokens.make("e2e", tokens.Role.READER)
+    made = tokens.make("e2e", role)
     run.kubectl.apply(
         [
             {
@@ -63,17 +63,17 @@ def _roll(run: Delivery) -> str:
     run.fleet.change(f"version: {VERSION}", f"version: {NEW}")
     with request_load(REGION_URL, make_token(run)) as answers:
         revision = run.push(f"Release {NEW}", seconds=ROLL_SECONDS)
-        _until_version(run, NEW)
+        wait_for_version(run, NEW)
     run.say(f"{answers.total()} requests were answered")
     return revision
 
 
 def _revert(run: Delivery, revision: str) -> None:
     run.arrived(run.fleet.git.revert(revision), seconds=ROLL_SECONDS)
-    _until_version(run, VERSION)
+    wait_for_version(run, VERSION)
 
 
-def _until_version(run: Delivery, version: str) -> None:
+def wait_for_version(run: Delivery, version: str) -> None:
     def others() -> list[str]:
         return [
             f"{pod['metadata']['name']}: {container['image']}"
