@@ -187,7 +187,9 @@ class Staging:
                     unchanged_root=since.root if since and not since.changes else None,
                 )
                 held.callback(files.journal.close)
-                held.push(partial(_remove_if_no_space, files))
+                if kept_by is not None:
+                    # An ordinary file keeps its partial data, so that it resumes once there is space.
+                    held.push(partial(_remove_if_no_space, files))
                 with suppress(OSError):
                     os.setxattr(journal_path, STAGED_NAME, wanted.name.encode())
                 opened = target.open(files)
