@@ -60,6 +60,11 @@ def add_aliases(parser: argparse.ArgumentParser, aliases: Mapping[str, str]) -> 
         action.option_strings = [*action.option_strings, alias]
 
 
+def keep_prefix(parser: argparse.ArgumentParser, prefix: str, option: str) -> None:
+    """Keep `prefix` selecting `option`, as in an earlier release, although a newer option also matches it."""
+    parser._option_string_actions[prefix] = parser._option_string_actions[option]
+
+
 def run_async(work: Coroutine[Any, Any, T]) -> T:
     import uvloop
 

@@ -22,7 +22,7 @@ from charts_py.contract.program.terminal import line
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.dwcp import History, Scrub
 from dwcp_runtime.cli import exit_codes, progress_line, quantities, say, tls_options
-from dwcp_runtime.cli.program import add_aliases, add_options, user_errors
+from dwcp_runtime.cli.program import add_aliases, add_options, keep_prefix, user_errors
 from dwcp_runtime.cli.target import address
 from dwcp_runtime.machines.recovery_points import history
 from dwcp_runtime.machines.recovery_points.identity import owner_of
@@ -115,6 +115,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         help="interval at which stored recovery points are verified (default: %(default)s)",
     )
     add_aliases(parser, {"--together": "--host-group"})
+    keep_prefix(parser, "--s", "--super")
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 
