@@ -120,7 +120,7 @@ class Members:
             # With TLS 1.3 a member refuses a certificate by its first answer. It has read no request then.
             refused = isinstance(getattr(error, "os_error", error), ssl.SSLError)
             kind = Kind.NOT_DONE if refused else Kind.UNKNOWN
-            return kind, None, f"{url} did not respond: {error or type(error).__name__}"
+            return kind, None, f"{url} did not respond: {str(error) or type(error).__name__}"
         self._heard(answer.headers)
         kind, why = kind_of(answer)
         return kind, answer, f"{url}: {why}"

@@ -106,7 +106,7 @@ class PodClient:
                         raise PodError(f"the response from {name} is larger than {MOST_BYTES} bytes")
                 return answer.status, bytes(document)
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            raise PodError(f"{name} is not responding: {error or type(error).__name__}") from error
+            raise PodError(f"{name} is not responding: {str(error) or type(error).__name__}") from error
 
 
 def _member(pod: Manifest) -> tuple[str, str]:

@@ -119,7 +119,7 @@ class Load:
                 answer = await self._store.do(address, op, key, value or "", expect)
         except (EtcdError, TimeoutError) as error:
             outcome = "unknown" if getattr(error, "outcome_unknown", True) else "failed"
-            self.complaints[f"{outcome}: {error or type(error).__name__}"] += 1
+            self.complaints[f"{outcome}: {str(error) or type(error).__name__}"] += 1
         done = Operation(
             client=client,
             op=op,
