@@ -5,7 +5,7 @@ import pytest
 
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs/reference/performance.md"
-FIGURE = re.compile(r"(\d[\d.]*) (s|ms|MB|MiB|GB/s|Mbit/s|puts/s)\b")
+FIGURE = re.compile(r"(\d[\d.,]*) (s|ms|MB|MiB|GB/s|Mbit/s|puts/s)\b")
 UNSTORED = "File transfer: additional cases"
 """The only section without a results file."""
 
@@ -15,7 +15,7 @@ def rows():
     for section in PAGE.read_text().split("\n## ")[1:]:
         if not section.startswith(UNSTORED):
             (results,) = re.findall(r"Full results: `(.+?)`", section)
-            for label, cells in re.findall(r"^\| (?!Benchmark \|)(.+?) \| (.+)$", section, re.MULTILINE):
+            for label, cells in re.findall(r"^\| (.+?) \| (.+)$(?!\n\|-)", section, re.MULTILINE):
                 yield pytest.param(cells, results, id=label)
 
 

@@ -108,7 +108,7 @@ async def test_a_machine_stays_protected_beyond_the_life_of_the_certificate_it_b
     ends = datetime.now(UTC) + timedelta(seconds=4)
     host, other = Host(tmp_path, ONE, short), region.issue(TWO)
     machine = Machine(vda=5 * MIN_BLOCK)
-    monkeypatch.setattr(protect_run, "_machine", lambda options: machine)
+    monkeypatch.setattr(protect_run, "_machine", lambda *_: machine)
     async with region.store() as port:
         options = protect_run.ProtectOptions(
             request=SendRequest(name="db", peer="the region", needs=Capability.POINTS, patience=5),

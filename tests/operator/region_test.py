@@ -7,6 +7,7 @@ from functools import partial
 import pytest
 
 from charts_py.contract import labels, names
+from charts_py.contract.version import VERSION
 from dwcp_runtime.operator import certificates, consensus, informer, kind, kubernetes, pod_client
 from dwcp_runtime.operator.decisions import certificate_plan
 from dwcp_runtime.process.clocks import Clocks
@@ -31,7 +32,7 @@ async def test_a_region_is_ready_when_all_of_it_is(tmp_path):
         await until(lambda: played.condition("Ready") == ("True", "AllReady"))
         assert played.condition("Degraded")[0] == played.condition("Progressing")[0] == "False"
         status = played.find(kind.REGIONS, "local")["status"]
-        assert status["version"] == "3.0.0"
+        assert status["version"] == VERSION
         assert status["consensus"]["leader"] == "novacron-consensus-0"
         assert {each["name"] for each in status["certificates"]} == {
             names.tls_secret(app) for app in (names.CONSENSUS, names.DWCP, names.API)
