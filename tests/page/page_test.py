@@ -229,7 +229,7 @@ def test_a_telephone_shows_all_without_a_way_to_the_side(site, tab):
     expect(row(tab, "on-a-telephone" * 4)).to_be_visible()
     for place in ("#", "#way", f"#vm={'on-a-telephone' * 4}"):
         tab.goto(f"{site.url}{place}")
-        expect(tab.locator("main:visible .told").first).to_be_visible()
+        expect(tab.locator("main:visible .loaded").first).to_be_visible()
         assert tab.evaluate("document.documentElement.scrollWidth") <= 360, place
         assert tab.locator("header").bounding_box()["height"] < 110, "the header has more than two rows"
         lines = "spans => Math.max(...spans.map(span => span.getClientRects().length))"

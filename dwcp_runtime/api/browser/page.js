@@ -1,103 +1,103 @@
-/* What `/v1` tells, for people. Whatever it tells stays text: nothing here reads HTML.
+/* The web UI for the `/v1` API. API data is only ever inserted as text, never parsed as HTML.
 
-   `look` asks again and again, `figures` has what was told, `show` puts it on the page, and `tick` lets ages
-   count on and says which figures are old. */
+   `poll` fetches the resources of the current view into `resources` and passes them to `RENDERERS`. `tick` runs
+   every second to advance the ages and to mark stale data. */
 
-const LOOK = 5_000; // from one look to the next, in ms
-const OLD = 15_000;
-const PATIENCE = 15_000;
+const POLL_INTERVAL_MS = 5_000;
+const STALE_AFTER_MS = 15_000;
+const REQUEST_TIMEOUT_MS = 15_000;
 
-/** What each `main` of the page shows. */
+/** The API resources that each `main` element shows. */
 const VIEWS = {
   vms: ["region", "vms"],
   vm: ["region", "vm"],
   way: ["region", "replications", "schedules"],
 };
 
-/** By name: what was `told`, when and by which `path` it was `asked` for, and why the last look failed. */
-let figures = {};
+/** By name: the response `data`, its `path` and `requestedAt` time, and the `error` if the last poll failed. */
+let resources = {};
 let role, until; // of the token
-let ahead = 0; // the region's clock before that of this machine, in ms
-let turn = 0;
+let clockOffsetMs = 0; // how far the region's clock is ahead of the browser's
+let pollId = 0;
 let timer;
 
 const $ = (id) => document.getElementById(id);
 const all = (selector) => document.querySelectorAll(selector);
 const token = () => sessionStorage.getItem("token");
-/** Whether a proxy in front of the region may say who somebody is. */
-const signsOn = "signsOn" in document.documentElement.dataset;
-const place = () => new URLSearchParams(location.hash.slice(1));
-const view = () => Object.keys(VIEWS).find((each) => place().has(each)) ?? "vms";
-const pathOf = (machine) => `v1/vms/${encodeURIComponent(machine)}`;
+/** True if a single sign-on proxy may identify the user. */
+const ssoEnabled = "signsOn" in document.documentElement.dataset;
+const hashParams = () => new URLSearchParams(location.hash.slice(1));
+const view = () => Object.keys(VIEWS).find((each) => hashParams().has(each)) ?? "vms";
+const vmPath = (name) => `v1/vms/${encodeURIComponent(name)}`;
 
-/* Asking */
+/* API requests */
 
-/** What the API tells. Throws an Error that says why it doesn't. */
-async function ask(path) {
+/** Fetch JSON from the API. On failure, throw an Error with a message for the user. */
+async function fetchJson(path) {
   const headers = { Accept: "application/json", ...(token() && { Authorization: `Bearer ${token()}` }) };
-  const signal = AbortSignal.timeout(PATIENCE);
-  const answer = await fetch(path, { headers, signal, cache: "no-store" }).catch(() => null);
-  if (!answer) throw new Error("The API is unreachable.");
-  // A gateway on the way has words of its own.
-  const told = await answer.json().catch(() => null);
-  if (answer.ok && !told) throw new Error("The API's response is incomplete or not JSON.");
-  if (!answer.ok) {
-    const error = told?.error ?? `the request failed with HTTP ${answer.status}`;
-    const why = sentence(error) + (told?.allowed ? ` Allowed: ${told.allowed}.` : "");
-    if (answer.status === 401) leave(why);
-    throw new Error(why);
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  const response = await fetch(path, { headers, signal, cache: "no-store" }).catch(() => null);
+  if (!response) throw new Error("The API is unreachable.");
+  // A gateway's error page may not be JSON.
+  const data = await response.json().catch(() => null);
+  if (response.ok && !data) throw new Error("The API's response is incomplete or not JSON.");
+  if (!response.ok) {
+    const error = data?.error ?? `the request failed with HTTP ${response.status}`;
+    const message = sentence(error) + (data?.allowed ? ` Allowed: ${data.allowed}.` : "");
+    if (response.status === 401) signOut(message);
+    throw new Error(message);
   }
-  role = answer.headers.get("Novacron-Role");
-  until = answer.headers.get("Novacron-Token-Until");
-  // The API tells of 500 machines at a time.
-  if (told.next) told.vms.push(...(await ask(`v1/vms?after=${encodeURIComponent(told.next)}`)).vms);
-  return told;
+  role = response.headers.get("Novacron-Role");
+  until = response.headers.get("Novacron-Token-Until");
+  // The VM list has 500 entries per page.
+  if (data.next) data.vms.push(...(await fetchJson(`v1/vms?after=${encodeURIComponent(data.next)}`)).vms);
+  return data;
 }
 
-async function look() {
-  if (!$("views")) return; // somebody has left
-  const own = ++turn;
+async function poll() {
+  if (!$("views")) return; // signed out
+  const ownPollId = ++pollId;
   clearTimeout(timer);
-  if (!token() && !signsOn) return leave("");
-  show();
-  const each = async (name) => {
-    const path = name === "vm" ? pathOf(place().get("vm")) : `v1/${name}`;
-    if (figures[name]?.path !== path) figures[name] = { path };
-    if (name === "vm") prepare(place().get("vm"));
-    const asked = Date.now();
-    const found = await ask(path).then(
-      (told) => ({ told, asked, path }),
-      (error) => ({ ...figures[name], error: error.message }),
+  if (!token() && !ssoEnabled) return signOut("");
+  showView();
+  const refresh = async (name) => {
+    const path = name === "vm" ? vmPath(hashParams().get("vm")) : `v1/${name}`;
+    if (resources[name]?.path !== path) resources[name] = { path };
+    if (name === "vm") resetVmView(hashParams().get("vm"));
+    const requestedAt = Date.now();
+    const result = await fetchJson(path).then(
+      (data) => ({ data, requestedAt, path }),
+      (error) => ({ ...resources[name], error: error.message }),
     );
-    // Meanwhile somebody may have gone to another place.
-    if (own !== turn) return;
-    figures[name] = found;
-    if (!found.error) setClock(found.told.vms ?? [found.told]);
-    // With the ages of this second, what is on the page equals what is the same.
+    // The user may have navigated to another view in the meantime.
+    if (ownPollId !== pollId) return;
+    resources[name] = result;
+    if (!result.error) updateClockOffset(result.data.vms ?? [result.data]);
+    // Update the ages first, so that unchanged rows compare equal to the new ones.
     tick();
-    if (found.told && !found.error) SHOWN[name](found.told);
+    if (result.data && !result.error) RENDERERS[name](result.data);
     tick();
   };
-  await Promise.all(VIEWS[view()].map(each));
-  if (own === turn) timer = setTimeout(look, LOOK);
+  await Promise.all(VIEWS[view()].map(refresh));
+  if (ownPollId === pollId) timer = setTimeout(poll, POLL_INTERVAL_MS);
 }
 
-/** Sign out. Nothing of what was seen stays in the tab. */
-function leave(why) {
+/** Sign out and remove all fetched data from the tab. */
+function signOut(reason) {
   if (!$("views")) return;
-  turn++;
+  pollId++;
   clearTimeout(timer);
   sessionStorage.removeItem("token");
-  figures = {};
-  opened = null;
+  resources = {};
+  openVm = null;
   document.body.replaceChildren($("sign-in"));
   $("sign-in").hidden = false;
-  $("again").hidden = !signsOn;
-  say($("refused"), why);
+  $("again").hidden = !ssoEnabled;
+  setText($("refused"), reason);
   tick();
 }
 
-/* Words */
+/* Formatting */
 
 const UNITS = { days: 86_400, h: 3_600, min: 60, s: 1 };
 
@@ -112,13 +112,13 @@ function size(bytes) {
 }
 
 const sentence = (text) => text[0].toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? "" : ".");
-const moment = (instant) => `${new Date(instant).toISOString().slice(0, 19).replace("T", " ")} UTC`;
-const since = (instant) => (Date.now() + ahead - Date.parse(instant)) / 1000;
+const formatTime = (instant) => `${new Date(instant).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+const secondsSince = (instant) => (Date.now() + clockOffsetMs - Date.parse(instant)) / 1000;
 
-/* Parts of the page */
+/* DOM helpers */
 
-/** What is the same isn't written again: a screen reader would say it again. */
-function say(node, text) {
+/** Set the text only if it has changed, because a screen reader would announce it again. */
+function setText(node, text) {
   if (node.textContent !== text) node.textContent = text;
 }
 
@@ -126,126 +126,130 @@ const TIMESTAMP = /(\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:Z| UTC))?)/;
 
 /** Split `text` into nodes so that no line break falls inside a date or a timestamp. */
 const unbroken = (text) =>
-  text.split(TIMESTAMP).map((part, at) => (at % 2 ? make("span", { className: "timestamp" }, part) : part));
+  text.split(TIMESTAMP).map((part, at) => (at % 2 ? element("span", { className: "timestamp" }, part) : part));
 
-/** Like `say`, for text that may contain timestamps. */
-function sayUnbroken(node, text) {
+/** Like `setText`, for text that may contain timestamps. */
+function setTextUnbroken(node, text) {
   if (node.textContent !== text) node.replaceChildren(...unbroken(text));
 }
 
-function make(tag, properties, ...inside) {
-  const made = Object.assign(document.createElement(tag), properties);
-  made.append(...inside.filter(Boolean));
-  return made;
+function element(tag, properties, ...children) {
+  const node = Object.assign(document.createElement(tag), properties);
+  node.append(...children.filter(Boolean));
+  return node;
 }
 
-/** Ages are those that the region tells: the clock of this machine may be wrong. */
-function setClock(vms) {
+/** Derive the clock offset from the ages that the API reports, because the browser's clock may be wrong. */
+function updateClockOffset(vms) {
   const newest = vms.find((vm) => vm.newest)?.newest;
-  const clock = newest ? Date.parse(newest.instant) + newest.age * 1_000 - Date.now() : ahead;
-  // How long an answer takes isn't always the same.
-  if (Math.abs(clock - ahead) > 2_000) ahead = clock;
+  const clock = newest ? Date.parse(newest.instant) + newest.age * 1_000 - Date.now() : clockOffsetMs;
+  // Ignore small changes, which come from varying response times.
+  if (Math.abs(clock - clockOffsetMs) > 2_000) clockOffsetMs = clock;
 }
 
-/** How long ago that was. `tick` counts on. */
+/** Create an element with the time since `instant`. `tick` keeps it current. */
 const age = (instant) =>
-  make("time", { dateTime: instant, title: moment(instant) }, duration(since(instant)));
-/** A sentence of the API, which has commands `like this`. */
+  element("time", { dateTime: instant, title: formatTime(instant) }, duration(secondsSince(instant)));
+/** Render an API message as a sentence, with commands in backticks as code. */
 const prose = (text) =>
   sentence(text)
     .split("`")
-    .flatMap((part, at) => (at % 2 ? make("code", {}, part) : unbroken(part)));
-const lines = (...texts) => texts.filter(Boolean).map((text) => make("div", {}, ...prose(text)));
-const runbook = (url) => url && make("a", { href: url, target: "_blank", rel: "noreferrer" }, "Runbook");
+    .flatMap((part, at) => (at % 2 ? element("code", {}, part) : unbroken(part)));
+const lines = (...texts) => texts.filter(Boolean).map((text) => element("div", {}, ...prose(text)));
+const runbook = (url) => url && element("a", { href: url, target: "_blank", rel: "noreferrer" }, "Runbook");
 
-/** Put these nodes in the place of what is there, by their keys. What is the same stays, with a selection. */
-function fill(parent, nodes) {
+/** Replace the children with keyed nodes. Unchanged children are kept, which preserves a text selection. */
+function reconcile(parent, nodes) {
   const before = new Map([...parent.children].map((each) => [each.dataset.key, each]));
   nodes.forEach(([key, node], at) => {
     node.dataset.key = key;
     const old = before.get(key);
-    const kept = old?.isEqualNode(node) ? old : node;
-    if (parent.children[at] === kept) return;
+    const current = old?.isEqualNode(node) ? old : node;
+    if (parent.children[at] === current) return;
     const focused = old?.contains(document.activeElement);
-    parent.insertBefore(kept, parent.children[at] ?? null);
-    if (focused) kept.querySelector("a")?.focus({ preventScroll: true });
+    parent.insertBefore(current, parent.children[at] ?? null);
+    if (focused) current.querySelector("a")?.focus({ preventScroll: true });
   });
   while (parent.children.length > nodes.length) parent.lastElementChild.remove();
 }
 
-/** Rows of a table. `describe` gives the key of one, whether it is in trouble, and its cells. */
-function rows(id, found, describe) {
+/** Render table rows. `describe` returns an item's key, whether to highlight it, and its cells. */
+function renderRows(id, items, describe) {
   const heads = $(id).parentElement.tHead.rows[0].cells;
   const row = (each) => {
     const [key, trouble, ...cells] = describe(each);
-    const made = make("tr", { className: trouble ? "trouble" : "" });
+    const tr = element("tr", { className: trouble ? "trouble" : "" });
     for (const [at, cell] of cells.entries()) {
-      made.append(make("td", {}, ...[cell].flat()));
-      // A narrow screen has it beside the cell.
-      made.lastChild.dataset.head = heads[at].textContent;
+      tr.append(element("td", {}, ...[cell].flat()));
+      // On a narrow screen, the column heading is shown beside the cell.
+      tr.lastChild.dataset.head = heads[at].textContent;
     }
-    return [key, made];
+    return [key, tr];
   };
-  fill($(id), found.map(row));
+  reconcile($(id), items.map(row));
 }
 
-/** `more`: what follows one of the texts. */
-function list(id, texts, more = () => null) {
-  fill(
+/** Render a list of messages. `suffix` returns a node to append to a message. */
+function renderList(id, texts, suffix = () => null) {
+  reconcile(
     $(id),
-    [...new Set(texts)].map((text) => [text, make("li", {}, ...prose(text), " ", more(text))]),
+    [...new Set(texts)].map((text) => [text, element("li", {}, ...prose(text), " ", suffix(text))]),
   );
 }
 
-/* What it shows */
+/* Views and region status */
 
-function show() {
+function showView() {
   for (const main of all("main")) main.hidden = main.id !== view();
   for (const link of $("views").children) link.ariaCurrent = link.hash === location.hash ? "page" : null;
   tick();
 }
 
 function tick() {
-  for (const time of all("time")) say(time, duration(since(time.dateTime)));
-  const said = new Set();
+  for (const time of all("time")) setText(time, duration(secondsSince(time.dateTime)));
+  const shownErrors = new Set();
   for (const part of all("main:not([hidden]) [data-of]")) {
-    const { told, asked, error = "" } = figures[part.dataset.of] ?? {};
-    const old = told && (error || Date.now() - asked > OLD);
-    part.classList.toggle("told", Boolean(told));
-    part.classList.toggle("old", Boolean(old));
-    const [why, how] = part.querySelector(".note").children;
-    // Once for all parts that fail alike.
-    say(why, said.has(error) ? "" : error);
-    say(how, old && !said.has(error) ? ` This data is ${duration((Date.now() - asked) / 1000)} old.` : "");
-    if (old || error) said.add(error);
+    const { data, requestedAt, error = "" } = resources[part.dataset.of] ?? {};
+    const stale = data && (error || Date.now() - requestedAt > STALE_AFTER_MS);
+    part.classList.toggle("loaded", Boolean(data));
+    part.classList.toggle("stale", Boolean(stale));
+    const [errorNote, ageNote] = part.querySelector(".note").children;
+    // Show the same error only once, even if several sections have it.
+    setText(errorNote, shownErrors.has(error) ? "" : error);
+    const showAge = stale && !shownErrors.has(error);
+    setText(ageNote, showAge ? ` This data is ${duration((Date.now() - requestedAt) / 1000)} old.` : "");
+    if (stale || error) shownErrors.add(error);
   }
-  const { region, problems = [] } = figures.region?.told ?? { region: "NovaCron" };
-  document.title = said.size ? `(?) ${region}` : problems.length ? `(${problems.length}) ${region}` : region;
+  const { region, problems = [] } = resources.region?.data ?? { region: "NovaCron" };
+  document.title = shownErrors.size
+    ? `(?) ${region}`
+    : problems.length ? `(${problems.length}) ${region}` : region;
   if ($("health")) {
-    const state = health(figures);
-    say($("health"), state);
-    $("health").className = state === "healthy" ? "well" : "bad";
+    const state = health(resources);
+    setText($("health"), state);
+    $("health").className = state === "healthy" ? "good" : "bad";
   }
 }
 
 /** The state for the heading; empty while it is loading. A region is healthy only if it can list its VMs. */
 function health({ region, vms }) {
-  if (!region?.told) return "";
-  if (region.told.problems.length) return "unhealthy";
+  if (!region?.data) return "";
+  if (region.data.problems.length) return "unhealthy";
   // If both requests have failed since the same poll, the heading describes that poll in the past tense.
-  const listIsCurrent = vms?.told && region.asked - vms.asked < (vms.error ? LOOK / 2 : OLD);
+  const listIsCurrent =
+    vms?.data && region.requestedAt - vms.requestedAt < (vms.error ? POLL_INTERVAL_MS / 2 : STALE_AFTER_MS);
   if (listIsCurrent) return "healthy";
   return vms?.error ? "unable to list its VMs" : "";
 }
 
 function showRegion({ region, environment, seen_at, problems, runbooks, links, consensus }) {
   $("leave").hidden = !token();
-  say($("who"), [token()?.split(".")[1], role, until && `until ${until}`].filter(Boolean).join(", "));
-  say($("region"), `${region} in ${environment}`);
-  sayUnbroken($("as-of"), `As of ${moment(seen_at)}`);
-  say($("named"), region);
-  list("problems", problems, (text) => runbook(runbooks[text]));
-  rows("links", links, (each) => [
+  setText($("who"), [token()?.split(".")[1], role, until && `until ${until}`].filter(Boolean).join(", "));
+  setText($("region"), `${region} in ${environment}`);
+  setTextUnbroken($("as-of"), `As of ${formatTime(seen_at)}`);
+  setText($("named"), region);
+  renderList("problems", problems, (text) => runbook(runbooks[text]));
+  renderRows("links", links, (each) => [
     each.region,
     each.reached === false,
     each.region,
@@ -255,9 +259,9 @@ function showRegion({ region, environment, seen_at, problems, runbooks, links, c
     lines(each.reached_reason),
   ]);
   const { quorum, leader, members, error } = consensus;
-  const answer = quorum && `${quorum.healthy} of ${quorum.voters} voters reachable, ${quorum.size} needed`;
-  say($("consensus"), `Consensus: ${answer ?? error ?? "quorum status unknown"}`);
-  rows("members", members, (each) => [
+  const summary = quorum && `${quorum.healthy} of ${quorum.voters} voters reachable, ${quorum.size} needed`;
+  setText($("consensus"), `Consensus: ${summary ?? error ?? "quorum status unknown"}`);
+  renderRows("members", members, (each) => [
     each.name,
     !each.reachable,
     each.name || "(never started)",
@@ -267,46 +271,52 @@ function showRegion({ region, environment, seen_at, problems, runbooks, links, c
   ]);
 }
 
-/* Machines */
+/* VM list */
 
-const from = (vm) => vm.owner ?? vm.newest?.host ?? "–";
-const born = (vm) => (vm.newest ? Date.parse(vm.newest.instant) : 0);
-const remarkable = (vm) => vm.remarks.length > 0 || !vm.newest.frozen;
+const sourceHost = (vm) => vm.owner ?? vm.newest?.host ?? "–";
+const latestPointTime = (vm) => (vm.newest ? Date.parse(vm.newest.instant) : 0);
+const hasNotes = (vm) => vm.remarks.length > 0 || !vm.newest.frozen;
 const hasProblem = (vm) => Boolean(vm.runbook || vm.problem || vm.damaged_points);
 const targetRpo = ({ newest }) => (newest?.stopped ? "stopped" : newest?.every ? duration(newest.every) : "–");
 const verified = (item) => (item.verified ? [age(item.verified), " ago"] : "not yet");
-const rank = (vm) => [!vm.newest, hasProblem(vm), !vm.newest || remarkable(vm), true].findIndex(Boolean);
+const rank = (vm) => [!vm.newest, hasProblem(vm), !vm.newest || hasNotes(vm), true].findIndex(Boolean);
 const byName = (one, other) => one.name.localeCompare(other.name, "en", { numeric: true });
-const ORDERS = {
-  worst: (one, other) => rank(one) - rank(other) || born(one) - born(other),
-  oldest: (one, other) => born(one) - born(other),
+const SORT_ORDERS = {
+  worst: (one, other) => rank(one) - rank(other) || latestPointTime(one) - latestPointTime(other),
+  oldest: (one, other) => latestPointTime(one) - latestPointTime(other),
   name: byName,
-  from: (one, other) => from(one).localeCompare(from(other)),
+  from: (one, other) => sourceHost(one).localeCompare(sourceHost(other)),
 };
-const CHOICES = {
+const FILTERS = {
   all: () => true,
   look: hasProblem,
   unfrozen: (vm) => vm.newest && !vm.newest.frozen,
   here: (vm) => vm.takeover,
 };
 
-function showMachines({ vms, capacity, drill }) {
-  const { words, only, order } = Object.fromEntries(new FormData($("choice")));
-  const about = (vm) => [vm.name, vm.called, vm.uuid, from(vm), ...vm.remarks].join("\n").toLowerCase();
-  const chosen = vms.filter((vm) => CHOICES[only](vm) && about(vm).includes(words.trim().toLowerCase()));
-  chosen.sort((one, other) => ORDERS[order](one, other) || byName(one, other));
-  const [some, bad] = [chosen.length, vms.filter(CHOICES.look).length];
-  say($("count"), `VMs: ${some < vms.length ? `${some} of ` : ""}${vms.length} (${bad} with problems)`);
-  rows("list", chosen, (vm) => [
+function showVmList({ vms, capacity, drill }) {
+  const { words: search, only, order } = Object.fromEntries(new FormData($("choice")));
+  const searchText = (vm) =>
+    [vm.name, vm.called, vm.uuid, sourceHost(vm), ...vm.remarks].join("\n").toLowerCase();
+  const matching = vms.filter(
+    (vm) => FILTERS[only](vm) && searchText(vm).includes(search.trim().toLowerCase()),
+  );
+  matching.sort((one, other) => SORT_ORDERS[order](one, other) || byName(one, other));
+  const [shown, problems] = [matching.length, vms.filter(FILTERS.look).length];
+  setText(
+    $("count"),
+    `VMs: ${shown < vms.length ? `${shown} of ` : ""}${vms.length} (${problems} with problems)`,
+  );
+  renderRows("list", matching, (vm) => [
     vm.name,
     // The highlight is on the RPO, which a lack of space or an old damaged recovery point does not affect.
     hasProblem(vm) && vm.why,
-    make("a", { href: `#${new URLSearchParams({ vm: vm.name })}` }, vm.name),
+    element("a", { href: `#${new URLSearchParams({ vm: vm.name })}` }, vm.name),
     vm.newest ? age(vm.newest.instant) : "none",
     targetRpo(vm),
     vm.newest ? verified(vm) : "–",
     { true: "yes", false: "no" }[vm.newest?.frozen] ?? "–",
-    from(vm),
+    sourceHost(vm),
     [...lines(...vm.remarks), runbook(vm.runbook)],
   ]);
   showCapacity($("vms"), capacity);
@@ -320,44 +330,47 @@ function showCapacity(main, capacity) {
   if (!capacity) return;
   const [meter, text] = line.children;
   meter.value = capacity.used / Math.max(1, capacity.used + capacity.free);
-  say(text, `Replica store: ${size(capacity.used)} used, ${size(capacity.free)} free`);
+  setText(text, `Replica store: ${size(capacity.used)} used, ${size(capacity.free)} free`);
 }
 
 function showDrill(last) {
-  const ended = last
-    ? `${last.answered} of ${last.machines} VMs booted, ${moment(last.at)}`
+  const summary = last
+    ? `${last.answered} of ${last.machines} VMs booted, ${formatTime(last.at)}`
     : "none yet";
-  for (const each of all(".drill")) sayUnbroken(each, `Last test failover: ${ended}.`);
+  for (const each of all(".drill")) setTextUnbroken(each, `Last test failover: ${summary}.`);
 }
 
-/* One machine, and how it is started here */
+/* VM details and failover */
 
-let opened;
+let openVm;
 
-/** For another machine than the last one. */
-function prepare(name) {
-  if (opened === name) return;
-  opened = name;
-  say($("name"), name);
+/** Clear the details view when a different VM is opened. */
+function resetVmView(name) {
+  if (openVm === name) return;
+  openVm = name;
+  setText($("name"), name);
   for (const id of ["rpo", "remarks", "retention", "copies", "damaged"]) $(id).replaceChildren();
   $("start").reset();
   $("start").hidden = true;
-  withdraw();
+  clearScript();
 }
 
-function showMachine(vm) {
+function showVm(vm) {
   showDrill(vm.drill);
   showCapacity($("vm"), vm.capacity);
   const target = vm.newest?.every && !vm.newest.stopped && `. Target RPO: ${targetRpo(vm)}`;
-  fill($("rpo"), vm.newest ? [["rpo", make("span", {}, "Actual RPO: ", age(vm.newest.instant), target, ".")]] : []);
+  reconcile(
+    $("rpo"),
+    vm.newest ? [["rpo", element("span", {}, "Actual RPO: ", age(vm.newest.instant), target, ".")]] : [],
+  );
   // A retention that does not fit is among the remarks.
-  say($("retention"), vm.retention?.fits ? sentence(vm.retention.summary) : "");
-  list("remarks", vm.remarks, (text) => text === vm.remarks.at(-1) && runbook(vm.runbook));
-  const copies = vm.points.toReversed();
-  rows("copies", copies, (each) => [
+  setText($("retention"), vm.retention?.fits ? sentence(vm.retention.summary) : "");
+  renderList("remarks", vm.remarks, (text) => text === vm.remarks.at(-1) && runbook(vm.runbook));
+  const points = vm.points.toReversed();
+  renderRows("copies", points, (each) => [
     each.point,
     false,
-    unbroken(moment(each.instant)),
+    unbroken(formatTime(each.instant)),
     age(each.instant),
     verified(each),
     each.frozen ? "yes" : "no",
@@ -370,69 +383,69 @@ function showMachine(vm) {
       !each.frozen && each.not_frozen_why,
     ),
   ]);
-  list(
+  renderList(
     "damaged",
-    Object.entries(vm.damaged).map(([point, why]) => `recovery point ${point} cannot be used: ${why}`),
+    Object.entries(vm.damaged).map(([point, reason]) => `recovery point ${point} cannot be used: ${reason}`),
   );
-  // What a role may not do isn't offered.
+  // Offer a failover only to admins.
   const startable = role === "admin" && vm.newest;
   if (startable && $("start").hidden) $("start").elements.for.value = vm.newest.hypervisor;
   $("start").hidden = !startable;
   if (!startable) return;
-  const others = copies.filter((each) => each.point !== vm.newest.point);
-  const option = (value, text) => [value, make("option", { value }, text)];
-  fill($("points"), [
+  const others = points.filter((each) => each.point !== vm.newest.point);
+  const option = (value, text) => [value, element("option", { value }, text)];
+  reconcile($("points"), [
     option("", "Latest"),
-    ...others.map((each) => option(each.point, moment(each.instant))),
+    ...others.map((each) => option(each.point, formatTime(each.instant))),
   ]);
-  say($("old-place"), `I confirm that ${vm.name} is off on its source host, ${vm.newest.host}.`);
+  setText($("old-place"), `I confirm that ${vm.name} is off on its source host, ${vm.newest.host}.`);
 }
 
-/** Commands for another machine, or for other wishes, are none for this one. */
-function withdraw() {
+/** Remove the failover script. It is valid only for the VM and the options that it was generated for. */
+function clearScript() {
   $("recipe").hidden = true;
-  for (const id of ["commands", "copied", "start-refused"]) say($(id), "");
+  for (const id of ["commands", "copied", "start-refused"]) setText($(id), "");
 }
 
-function wishes() {
-  const given = [...new FormData($("start"))].filter(([, value]) => value);
-  return `${pathOf(opened)}/start?${new URLSearchParams(given)}`;
+function scriptPath() {
+  const options = [...new FormData($("start"))].filter(([, value]) => value);
+  return `${vmPath(openVm)}/start?${new URLSearchParams(options)}`;
 }
 
-async function showStart(event) {
+async function showScript(event) {
   event.preventDefault();
-  withdraw();
-  const path = wishes();
-  const told = await ask(path).catch((error) => say($("start-refused"), error.message));
-  if (!told || !opened || path !== wishes()) return;
-  say($("first"), told.first);
-  list("look-at", [
-    ...told.differences.map(
+  clearScript();
+  const path = scriptPath();
+  const data = await fetchJson(path).catch((error) => setText($("start-refused"), error.message));
+  if (!data || !openVm || path !== scriptPath()) return;
+  setText($("first"), data.first);
+  renderList("look-at", [
+    ...data.differences.map(
       (each) => `${each.what}: ${each.was} on the source, ${each.now} on the target (change: ${each.change})`,
     ),
-    ...told.needs.map((each) => `required on the target: ${each}`),
-    ...told.lost.map((each) => `not restored: ${each}`),
+    ...data.needs.map((each) => `required on the target: ${each}`),
+    ...data.lost.map((each) => `not restored: ${each}`),
   ]);
-  say($("commands"), told.commands);
-  sayUnbroken($("until"), moment(told.until));
+  setText($("commands"), data.commands);
+  setTextUnbroken($("until"), formatTime(data.until));
   $("recipe").hidden = false;
 }
 
-function copy() {
+function copyScript() {
   $("commands").select();
-  // What replaces it works over HTTPS alone.
+  // The Clipboard API, which replaces `execCommand`, works only over HTTPS.
   const done = document.execCommand("copy");
-  say($("copied"), done ? "Copied." : "The browser blocked copying. Press Ctrl+C.");
+  setText($("copied"), done ? "Copied." : "The browser blocked copying. Press Ctrl+C.");
 }
 
-/* What is on its way */
+/* Replication jobs and schedules */
 
-const underWay = ({ state }) => ["running", "connecting"].includes(state);
+const isActive = ({ state }) => ["running", "connecting"].includes(state);
 
 function showReplications({ replications, error }) {
-  say($("missing"), error ? `Queued jobs are not shown: ${error}` : "");
-  const sorted = replications.toSorted((one, other) => underWay(other) - underWay(one));
-  rows("replications", sorted, (each) => [
+  setText($("missing"), error ? `Queued jobs are not shown: ${error}` : "");
+  const sorted = replications.toSorted((one, other) => isActive(other) - isActive(one));
+  renderRows("replications", sorted, (each) => [
     each.id,
     each.state === "failed",
     each.name,
@@ -443,36 +456,36 @@ function showReplications({ replications, error }) {
   ]);
 }
 
-function progress({ state, size: whole, durable, rate }) {
-  if (!whole) return "–";
-  const share = `${Math.floor((100 * durable) / whole)} % of ${size(whole)}`;
+function progress({ state, size: total, durable, rate }) {
+  if (!total) return "–";
+  const share = `${Math.floor((100 * durable) / total)} % of ${size(total)}`;
   if (state !== "running") return share;
-  const left = rate > 0 ? `, ${duration((whole - durable) / rate)} left` : "";
-  return [make("progress", { max: whole, value: durable }), `${share}, ${size(rate)}/s${left}`];
+  const left = rate > 0 ? `, ${duration((total - durable) / rate)} left` : "";
+  return [element("progress", { max: total, value: durable }), `${share}, ${size(rate)}/s${left}`];
 }
 
 function showSchedules({ schedules }) {
-  rows("schedules", schedules, (each) => [
+  renderRows("schedules", schedules, (each) => [
     each.id,
     each.last?.state === "failed",
     each.image,
     each.last?.state ?? "–",
     `to ${each.region}`,
     duration(each.every),
-    unbroken(moment(each.next)),
+    unbroken(formatTime(each.next)),
     lines(each.last?.error),
   ]);
 }
 
-const SHOWN = {
+const RENDERERS = {
   region: showRegion,
-  vms: showMachines,
-  vm: showMachine,
+  vms: showVmList,
+  vm: showVm,
   replications: showReplications,
   schedules: showSchedules,
 };
 
-/* What people do */
+/* Event handlers */
 
 function on(id, event, handler) {
   $(id).addEventListener(event, handler);
@@ -483,17 +496,17 @@ on("sign-in", "submit", (event) => {
   sessionStorage.setItem("token", $("token").value.trim());
   location.reload();
 });
-on("leave", "click", () => leave(""));
-on("choice", "input", () => figures.vms?.told && showMachines(figures.vms.told));
+on("leave", "click", () => signOut(""));
+on("choice", "input", () => resources.vms?.data && showVmList(resources.vms.data));
 on("choice", "submit", (event) => event.preventDefault());
-on("start", "input", withdraw);
-on("start", "submit", showStart);
-on("copy", "click", copy);
+on("start", "input", clearScript);
+on("start", "submit", showScript);
+on("copy", "click", copyScript);
 addEventListener("hashchange", () => {
-  look();
+  poll();
   document.querySelector("main:not([hidden])").focus();
   scrollTo(0, 0);
 });
-for (const event of ["online", "visibilitychange"]) addEventListener(event, look);
+for (const event of ["online", "visibilitychange"]) addEventListener(event, poll);
 setInterval(tick, 1_000);
-look();
+poll();
