@@ -7,17 +7,17 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// event is what happens to a member next: a message arrives, or, without one, its ticker ticks.
+// event is the delivery of a message to a member or, if message is nil, a tick of the member's ticker.
 type event struct {
 	at      time.Duration
 	member  int
 	message *raftpb.Message
-	// late is a tick that fell into a stall, and is read at its end.
+	// late marks a tick that fired during a stall and is processed when the stall ends.
 	late  bool
 	order int
 }
 
-// events come out by time, those of the same time in the order in which they were put in.
+// events is a priority queue ordered by time. Events with the same time keep their insertion order.
 type events struct {
 	waiting waiting
 	put     int
@@ -29,7 +29,7 @@ func (e *events) add(next event) {
 	heap.Push(&e.waiting, next)
 }
 
-// next takes the first event out; false when there is none until then.
+// next removes and returns the earliest event. It returns false if no event is due by until.
 func (e *events) next(until time.Duration) (event, bool) {
 	if len(e.waiting) == 0 || e.waiting[0].at > until {
 		return event{}, false

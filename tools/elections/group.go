@@ -8,20 +8,21 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// setting is a group, where it is, and what it runs with.
+// setting describes a simulated cluster: its size, topology, network link and timeouts.
 type setting struct {
 	members             int
 	place               place
 	line                line
 	heartbeat, election time.Duration
-	// stall is for how long a member stands still at most, stallEvery how often on average; 0: never.
+	// stall is the maximum duration of a member's stall. stallEvery is the mean time between stalls, or 0 for
+	// no stalls.
 	stall, stallEvery time.Duration
 }
 
-// ticks is the election timeout as etcd counts it: embed.Config.ElectionTicks.
+// ticks returns the election timeout in heartbeats, like etcd's embed.Config.ElectionTicks.
 func (s setting) ticks() int { return int(s.election / s.heartbeat) }
 
-// member is a raft node as etcd runs it. Its disk takes no time.
+// member is a Raft node that is configured as in etcd. Its disk has no latency.
 type member struct {
 	node    *raft.RawNode
 	storage *raft.MemoryStorage
@@ -29,19 +30,20 @@ type member struct {
 	state   raft.StateType
 	term    uint64
 	commit  uint64
-	// stalled is until when it reads nothing; missed says that a tick waits for that moment.
+	// stalled is the time at which the current stall ends. missed is true if a tick is queued for that time.
 	stalled   time.Duration
 	nextStall time.Duration
 	missed    bool
 }
 
-// stream is what etcd keeps in order: entries go over one connection to a peer, all else over another.
+// stream identifies a connection on which messages stay in order. etcd sends log entries to a peer over one
+// connection and all other messages over another.
 type stream struct {
 	from, to int
 	entries  bool
 }
 
-// group is members and what is under way between them, in a time of its own.
+// group is a simulated cluster: its members, the messages in flight, and a virtual clock.
 type group struct {
 	setting    setting
 	dice       *rand.Rand
@@ -52,7 +54,7 @@ type group struct {
 	heartbeats int
 }
 
-// newGroup is a group that never had a leader, its tickers out of step.
+// newGroup returns a cluster that has never had a leader. The members' tickers have random phases.
 func newGroup(s setting, dice *rand.Rand) *group {
 	g := &group{setting: s, dice: dice, arrival: map[stream]time.Duration{}}
 	voters := make([]uint64, s.members)
@@ -65,7 +67,7 @@ func newGroup(s setting, dice *rand.Rand) *group {
 			Index: 1, Term: 1, ConfState: raftpb.ConfState{Voters: voters},
 		}}))
 		must(storage.SetHardState(raftpb.HardState{Term: 1, Commit: 1}))
-		// As raftConfig of etcd's server/etcdserver/bootstrap.go has it.
+		// These values match raftConfig in etcd's server/etcdserver/bootstrap.go.
 		node, err := raft.NewRawNode(&raft.Config{
 			ID:              voters[i],
 			ElectionTick:    s.ticks(),
@@ -85,7 +87,7 @@ func newGroup(s setting, dice *rand.Rand) *group {
 	return g
 }
 
-// lead has the first member elected, before anyone else asks for votes.
+// lead elects the first member before any other member campaigns.
 func (g *group) lead() {
 	must(g.members[0].node.Campaign())
 	g.act(0)
@@ -94,14 +96,14 @@ func (g *group) lead() {
 	}
 }
 
-// run lets everything happen that happens until then.
+// run processes all events that are due by until, and advances the clock to that time.
 func (g *group) run(until time.Duration) {
 	for g.next(until) {
 	}
 	g.now = until
 }
 
-// next lets one thing happen; false when there is none until then.
+// next processes one event. It returns false if no event is due by until.
 func (g *group) next(until time.Duration) bool {
 	e, found := g.events.next(until)
 	if !found {
@@ -123,7 +125,7 @@ func (g *group) next(until time.Duration) bool {
 		g.events.add(e)
 		return true
 	case e.message != nil:
-		// An error is of a message that its receiver has no use for any more.
+		// An error only means that the receiver no longer needs the message.
 		_ = m.node.Step(*e.message)
 	case e.late:
 		m.missed = false
@@ -131,7 +133,7 @@ func (g *group) next(until time.Duration) bool {
 	default:
 		g.events.add(event{at: g.now + g.setting.heartbeat, member: e.member})
 		if stalls {
-			// Go's ticker keeps one tick for a reader that is late, and drops those after it.
+			// Go's ticker buffers one tick for a slow reader and drops the following ticks.
 			if !m.missed {
 				m.missed = true
 				g.events.add(event{at: m.stalled, member: e.member, late: true})
@@ -144,7 +146,7 @@ func (g *group) next(until time.Duration) bool {
 	return true
 }
 
-// propose puts an entry at a member and returns its index.
+// propose proposes a log entry on a member and returns the entry's index.
 func (g *group) propose(number int) uint64 {
 	m := g.members[number]
 	must(m.node.Propose([]byte("x")))
@@ -154,7 +156,7 @@ func (g *group) propose(number int) uint64 {
 	return index
 }
 
-// act does what a node asks for.
+// act handles a node's Ready batches: it stores state and entries, and sends messages.
 func (g *group) act(number int) {
 	m := g.members[number]
 	for m.node.HasReady() {
@@ -185,7 +187,8 @@ func (g *group) send(from int, message *raftpb.Message) {
 	g.events.add(event{at: at, member: on.to, message: message})
 }
 
-// leader is who leads; of two that believe so the one of the newer term; -1: nobody.
+// leader returns the index of the leader, or -1 if there is none. If two members both consider themselves the
+// leader, the one with the higher term wins.
 func (g *group) leader() int {
 	found := -1
 	for i, m := range g.members {
@@ -196,7 +199,7 @@ func (g *group) leader() int {
 	return found
 }
 
-// term is the newest one.
+// term returns the highest term of any member.
 func (g *group) term() uint64 {
 	var newest uint64
 	for _, m := range g.members {
@@ -216,7 +219,7 @@ func (g *group) untilStall() time.Duration {
 	return time.Duration(g.dice.ExpFloat64() * float64(g.setting.stallEvery))
 }
 
-// must is for errors that only a mistake of this program can make.
+// must panics on an error that only a bug in this program can cause.
 func must(err error) {
 	if err != nil {
 		panic(err)

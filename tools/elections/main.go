@@ -1,6 +1,8 @@
-// Command elections kills the leaders of simulated groups and prints how long each group took no puts.
+// Command elections kills the leaders of simulated Raft clusters and reports how long writes were
+// unavailable.
 //
-// The nodes are go.etcd.io/raft's, set up as etcd sets them up; time, line and tickers are this program's.
+// The nodes come from go.etcd.io/raft and are configured as in etcd. The clock, network and tickers are
+// simulated.
 package main
 
 import (
@@ -45,7 +47,8 @@ func main() {
 		fmt.Fprintf(os.Stderr, "elections: %v\n", err)
 		os.Exit(2)
 	}
-	// raft draws its timeouts from the operating system's source: the same seed shall give the same table.
+	// raft takes its randomized timeouts from crypto/rand. Replace that source so that a seed reproduces its
+	// table.
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], chosen.seed)
 	cryptorand.Reader = rand.NewChaCha8(seed)

@@ -9,20 +9,23 @@ import (
 )
 
 const (
-	// nearby is the way between two members at the same end.
+	// nearby is the one-way latency between two members at the same site.
 	nearby = 100 * time.Microsecond
-	// resend is what a lost message waits beyond a round trip: TCP's shortest timeout.
+	// resend is the delay of a lost message in addition to one round trip: TCP's minimum retransmission
+	// timeout.
 	resend = 200 * time.Millisecond
 )
 
-// place says of two members of a group, by their numbers, whether a line is between them. Number 0 leads.
+// place is a cluster topology. far reports whether a WAN link separates two members, given their indexes.
+// Member 0 is the initial leader.
 type place struct {
 	name string
 	far  func(one, other, members int) bool
 }
 
 var places = []place{
-	// Where the agents put a leader: a majority is at its end, so that commits don't cross the line.
+	// The agents place the leader like this: its site has a majority, so commits do not wait for the WAN
+	// link.
 	{"majority", func(one, other, members int) bool {
 		near := members/2 + 1
 		return (one < near) != (other < near)
@@ -43,16 +46,16 @@ func placeNamed(name string) (place, error) {
 	return places[i], nil
 }
 
-// line is what lies between two members that are far from each other.
+// line models the WAN link between members at different sites.
 type line struct {
 	roundTrip time.Duration
-	// jitter is the largest share by which a way is longer or shorter than half a round trip.
+	// jitter is the maximum fraction by which the one-way latency deviates from half a round trip.
 	jitter float64
-	// loss is the share of messages that must be sent again.
+	// loss is the fraction of messages that must be retransmitted.
 	loss float64
 }
 
-// way is how long one message takes.
+// way returns the one-way latency of one message.
 func (l line) way(far bool, dice *rand.Rand) time.Duration {
 	if !far {
 		return nearby

@@ -2,7 +2,8 @@ package main
 
 import "fmt"
 
-// silent is a raft.Logger that keeps nothing; what is fatal to raft is a mistake of this program.
+// silent is a raft.Logger that discards messages. It panics on fatal errors, which indicate a bug in this
+// program.
 type silent struct{}
 
 func (silent) Debug(...any)            {}

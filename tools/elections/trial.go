@@ -11,19 +11,19 @@ import (
 
 const (
 	forever = time.Duration(math.MaxInt64)
-	// putEvery is the time between two puts before a kill, as in the benchmark of the consensus API.
+	// putEvery is the interval between writes before the leader is killed, as in the consensus API benchmark.
 	putEvery = 40 * time.Millisecond
 )
 
-// failover is what a kill of the leader led to.
+// failover is the result of killing the leader once.
 type failover struct {
-	// took is from the kill to the commit of a put that waited for a leader.
+	// took is the time from the kill until a write that was waiting for a leader is committed.
 	took time.Duration
-	// terms is how many began; more than one if votes were split.
+	// terms is the number of new terms. It is greater than one after a split vote.
 	terms int
 }
 
-// kill ends a leader at a random moment between two of its heartbeats.
+// kill stops the leader at a random time between two heartbeats and measures the failover.
 func kill(s setting, dice *rand.Rand) failover {
 	g := newGroup(s, dice)
 	g.lead()
@@ -37,7 +37,8 @@ func kill(s setting, dice *rand.Rand) failover {
 	g.run(moment)
 	before := g.term()
 	g.members[0].killed = true
-	// A leader has a put to commit as soon as it is one; if it is deposed, so has the next one.
+	// A new leader proposes the waiting write immediately. If it is deposed, its successor proposes the write
+	// again.
 	var leader int
 	var of, index uint64
 	for {
@@ -53,7 +54,7 @@ func kill(s setting, dice *rand.Rand) failover {
 	}
 }
 
-// kills is many failovers as shares, and the times at which so many percent were over.
+// kills summarizes many failovers: the fraction with each outcome, and percentiles of their duration.
 type kills struct {
 	within, split, late float64
 	median, p90, p99    time.Duration
@@ -81,7 +82,8 @@ func killed(s setting, times int, dice *rand.Rand) kills {
 	return found
 }
 
-// watch is how many terms begin in a time in which nobody is killed, and how many heartbeats a second it costs.
+// watch runs a cluster without killing a member. It returns the number of new terms and the heartbeats per
+// second.
 func watch(s setting, lasts time.Duration, dice *rand.Rand) (terms int, heartbeats float64) {
 	g := newGroup(s, dice)
 	g.lead()

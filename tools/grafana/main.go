@@ -1,5 +1,5 @@
-// Command dashboards says whether files are dashboards by Grafana's own schema: no field is missing, unknown
-// or of another type, in panels and queries either.
+// Command dashboards validates dashboard files against Grafana's own schema. It rejects missing, unknown and
+// wrongly typed fields, including those in panels and queries.
 package main
 
 import (
@@ -15,7 +15,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: dashboards FILE...")
 		os.Exit(2)
 	}
-	// Without them panels and queries are taken as they are.
+	// Without the plugins, panels and queries are accepted without validation.
 	plugins.RegisterDefaultPlugins()
 	wrong := false
 	for _, path := range os.Args[1:] {
@@ -34,7 +34,7 @@ func check(path string) string {
 	if err != nil {
 		return err.Error()
 	}
-	// An empty list of problems comes as an error that is not nil.
+	// An empty list of problems is returned as a non-nil error, whose message is empty.
 	if err := dashboard.NewDashboard().UnmarshalJSONStrict(content); err != nil {
 		return err.Error()
 	}

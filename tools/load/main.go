@@ -1,9 +1,9 @@
-// Command http-load keeps a number of clients putting values over HTTP/1.1, or getting one path, for a while and
-// says how many were answered, and how fast, as one line of JSON. Each client has one connection and one request
-// under way.
+// Command http-load is an HTTP/1.1 load generator. Its clients write values or repeat one request for a fixed
+// time, and it prints the number of successful responses and their latency as one line of JSON. Each client
+// has one connection and one request in flight.
 //
-// Requests are written and answers read by hand: net/http's client costs more than the servers that are
-// measured with it, on the same two cores.
+// It uses raw connections because net/http's client needs more CPU than the servers under test, which share
+// the same two cores.
 package main
 
 import (
@@ -46,7 +46,7 @@ type result struct {
 	Failures map[string]int `json:"failures"`
 }
 
-// One client's own record; they are joined at the end, so that clients share nothing while they run.
+// record holds one client's results. Records are merged at the end, so clients share no state while they run.
 type record struct {
 	latencies []time.Duration
 	failures  map[string]int
@@ -110,7 +110,7 @@ func client(o options, connection net.Conn, random *rand.Rand, end time.Time) re
 	value := strings.Repeat("v", o.size)
 	for time.Now().Before(end) {
 		start := time.Now()
-		// What hangs longer than any deadline of a server is a failure, not a long latency.
+		// A request that outlasts every server-side timeout counts as a failure, not as a high latency.
 		connection.SetDeadline(start.Add(30 * time.Second))
 		if _, err := io.WriteString(connection, request(o, random.Intn(o.keys), value)); err != nil {
 			found.failures[err.Error()]++
@@ -172,7 +172,7 @@ func joined(o options, records []record, took time.Duration) result {
 	}
 }
 
-// In seconds; 0 without any.
+// quantile returns a latency quantile in seconds, or 0 if there are no samples.
 func quantile(sorted []time.Duration, share float64) float64 {
 	if len(sorted) == 0 {
 		return 0

@@ -1,6 +1,8 @@
-// Command lua-health runs a health check as Argo CD does: a Lua script that gets an object and returns its status and
-// a message. It reads `{"script": ..., "objects": [...]}` from standard input and answers with a list of
-// `{"status": ..., "message": ...}`. The interpreter is that of Argo CD, which itself takes minutes to build.
+// Command lua-health runs a Lua health check the way Argo CD does. The script receives an object and returns
+// its status and a message.
+//
+// The command reads `{"script": ..., "objects": [...]}` from standard input and prints a list of `{"status":
+// ..., "message": ...}`. It uses the same interpreter as Argo CD, which itself takes minutes to build.
 package main
 
 import (
@@ -38,7 +40,7 @@ func main() {
 func health(script string, object any) (json.RawMessage, error) {
 	state := lua.NewState(lua.Options{SkipOpenLibs: true})
 	defer state.Close()
-	// What Argo CD gives to scripts of its users: no files, no processes.
+	// These are the libraries that Argo CD offers to user scripts. None can access files or processes.
 	for _, library := range []struct {
 		name string
 		open lua.LGFunction
@@ -60,7 +62,7 @@ func health(script string, object any) (json.RawMessage, error) {
 	return luajson.Encode(state.Get(-1))
 }
 
-// clock is what Argo CD leaves of the library "os".
+// clock loads the subset of the "os" library that Argo CD allows.
 func clock(state *lua.LState) int {
 	lua.OpenOs(state)
 	whole := state.CheckTable(-1)

@@ -1,6 +1,6 @@
 // Command porcupine checks whether a recorded history of a key-value store is linearizable, key by key.
 //
-// The search is github.com/anishathalye/porcupine's; this is the model and the file format around it.
+// The search comes from github.com/anishathalye/porcupine. This program adds the model and the file format.
 package main
 
 import (
@@ -25,7 +25,7 @@ const (
 	exitUndecided       = 3
 )
 
-// record is one line of a history. Times are nanoseconds of one clock.
+// record is one line of a history. All times are in nanoseconds, measured by the same clock.
 type record struct {
 	Client  int    `json:"client"`
 	Op      string `json:"op"`
@@ -33,13 +33,13 @@ type record struct {
 	Call    int64  `json:"call"`
 	Return  int64  `json:"return"`
 	Outcome string `json:"outcome"`
-	// Value is what put and cas write and what get found; null when get found nothing.
+	// Value is the value that put or cas wrote, or that get returned. It is null if get found no key.
 	Value *string `json:"value"`
-	// Expect is the revision that cas asks for; 0 asks for a key that isn't there.
+	// Expect is the revision that cas requires. 0 requires that the key does not exist.
 	Expect int64 `json:"expect"`
-	// Revision is the one at which a write took place, or of the value that get found (0: nothing).
+	// Revision is the revision of a write, or of the value that get returned (0 if it found no key).
 	Revision int64 `json:"revision"`
-	// Swapped says whether cas or delete changed anything.
+	// Swapped reports whether cas or delete changed the key.
 	Swapped bool `json:"swapped"`
 }
 
@@ -47,12 +47,13 @@ type record struct {
 type register struct {
 	present bool
 	value   string
-	// revision of the last change. When it was a write of unknown outcome, it is only known to be greater.
+	// revision is the revision of the last change. After a write with an unknown outcome, exact is false and
+	// the actual revision is only known to be greater.
 	revision int64
 	exact    bool
 }
 
-// step applies one operation; false when a single register could not have answered so.
+// step applies one operation. It returns false if a single register could not have produced that response.
 func step(state, input, _ any) (bool, any) {
 	now, did := state.(register), input.(record)
 	known := did.Outcome == "ok"
@@ -100,7 +101,7 @@ func step(state, input, _ any) (bool, any) {
 	panic("operation was checked by read")
 }
 
-// may says whether the last change can have had this revision.
+// may reports whether the last change could have had this revision.
 func (now register) may(revision int64) bool {
 	if now.exact {
 		return revision == now.revision
@@ -108,7 +109,7 @@ func (now register) may(revision int64) bool {
 	return revision > now.revision
 }
 
-// matches says whether a comparison with this revision can have held.
+// matches reports whether a comparison with this revision could have succeeded.
 func (now register) matches(expect int64) bool {
 	if expect == 0 {
 		return !now.present
@@ -116,7 +117,7 @@ func (now register) matches(expect int64) bool {
 	return now.present && now.may(expect)
 }
 
-// written is the register after a write. Revisions of a key only grow.
+// written returns the register after a write. A key's revision must always increase.
 func (now register) written(did record, known bool) (bool, any) {
 	if !known {
 		return true, register{present: true, value: *did.Value, revision: now.revision}
@@ -139,12 +140,13 @@ func read(input io.Reader) (map[string][]porcupine.Operation, error) {
 		if err := did.check(); err != nil {
 			return nil, fmt.Errorf("line %d: %w", number, err)
 		}
-		// What failed never took place; a read without an answer says nothing.
+		// A failed operation had no effect, and a read without a response provides no information.
 		if did.Outcome == "failed" || (did.Outcome == "unknown" && did.Op == "get") {
 			continue
 		}
 		if did.Outcome == "unknown" {
-			// It may take effect at any later time: an effect after everything else is none.
+			// The operation may take effect at any later time. Taking effect last is equivalent to having no
+			// effect.
 			did.Return = math.MaxInt64
 		}
 		byKey[did.Key] = append(byKey[did.Key], porcupine.Operation{

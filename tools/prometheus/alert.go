@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 )
 
-// One alerting rule and what it has seen so far.
+// alert is one alerting rule and the state of its instances.
 type alert struct {
 	name    string
 	expr    string
@@ -45,9 +45,11 @@ func alertsOf(groups []rulefmt.RuleGroup) ([]*alert, error) {
 	return found, nil
 }
 
-// An instance is pending from the first evaluation that finds it and fires once it was found for as long as
-// the rule says; an evaluation that misses it forgets it. That is written as the series ALERTS, and one that
-// ends is marked as stale, or queries would find it for five minutes more.
+// evaluate runs the rule once and records the result in the ALERTS series.
+//
+// An instance is pending from the first evaluation that returns it, and fires once it has been returned for
+// the rule's `for` duration. An evaluation that does not return it resets it. A series that ends is marked as
+// stale, because queries would otherwise return it for another five minutes.
 func (a *alert) evaluate(at time.Duration, ask question, kept *series) error {
 	found, err := ask(a.expr, at)
 	if err != nil {

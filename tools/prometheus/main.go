@@ -1,8 +1,10 @@
-// Command alerts does of `promtool test rules` what the tests of alerts need: it evaluates alerting rules over
-// made-up series, minute by minute, and compares PromQL expressions over them and over ALERTS with what is
-// expected. Its engine, its parsers and its checks of rules are Prometheus' own. promtool brings the clients
-// of four clouds, of Kubernetes and of a database, which take minutes to build, and decides in the tests that
-// may take long whether this program says the same.
+// Command alerts implements the subset of `promtool test rules` that the alert tests need. It evaluates
+// alerting rules over synthetic series, minute by minute, and compares PromQL queries over those series and
+// ALERTS with the expected results.
+//
+// The query engine, parsers and rule validation are Prometheus' own. promtool itself takes minutes to build
+// because it links the clients of four clouds, Kubernetes and a database. The long tests run promtool to
+// confirm that both programs agree.
 package main
 
 import (
@@ -21,7 +23,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// What promtool reads, without what nobody here writes: a field that is not known is refused.
+// document is the subset of promtool's test file format that the tests use. Unknown fields are rejected.
 type document struct {
 	RuleFiles          []string       `yaml:"rule_files"`
 	EvaluationInterval model.Duration `yaml:"evaluation_interval"`
@@ -177,7 +179,7 @@ func (e *expression) check(ask question) error {
 	return nil
 }
 
-// What an expression is at a time after the beginning.
+// question evaluates an expression at a time offset from the start of the test.
 type question func(expression string, at time.Duration) (promql.Vector, error)
 
 func questions(kept *series, interval time.Duration) question {
@@ -206,7 +208,7 @@ func questions(kept *series, interval time.Duration) question {
 		if err != nil {
 			return nil, err
 		}
-		// The engine takes a closed query's memory for the next one.
+		// Copy the result, because the engine reuses the memory of a closed query.
 		return append(promql.Vector(nil), found...), nil
 	}
 }

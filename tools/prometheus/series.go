@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunks"
 )
 
-// Series in memory, as the engine reads them.
+// series is an in-memory store of time series that the query engine can read.
 type series struct {
 	storage.MockQuerier
 	kept map[string]*storage.SeriesEntry
@@ -22,7 +22,7 @@ func newSeries() *series {
 	return &series{kept: map[string]*storage.SeriesEntry{}, all: map[string][]chunks.Sample{}}
 }
 
-// add appends a value; those of one series come in the order of their times.
+// add appends a sample. The samples of each series must be added in time order.
 func (s *series) add(metric labels.Labels, milliseconds int64, value float64) {
 	name := metric.String()
 	s.all[name] = append(s.all[name], sample{at: milliseconds, value: value})

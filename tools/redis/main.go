@@ -1,6 +1,6 @@
 // Command redis-server is the in-memory cache that Argo CD's processes share in the end-to-end tests.
 //
-// It speaks the Redis protocol through miniredis, so a machine needs no Redis of its own.
+// It implements the Redis protocol with miniredis, so the tests do not need Redis to be installed.
 package main
 
 import (
@@ -27,7 +27,8 @@ func main() {
 
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, os.Interrupt, syscall.SIGTERM)
-	// miniredis ages keys only when it is told to; without this a cached answer would live for ever.
+	// miniredis expires keys only when its clock is advanced. Without this, cached responses would never
+	// expire.
 	second := time.NewTicker(time.Second)
 	defer second.Stop()
 	for {

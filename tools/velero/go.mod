@@ -197,8 +197,8 @@ require (
 	sigs.k8s.io/yaml v1.4.0 // indirect
 )
 
-// Velero's own fork, as its go.mod has it.
+// Use Velero's fork, as Velero's go.mod does.
 replace github.com/kopia/kopia => github.com/project-velero/kopia v0.0.0-20251230033609-d946b1e75197
 
-// Velero names a version that its other modules of Kubernetes don't fit.
+// Velero requires a version that is incompatible with its other Kubernetes modules.
 replace k8s.io/cli-runtime => k8s.io/cli-runtime v0.33.13
