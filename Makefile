@@ -1,4 +1,4 @@
-# Everything a user types. `make help` lists the targets; each works on a fresh clone.
+# The entry point for all development tasks. `make help` lists the targets. Each works on a fresh clone.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Asks the program of this pod whether it is ready, and says what is wrong where it isn't.
-# Exits with 0 if it is ready, else with 1.
+# Queries the readiness endpoint of this pod's process, and prints the reason if it is not ready. Exits with 0
+# if it is ready, otherwise with 1.
 set -u
 url=${NOVACRON_HEALTH_URL:-}
 if [ -z "$url" ]; then

@@ -54,12 +54,12 @@ jobs:
           skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
           for tag in $(git -c versionsort.suffix=- tag --list 'v*' --sort=-version:refname); do
             image=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/novacron/consensus:${tag#v}
-            if told=$(skopeo inspect --raw "docker://$image" 2>&1); then
+            if output=$(skopeo inspect --raw "docker://$image" 2>&1); then
               echo "image=$image" >>"$GITHUB_OUTPUT"
               break
             fi
             # A release that failed before publishing has a tag but no image.
-            grep --extended-regexp '(manifest|name) unknown' <<<"$told" || { echo "$told"; exit 1; }
+            grep --extended-regexp '(manifest|name) unknown' <<<"$output" || { echo "$output"; exit 1; }
           done
       # The consensus image contains every package that the other images contain, so one scan covers all.
       - if: steps.newest.outputs.image != ''

@@ -1,23 +1,23 @@
 #!/bin/bash
-# Makes the archives beside this script with the released programs themselves. Run it in a checkout of the
-# release, in a neutral folder, since the data names it: README.md beside has the commands.
+# Creates the archives in this directory with the released programs. Run it in a checkout of the release. Use
+# a neutral path, because the data contains it: see README.md for the commands.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 PATH="$PWD/.venv/bin:$PWD/.novacron/bin:$PATH"
 host=127.0.73.1
 rm -rf lab && mkdir -p lab/{dwcp,received,sent,tree/.novacron}
 
-keep() { # NAME FOLDER FILE...: what lies in FOLDER, without anything of the machine's, as NAME.tar.xz
+keep() { # NAME DIRECTORY FILE...: archive the files as NAME.tar.xz, without local timestamps or owners
   tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --sparse -C "$2" -cf - "${@:3}" |
     xz -9e > "$here/$1.tar.xz"
 }
 
-# `dwcp` itself, for others to speak with.
+# The released `dwcp`, which the tests run as a peer.
 find charts_py/__init__.py charts_py/contract dwcp_runtime/{__init__.py,cli,encoding,process,transport} \
   -name '*.py' ! -name '*_test.py' ! -name '*_for_tests.py' ! -name conftest.py -exec cp --parents -t lab/dwcp {} +
 keep dwcp lab dwcp
 
-# A receiver's folder: one image whole, with the index of its pages, and one half-arrived.
+# A receiver's directory: one complete disk image with its page index, and one partial transfer.
 python - <<'PYTHON'
 from pathlib import Path
 
@@ -28,7 +28,7 @@ PYTHON
 dwcp receive lab/received --insecure --listen $host &
 dwcp send lab/sent/whole.img $host/vm42/whole.img --insecure
 kill $! && wait $!
-# The index holds the time of its image; the next receiver makes it anew.
+# The index records the image's modification time. The next receiver rebuilds it with this fixed time.
 touch -d 2000-01-01T00:00:00Z lab/received/vm42/whole.img
 dwcp receive lab/received --insecure --listen $host &
 sleep 2
@@ -37,7 +37,7 @@ kill $! && wait $!
 ls lab/received/.dwcp/incoming/*.part
 keep transfers lab received sent
 
-# A member of a consensus group with a key, a verified snapshot, and the grant that founded the group.
+# A consensus member with one key, a verified snapshot, and the grant that bootstrapped the cluster.
 dwcp-runtime consensus --insecure --name lab-0 --peers 'lab-{i}=127.0.73.{i+1}' \
   --data lab/member --founding-grant lab/grant &
 until curl -sf -X PUT --data-binary node-7 $host:9090/v1/keys/vm/42/owner; do sleep 1; done
@@ -46,7 +46,7 @@ python "$here/public.py" $host > "$here/public/$(git rev-parse --short=7 HEAD).j
 kill $! && wait $!
 keep consensus lab member grant
 
-# The fleet files, and the tree that was published for them with its lists of own files.
+# The fleet files, and the manifests generated from them with their lists of owned files.
 cp -r fleet schemas lab/tree
 ln -s "$PWD/.novacron/bin" lab/tree/.novacron/bin
 novacron synth --root lab/tree

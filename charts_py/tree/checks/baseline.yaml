@@ -1,4 +1,4 @@
-# The smallest cluster in which every rule has something to look at and nothing to say.
+# Test fixture: a minimal set of manifests that exercises every validation rule and produces no findings.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -1,4 +1,5 @@
-# cert-manager: Certificates and Issuers are Ready. No Secret is made, because no container runs that would need it.
+# Simulates cert-manager: Certificates and Issuers become Ready. No Secret is created, because no container
+# runs that would need it.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata:

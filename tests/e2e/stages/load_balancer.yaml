@@ -1,4 +1,4 @@
-# The cloud's controller: every Service that asks for a load balancer has an address, from the documentation range.
+# Simulates the cloud controller: every LoadBalancer Service gets an address from the documentation range.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata:

@@ -1,4 +1,4 @@
-# A node that has just been created becomes Ready. Capacity is what the test gave it.
+# A new node becomes Ready. It keeps the capacity that the test specified.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata:

@@ -1,4 +1,4 @@
-# Our own operator: what it looks after is Ready, in its newest form.
+# Simulates the NovaCron operator: its custom resources become Ready at their current generation.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata:

@@ -1,4 +1,4 @@
-# A scheduled pod becomes Ready at once. Its containers do not run; that is what is played.
+# Simulates the kubelet: a scheduled pod becomes Ready immediately, but its containers do not run.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata:

@@ -1,4 +1,4 @@
-# The CSI provisioner: a volume for each claim. Binding the two is left to the real controller.
+# Simulates the CSI provisioner: each PVC gets a volume. The real controller binds the two.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata:
