@@ -147,7 +147,7 @@ e2e-pods: $(ENV) ## Test a Git push through to running pods, as root (KUBECONFIG
 ifdef KUBECONFIG
 	$(BIN)/python tools/build.py delivery
 else
-	$(BIN)/python -m tests.pods.needs
+	$(BIN)/python -m tests.pods.prerequisites
 	$(BIN)/python tools/build.py pods kube-router
 	$(BIN)/python -m images build
 endif
@@ -165,7 +165,7 @@ e2e-upgrade: $(ENV) ## Upgrade a running region from an earlier release, as root
 
 .PHONY: lab
 lab: $(ENV) ## Run a local region until Ctrl-C, as root
-	$(BIN)/python -m tests.pods.needs
+	$(BIN)/python -m tests.pods.prerequisites
 	$(BIN)/python tools/official.py pods
 	$(BIN)/python tools/build.py pods
 	$(BIN)/python -m images build
@@ -174,7 +174,7 @@ lab: $(ENV) ## Run a local region until Ctrl-C, as root
 .PHONY: pictures
 pictures: $(ENV) picture-comment ## Regenerate the screenshots in docs/pictures (needs Chromium)
 	$(BIN)/python tools/build.py consensus
-	$(BIN)/python -m tests.page.pictures
+	$(BIN)/python -m tests.web_ui.screenshots
 
 .PHONY: picture-comment
 picture-comment: $(ENV) ## Regenerate only the screenshot of a pull-request comment (needs Chromium)

@@ -12,7 +12,7 @@ from typing import Final
 
 from bench.measure import MeasureError
 from bench.table import spread
-from tests.e2e.machine import BINARIES
+from tests.harness.toolchain import BINARIES
 
 MOST_CONNECTIONS: Final = 16
 """Of etcd's client: more clients share them, as etcd's own figures do it."""

@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from tests.e2e.kubectl import CommandError as KubectlError
-from tests.e2e.machine import MissingToolError
-from tests.e2e.processes import ProcessDiedError
+from tests.harness.processes import ProcessDiedError
+from tests.harness.toolchain import MissingToolError
 
 Found = TypeVar("Found")
 

@@ -15,23 +15,23 @@ from charts_py.contract.access.ports import HEALTH_PATHS
 from charts_py.contract.processes import commands
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.version import VERSION, commit_record
-from charts_py.tree.whole_file import replace_file
+from charts_py.tree.atomic_write import replace_file
 from images import (
     architecture,
     archive,
     bill_of_materials,
     debian_archive,
     debian_mirror,
+    exclusions,
     file_tree,
-    left_out,
     python_files,
 )
 from images.architecture import Architecture
 from images.bill_of_materials import Part
 from images.command import output
 from images.debian_mirror import Mirror
+from images.exclusions import trimmed
 from images.file_tree import Entry, Layer, Tree
-from images.left_out import trimmed
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -229,11 +229,11 @@ def _health_check() -> dict[str, Entry]:
 
 
 def _check_libraries(tree: Tree) -> None:
-    if missing := [f"{path} needs {library}" for path, library in left_out.missing(tree)]:
+    if missing := [f"{path} needs {library}" for path, library in exclusions.missing(tree)]:
         raise UserError(
             (
                 "some programs in the image are missing libraries. Add the packages in "
-                "images/debian_mirror.py, or exclude the programs in images/left_out.py:\n"
+                "images/debian_mirror.py, or exclude the programs in images/exclusions.py:\n"
             )
             + "\n".join(missing)
         )

@@ -12,8 +12,8 @@ from charts_py.contract.processes.commands import USER_ID
 from charts_py.contract.program.user_error import UserError
 from images import file_tree
 from images.architecture import PYTHON
+from images.exclusions import left_out
 from images.file_tree import Entry, Tree
-from images.left_out import left_out
 
 _MAGIC = b"!<arch>\n"
 _HEADER = 60

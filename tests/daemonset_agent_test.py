@@ -20,10 +20,10 @@ import yaml
 from charts_py.contract import names
 from charts_py.contract.access import ports
 from charts_py.contract.access.certificates import agent_name
-from charts_py.contract.processes import agent_memory, commands, lifetimes
+from charts_py.contract.processes import agent_memory, commands, shutdown_timing
 from charts_py.contract.schema.load import load
 from charts_py.contract.settings.dwcp import AgentConfig
-from dwcp_runtime.cli import runtime_exit_codes
+from dwcp_runtime.cli.roles import runtime_exit_codes
 from dwcp_runtime.encoding.pages import PAGE
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
 from tests import worker
@@ -213,7 +213,7 @@ def test_the_agent_has_drained_before_the_kubelet_kills_it(region: str):
     (container,) = pod(region)["containers"]
     sleep = container["lifecycle"]["preStop"]["sleep"]["seconds"]
     assert "--grace" not in container["args"]
-    assert sleep + lifetimes.AGENT_DRAIN_SECONDS < pod(region)["terminationGracePeriodSeconds"]
+    assert sleep + shutdown_timing.AGENT_DRAIN_SECONDS < pod(region)["terminationGracePeriodSeconds"]
 
 
 def test_the_contract_counts_memory_in_the_agents_own_units():

@@ -5,10 +5,10 @@ import shutil
 
 import pytest
 
+from tests.in_process_cli import ended, novacron
 from tests.repository import Repository, git
 from tests.review.mutations import SHOP
 from tests.review.pull_requests import commit, open_pull_request, production
-from tests.synth_inside import ended, novacron
 
 FLEET = "fleet/lab.yaml"
 WEB = "fleet/manifests/lab/web.yaml"

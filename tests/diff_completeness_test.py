@@ -6,14 +6,14 @@ import random
 import pytest
 import yaml
 
-from charts_py.review import text
-from charts_py.review.comment import markdown
+from charts_py.review import report_formats
 from charts_py.review.console import lines
 from charts_py.review.git_tree import ChangedFile, WorkingTree
+from charts_py.review.github_comment import markdown
+from charts_py.review.model import Effect, Report
 from charts_py.review.redact import redacted
 from charts_py.review.review import other_files, verdicts
-from charts_py.review.reviewed import Effect, Report
-from charts_py.review.unified import object_diff
+from charts_py.review.unified_diff import object_diff
 from charts_py.tree.canonical import to_yaml
 from tests.repository import ROOT
 from tests.review.mutations import MUTATIONS, mutated, patched, shop
@@ -70,7 +70,7 @@ def check(manifests, kinds, seed):
         checked += 1
         where = f"{old['kind']} {old['metadata']['name']}: {paths}"
         result = report(old, new)
-        (verdict,) = json.loads(json.dumps(text.data(result)))["verdicts"]
+        (verdict,) = json.loads(json.dumps(report_formats.data(result)))["verdicts"]
         old, new = redacted(old, new)
         assert exact(patched(old, verdict["changes"])) == exact(new), where
         before, after = ([line.text for line in object_diff(None, side)] for side in (old, new))

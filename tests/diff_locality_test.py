@@ -3,8 +3,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.in_process_cli import ended
 from tests.repository import Repository, differing
-from tests.synth_inside import ended
 
 NEW_REGION = """
   - name: sa-east-1

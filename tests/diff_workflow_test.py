@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from charts_py.review.comment import HEADING
+from charts_py.review.github_comment import HEADING
+from tests.in_process_cli import ended
 from tests.repository import ROOT, Repository, git, ran
 from tests.review.pull_requests import commit
-from tests.synth_inside import ended
 
 URL = "https://github.example/fleet/actions/runs/1"
 

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from charts_py.contract.repository import TOOLS
-from charts_py.resources.prerequisites.policy_trial import GUEST, HOST, NAMESPACE, OPTION
+from charts_py.resources.prerequisites.network_policy_probe import GUEST, HOST, NAMESPACE, OPTION
 from charts_py.resources.prerequisites.prerequisites import CILIUM, VERSION
 from tests.repository import ROOT, Repository
 

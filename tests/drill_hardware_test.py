@@ -14,12 +14,12 @@ from pathlib import Path
 
 import pytest
 
-from dwcp_runtime.machines.recover.trial import LocalCopy, command_line
-from dwcp_runtime.machines.start.hardware import Wishes
-from dwcp_runtime.machines.start.kubevirt_hardware import hardware
-from dwcp_runtime.machines.start.sources_test import here_document, many_disks, source
-from dwcp_runtime.machines.start.start import _READERS, Place, recipe
-from tests.e2e.processes import Supervisor
+from dwcp_runtime.vms.hardware import Wishes
+from dwcp_runtime.vms.recover.sandbox_boot import LocalCopy, command_line
+from dwcp_runtime.vms.start.cross_hypervisor_test import here_document, many_disks, source
+from dwcp_runtime.vms.start.kubevirt_hardware import hardware
+from dwcp_runtime.vms.start.targets import _READERS, Place, recipe
+from tests.harness.processes import Supervisor
 from tests.vm.libvirt import Libvirt
 
 pytestmark = [

@@ -11,8 +11,8 @@ import yaml
 from charts_py.commands import exit_codes
 from tests.e2e.control_plane import ControlPlane, start_control_plane, start_etcd
 from tests.e2e.kubectl import run
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Supervisor
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import BINARIES
 from tests.repository import Repository, ran
 
 NEEDED = ("kube-apiserver", "etcd", "kubectl")

@@ -18,7 +18,7 @@ from charts_py.contract.settings.environment import Environment
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.contract.waves import Wave
 from charts_py.fleet.read import read_fleet
-from charts_py.resources import federation, parts
+from charts_py.resources import federation, region_layers
 from charts_py.resources.argocd import argocd
 from charts_py.resources.prerequisites.externals import externals
 from charts_py.tree.checks import registry
@@ -185,7 +185,7 @@ def made(region: Region) -> dict[str, list[Manifest]]:
     """All objects of a region, by part."""
     return {
         part: [manifest for held in components.values() for manifest in held]
-        for part, components in parts.manifests(region).items()
+        for part, components in region_layers.manifests(region).items()
     }
 
 

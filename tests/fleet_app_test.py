@@ -14,8 +14,8 @@ import yaml
 from charts_py.charts import workloads
 from charts_py.synth import determinism
 from charts_py.synth.user_app import user_app
+from tests.in_process_cli import ended, novacron
 from tests.repository import ROOT, Repository, differing, git, printed, write_program
-from tests.synth_inside import ended, novacron
 
 EXAMPLE = ROOT / "examples" / "fleet_app"
 REGION = "generated/lab/lab-1"

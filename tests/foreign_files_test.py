@@ -14,13 +14,13 @@ from itertools import count
 
 import pytest
 
-from dwcp_runtime.cli import drill
 from dwcp_runtime.cli.dwcp import main
-from dwcp_runtime.machines.move.scripts import TargetScripts, protection
-from dwcp_runtime.machines.recovery_points.record import StateFile
-from dwcp_runtime.machines.start.hardware import Wishes
-from dwcp_runtime.machines.start.start import Place, recipe
-from dwcp_runtime.machines.start.start_test import KUBEVIRT, PROXMOX, copy
+from dwcp_runtime.cli.vms import drill
+from dwcp_runtime.vms.hardware import Wishes
+from dwcp_runtime.vms.move.scripts import TargetScripts, protection
+from dwcp_runtime.vms.recovery_points.record import StateFile
+from dwcp_runtime.vms.start.targets import Place, recipe
+from dwcp_runtime.vms.start.targets_test import KUBEVIRT, PROXMOX, copy
 from tests.fakes.point_store import PointStore
 from tests.fakes.target_host import TargetHost, install_programs
 

@@ -6,8 +6,8 @@ import pytest
 
 from charts_py.contract.version import VERSION
 from charts_py.tree.generator_version import VERSION_FILE
+from tests.in_process_cli import ended, novacron
 from tests.repository import Repository, differing, ran
-from tests.synth_inside import ended, novacron
 
 
 @pytest.fixture

@@ -30,9 +30,9 @@ from charts_py.contract.settings.dwcp import AgentConfig
 from dwcp_runtime.consensus.conftest import LAB_METRICS_PORT
 from tests import worker
 from tests.daemonset_agent_test import AGENT, STORE, Container, config, issue
-from tests.e2e.processes import Supervisor
-from tests.e2e.wait import listens, until
 from tests.fakes.certified_lab import CertifiedLab
+from tests.harness.processes import Supervisor
+from tests.harness.wait import listens, until
 from tests.repository import ROOT, ran
 
 REGION: Final = "production/us-east-1"

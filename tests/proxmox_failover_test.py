@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from dwcp_runtime.machines.recovery_points.definition import starts_of
-from dwcp_runtime.machines.recovery_points.proxmox_config import identity
+from dwcp_runtime.vms.recovery_points.proxmox_config import identity
+from dwcp_runtime.vms.recovery_points.vm_config import starts_of
 from tests.fakes.hypervisor_tools import read_config
 from tests.fakes.target_host import TargetHost, install_programs
 from tests.foreign_files_test import recovery_point, start_script

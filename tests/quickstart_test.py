@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.page_example import every_example, with_novacron
+from tests.doc_examples import every_example, with_novacron
 from tests.repository import GIT, printed
 
 

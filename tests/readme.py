@@ -17,7 +17,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.page_example import Example, every_example
+from tests.doc_examples import Example, every_example
 from tests.repository import GIT, ROOT, clone, git
 
 NOT_TYPED = "make lab"

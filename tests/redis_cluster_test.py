@@ -11,10 +11,10 @@ from charts_py.contract import names
 from charts_py.contract.access import certificates, ports
 from charts_py.contract.settings.databases import Redis
 from charts_py.resources import redis
-from dwcp_runtime.operator import issue
+from dwcp_runtime.operator import certificate_issuer
 from tests import worker
-from tests.e2e.processes import Process, Supervisor
-from tests.e2e.wait import until
+from tests.harness.processes import Process, Supervisor
+from tests.harness.wait import until
 from tests.lab import lab
 from tests.repository import printed, ran
 
@@ -54,7 +54,7 @@ class Cluster:
 
     servers: dict[str, Process]
     tls: Path
-    authority: issue.Pair
+    authority: certificate_issuer.Pair
 
     def ask(self, host: str, *command: str) -> str:
         """What a server answers, as its own redis-cli tells it."""
@@ -75,7 +75,7 @@ class Cluster:
 def cluster(tmp_path: Path) -> Iterator[Cluster]:
     tls = tmp_path / "tls"
     tls.mkdir()
-    authority = issue.authority("lab", "lab-1", time.time())
+    authority = certificate_issuer.authority("lab", "lab-1", time.time())
     renew(tls, authority)
     (tls / "ca.crt").write_bytes(authority.certificate)
     (tls / redis.CONFIGURATION_FILE).write_text(redis.configuration(Redis()))
@@ -92,9 +92,9 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
         yield Cluster(servers=servers, tls=tls, authority=authority)
 
 
-def renew(tls: Path, authority: issue.Pair) -> None:
+def renew(tls: Path, authority: certificate_issuer.Pair) -> None:
     wanted = certificates.request_of(REGION, names.REDIS).dns_names
-    made = issue.certificate(authority, wanted, time.time())
+    made = certificate_issuer.certificate(authority, wanted, time.time())
     (tls / "tls.crt").write_bytes(made.certificate)
     (tls / "tls.key").write_bytes(made.key)
 

@@ -9,12 +9,12 @@ import pytest
 from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.settings.platform import Access, Backup, Bucket, Monitoring
 from charts_py.resources.access import access
-from charts_py.resources.monitoring import first_look
+from charts_py.resources.monitoring import triage_command
 from charts_py.resources.monitoring.alert import Alert
 from charts_py.resources.monitoring.alerts import ALERTS
+from tests.doc_commands import Right, typed
 from tests.lab import lab
 from tests.repository import ROOT
-from tests.typed_commands import Right, typed
 
 FOLDER = ROOT / "docs" / "runbooks"
 OPERATORS = "operators"
@@ -72,11 +72,11 @@ def problems(page: str) -> Iterator[str]:
     known = {
         "CLUSTER",
         "RANDOM",
-        *first_look.variables(commands[0].text),
+        *triage_command.variables(commands[0].text),
         *re.findall(r"^ *(\w+)=", page, re.M),
     }
     for command in commands:
-        if unknown := set(first_look.variables(command.text)) - known:
+        if unknown := set(triage_command.variables(command.text)) - known:
             yield f"`{command.text}`: nobody has set {', '.join(sorted(unknown))}"
         if command.words[1:2] != ("config",) and command.context != "$CLUSTER":
             yield f"`{command.text}` doesn't say in which cluster: --context $CLUSTER"

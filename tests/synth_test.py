@@ -6,8 +6,8 @@ import signal
 import pytest
 
 from charts_py.tree.run_lock import run_lock
+from tests.in_process_cli import ended, novacron
 from tests.repository import ROOT, Repository, differing
-from tests.synth_inside import ended, novacron
 
 
 @pytest.fixture

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from charts_py.resources.parts import PARTS
+from charts_py.resources.region_layers import PARTS
+from tests.in_process_cli import ended
 from tests.repository import ROOT, Repository
-from tests.synth_inside import ended
 
 ROWS = re.findall(
     r"^\| ([^|]+) \| (`[^|]+`) \| `([^`]+)` \|$",

@@ -6,7 +6,7 @@ from typing import NamedTuple
 import pytest
 
 from dwcp_runtime.consensus.decisions.timing import for_round_trip
-from tests.e2e.machine import BINARIES
+from tests.harness.toolchain import BINARIES
 
 HERE = Path(__file__).resolve().parent
 TOOL = BINARIES / "elections"

@@ -15,10 +15,10 @@ from charts_py.contract.settings.workloads import Agent, AgentVolume, Api, Conse
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.check import FleetSource, check
 from charts_py.fleet.yaml_reader import read_yaml
-from charts_py.resources.parts import manifests
 from charts_py.resources.prerequisites.add_ons import ADD_ONS, PROVIDER, YOU
-from charts_py.resources.prerequisites.policy_trial import NAMESPACE, OPTION
+from charts_py.resources.prerequisites.network_policy_probe import NAMESPACE, OPTION
 from charts_py.resources.prerequisites.prerequisites import CILIUM_MODE, brought_by_others
+from charts_py.resources.region_layers import manifests
 from charts_py.starter.files import starting_files
 from charts_py.tree.schemas.releases import read_lock
 

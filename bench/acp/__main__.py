@@ -18,15 +18,15 @@ from typing import Final
 
 from bench.acp import puts, services, timing
 from bench.acp.puts import KEYS, VALUE_BYTES
-from bench.command import Benchmark, count
-from bench.dwcp import line
+from bench.cli import Benchmark, count
+from bench.dwcp import wan_link
 from bench.load import MOST_CONNECTIONS
-from bench.machine import Start, versions
 from bench.measure import run_command
+from bench.system_info import Start, versions
 from bench.verdict import Section
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
-from tests.e2e.machine import BINARIES, CHECKOUT, look
-from tests.e2e.processes import Supervisor
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import BINARIES, CHECKOUT, look
 
 KEPT: Final = CHECKOUT / ".novacron" / "bench" / "acp"
 PARTS: Final = {"puts": puts.TITLE, "services": services.TITLE, "timing": timing.TITLE}
@@ -37,13 +37,13 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
     look("bench-acp")
     chosen = options.part or PARTS
     lines = options.rtt if options.rtt is not None else puts.LINES_MS
-    wan = line.emulator(options.wan) if "puts" in chosen and any(lines) else ""
+    wan = wan_link.emulator(options.wan) if "puts" in chosen and any(lines) else ""
     KEPT.mkdir(parents=True, exist_ok=True)
     with Supervisor() as supervisor, tempfile.TemporaryDirectory(prefix="run-", dir=KEPT) as made:
         folder = Path(made)
         ways: dict[str, tuple[str, Callable[[], Iterator[Section]]]] = {
             "puts": (
-                line.called(wan) if wan else "",
+                wan_link.called(wan) if wan else "",
                 partial(puts.measure, supervisor, folder, wan, options),
             ),
             "services": ("", partial(services.measure, supervisor, folder, options)),

@@ -10,16 +10,16 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from bench import load
-from bench.acp import group
-from bench.acp.group import Group
-from bench.dwcp import line
-from bench.dwcp.line import LOOPBACK, Profile
+from bench.acp import etcd_cluster
+from bench.acp.etcd_cluster import Group
+from bench.dwcp import wan_link
+from bench.dwcp.wan_link import LOOPBACK, Profile
 from bench.load import Load, median
 from bench.measure import guarded, say
 from bench.table import markdown
 from bench.verdict import Section, Verdict
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
-from tests.e2e.processes import Supervisor
+from tests.harness.processes import Supervisor
 
 TITLE: Final = "Puts"
 CLIENTS: Final = (1, 16, 64, 256)
@@ -69,7 +69,7 @@ def measure(supervisor: Supervisor, folder: Path, wan: str, options: argparse.Na
         with (
             guarded(name, problems),
             _opened(rtt_ms, wan) as opened,
-            group.running(supervisor, folder / "puts", opened, size=size, rtt_ms=rtt_ms) as running,
+            etcd_cluster.running(supervisor, folder / "puts", opened, size=size, rtt_ms=rtt_ms) as running,
         ):
             for clients in options.clients or CLIENTS:
                 with guarded(f"{name}, {clients} clients", problems):
@@ -111,11 +111,11 @@ def _loads(running: Group, clients: int, options: argparse.Namespace) -> Sequenc
 
 
 @contextlib.contextmanager
-def _opened(rtt_ms: float, wan: str) -> Iterator[line.Line]:
+def _opened(rtt_ms: float, wan: str) -> Iterator[wan_link.Line]:
     if not rtt_ms:
         yield LOOPBACK
         return
-    with line.opened(Profile(RATE_MBIT, rtt_ms, 0), wan) as opened:
+    with wan_link.opened(Profile(RATE_MBIT, rtt_ms, 0), wan) as opened:
         yield opened
 
 

@@ -12,19 +12,19 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from bench import load
-from bench.acp import group
+from bench.acp import etcd_cluster
 from bench.acp.puts import KEY_WORDS, VALUE_BYTES
-from bench.dwcp.line import LOOPBACK
+from bench.dwcp.wan_link import LOOPBACK
 from bench.load import Load, median
 from bench.measure import guarded, say
 from bench.table import markdown
 from bench.verdict import Section, Verdict
 from charts_py.contract.access import http_paths
-from dwcp_runtime.consensus.api import key_text
+from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus.etcd import lease_ids
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.formats.messages import put_op
-from tests.e2e.processes import Supervisor
+from tests.harness.processes import Supervisor
 
 TITLE: Final = "Leases, transactions, bulk reads"
 LEASES: Final = 10_000
@@ -58,7 +58,7 @@ class Service(NamedTuple):
 def _services(lease: str) -> Sequence[Service]:
     renewal, transaction = f"{http_paths.CONSENSUS_LEASES}/{lease}", http_paths.CONSENSUS_TRANSACTIONS
     listing = f"{http_paths.CONSENSUS_KEYS}?values=1&prefix={_PREFIX.decode()}"
-    keys = [key.decode() for key in key_text.below(_PREFIX)]
+    keys = [key.decode() for key in key_encoding.below(_PREFIX)]
     return (
         Service(f"renewals of a lease, {LEASES:,} held", 16, "PUT", renewal, "", ["lease-keepalive"]),
         Service(
@@ -86,7 +86,7 @@ def measure(supervisor: Supervisor, folder: Path, options: argparse.Namespace) -
     problems: list[str] = []
     with (
         guarded("leases, transactions, bulk reads", problems),
-        group.running(supervisor, folder / "services", LOOPBACK, size=3) as running,
+        etcd_cluster.running(supervisor, folder / "services", LOOPBACK, size=3) as running,
     ):
         for service in _services(asyncio.run(_fill(running.leader.client))):
             ours: list[Load] = []
@@ -134,12 +134,12 @@ async def _fill(address: str) -> str:
     async with EtcdClient(f"http://{address}") as etcd:
         for begin in range(0, LISTED, _AT_ONCE):
             keys = [_PREFIX + b"%06d" % number for number in range(begin, begin + _AT_ONCE)]
-            await etcd.txn([], [put_op(key_text.stored(key), value) for key in keys])
+            await etcd.txn([], [put_op(key_encoding.stored(key), value) for key in keys])
         for _ in range(0, LEASES, _AT_ONCE):
             given = await asyncio.gather(
                 *(etcd.grant_lease(3600, lease=lease_ids.clients_lease()) for _ in range(_AT_ONCE))
             )
-            keys = [key_text.stored(b"held/%x" % each.id) for each in given]
+            keys = [key_encoding.stored(b"held/%x" % each.id) for each in given]
             puts = [put_op(key, b"", lease=each.id) for key, each in zip(keys, given, strict=True)]
             await etcd.txn([], puts)
     return lease_ids.as_text(given[0].id)

@@ -26,10 +26,10 @@ from dwcp_runtime.consensus.decisions.peer_map import ordinal_of
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.observe import agent_report
 from dwcp_runtime.consensus_client.status import GroupStatus, TimingStatus
-from tests.acp.group import Group
+from tests.acp.cluster import Group
 from tests.acp.network import Network
 from tests.acp.store import Api, Etcd
-from tests.e2e.processes import Supervisor
+from tests.harness.processes import Supervisor
 
 MEMBERS: Final = 3
 FAR: Final = MEMBERS - 1

@@ -12,15 +12,15 @@ from importlib import metadata
 from typing import Final
 
 from bench import load
-from bench.api.page import Cell, page
-from bench.command import Benchmark, count
+from bench.api.report import Cell, page
+from bench.cli import Benchmark, count
 from bench.load import Load
-from bench.machine import Start, environment, versions
 from bench.measure import in_turns, run_command, say
+from bench.system_info import Start, environment, versions
 from charts_py.contract.access import http_paths
-from tests.e2e.machine import look
-from tests.e2e.processes import RUNTIME, Supervisor
-from tests.e2e.wait import answers
+from tests.harness.processes import RUNTIME, Supervisor
+from tests.harness.toolchain import look
+from tests.harness.wait import answers
 
 CLIENTS: Final = (1, 16, 64, 256)
 AGENT, API, METRICS, BARE, NOBODY = (f"127.0.0.1:{port}" for port in (9601, 9680, 9681, 9682, 9690))
@@ -69,7 +69,7 @@ def _serve(supervisor: Supervisor) -> str:
     request = urllib.request.Request(region, headers={"Authorization": f"Bearer {token}"})
     with urllib.request.urlopen(request, timeout=10) as answer:
         body.write_bytes(answer.read())
-    bare = supervisor.start_runtime("bare", BARE.rpartition(":")[2], body, module="bench.api.bare")
+    bare = supervisor.start_runtime("bare", BARE.rpartition(":")[2], body, module="bench.api.bare_handler")
     supervisor.ready(bare, lambda: answers(f"http://{BARE}{http_paths.API_REGION}"))
     return token
 

@@ -15,14 +15,14 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from bench.command import Benchmark
-from bench.dwcp import line, page, parts, raw, second_version
-from bench.dwcp.line import MATRIX
-from bench.dwcp.place import TMPFS, Place, memory_folder, write_certificates, write_ssh
-from bench.machine import Start
+from bench.cli import Benchmark
+from bench.dwcp import delta_transfer, raw_throughput, report, wan_link, workloads
+from bench.dwcp.wan_link import MATRIX
+from bench.dwcp.workspace import TMPFS, Place, memory_folder, write_certificates, write_ssh
 from bench.measure import guarded, say
+from bench.system_info import Start
 from bench.verdict import Section
-from tests.e2e.machine import CHECKOUT
+from tests.harness.toolchain import CHECKOUT
 
 KEPT: Final = CHECKOUT / ".novacron" / "bench" / "dwcp"
 
@@ -45,16 +45,16 @@ class Part(NamedTuple):
 
 
 PARTS: Final = {
-    "raw": Part(f"{len(MATRIX)} of {len(MATRIX)} lines", raw.over_lines, over_lines=True),
-    "image": Part("second versions of an image", second_version.second_versions, over_lines=True),
-    "qcow2": Part("a qcow2 image", parts.qcow2, over_lines=True),
-    "loopback": Part("loopback", parts.loopback, over_lines=False),
-    "folder": Part("a folder", parts.folder, over_lines=False),
-    "many": Part("many small files", parts.many, over_lines=False),
-    "nightly": Part("a nightly job", parts.nightly, over_lines=False),
-    "encoder": Part("the choice of levels", parts.encoder, over_lines=True),
-    "memory": Part("memory", parts.memory, over_lines=False),
-    "balancer": Part("a balancer", parts.balancer, over_lines=True),
+    "raw": Part(f"{len(MATRIX)} of {len(MATRIX)} lines", raw_throughput.over_lines, over_lines=True),
+    "image": Part("second versions of an image", delta_transfer.second_versions, over_lines=True),
+    "qcow2": Part("a qcow2 image", workloads.qcow2, over_lines=True),
+    "loopback": Part("loopback", workloads.loopback, over_lines=False),
+    "folder": Part("a folder", workloads.folder, over_lines=False),
+    "many": Part("many small files", workloads.many, over_lines=False),
+    "nightly": Part("a nightly job", workloads.nightly, over_lines=False),
+    "encoder": Part("the choice of levels", workloads.encoder, over_lines=True),
+    "memory": Part("memory", workloads.memory, over_lines=False),
+    "balancer": Part("a balancer", workloads.balancer, over_lines=True),
 }
 """In the order of the page."""
 
@@ -65,7 +65,7 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
         return
     # The lines take the time that the others leave.
     chosen = sorted(options.part or PARTS, key=lambda part: part == "raw")
-    wan = line.emulator(options.wan) if any(PARTS[part].over_lines for part in chosen) else ""
+    wan = wan_link.emulator(options.wan) if any(PARTS[part].over_lines for part in chosen) else ""
     # As an installer does: a checkout where Python may not keep what it compiled would do it at every start.
     for package in OURS:
         compileall.compile_dir(CHECKOUT / package, quiet=1)
@@ -77,8 +77,8 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
 
         def text() -> str:
             in_order = {name: found[name] for name in PARTS if name in found}
-            return page.page(
-                names, in_order, place.problems, page.about(start, wan or "netem", files), before
+            return report.page(
+                names, in_order, place.problems, report.about(start, wan or "netem", files), before
             )
 
         for part in chosen:
@@ -126,7 +126,7 @@ def _place(options: argparse.Namespace, wan: str) -> Iterator[tuple[Place, str]]
             quick=options.quick,
             seconds=options.seconds or (3.0 if options.quick else 7.0),
             runs=options.runs,
-            lines=options.profile or (line.QUICK if options.quick else MATRIX),
+            lines=options.profile or (wan_link.QUICK if options.quick else MATRIX),
             until=until,
         )
         yield place, files
@@ -135,7 +135,9 @@ def _place(options: argparse.Namespace, wan: str) -> Iterator[tuple[Place, str]]
 benchmark = Benchmark(__file__, __doc__, runs=1)
 benchmark.option("--quick", action="store_true", help="two lines, small files: to try the benchmark")
 benchmark.only("--part", "this part", choices=PARTS)
-benchmark.only("--profile", "this line: Mbit/s, ms, probability", type=line.parse, metavar="RATE:RTT:LOSS")
+benchmark.only(
+    "--profile", "this line: Mbit/s, ms, probability", type=wan_link.parse, metavar="RATE:RTT:LOSS"
+)
 benchmark.option(
     "--seconds", type=float, metavar="S", help="that a file takes at a line's rate (7, quick: 3)"
 )

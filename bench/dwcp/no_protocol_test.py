@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from bench.dwcp.line import LOOPBACK
 from bench.dwcp.no_protocol import BLOCK
-from bench.dwcp.place import write_certificates
 from bench.dwcp.tools.dwcp import NO_PROTOCOL, NO_PROTOCOL_TLS
 from bench.dwcp.transfer import Task, Transfer, run
+from bench.dwcp.wan_link import LOOPBACK
+from bench.dwcp.workspace import write_certificates
 
 
 @pytest.mark.parametrize("tool", [NO_PROTOCOL, NO_PROTOCOL_TLS])

@@ -13,11 +13,11 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from bench.dwcp.files import same, size
-from bench.dwcp.line import Line
+from bench.dwcp.sample_files import same, size
+from bench.dwcp.wan_link import Line
 from bench.measure import EXPECTED, MeasureError, Run, Started, run_command, words
 from tests import worker
-from tests.e2e.wait import until
+from tests.harness.wait import until
 
 WATCH_INTERVAL_S: Final = 0.05
 _READY_S: Final = 60.0

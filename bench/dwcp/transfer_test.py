@@ -2,8 +2,8 @@ import shlex
 import sys
 from pathlib import Path
 
-from bench.dwcp.line import LOOPBACK
 from bench.dwcp.transfer import Task, Tool, Transfer, run
+from bench.dwcp.wan_link import LOOPBACK
 
 _WAIT = "{python} -c 'import signal; print(\"listening on x\", flush=True); signal.pause()'"
 

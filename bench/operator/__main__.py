@@ -11,19 +11,19 @@ import time
 from collections.abc import Iterator
 from typing import Any, Final
 
-from bench.command import Benchmark, count
-from bench.machine import Start, versions
+from bench.cli import Benchmark, count
 from bench.measure import resident, say
-from bench.operator.beside import beside, platform, remove, start_operator
-from bench.operator.page import Cell, page
-from bench.operator.played_regions import Cluster, PlayedRegions
-from dwcp_runtime.operator import issue
-from dwcp_runtime.operator.kind import CLUSTERS, OWN_SECRETS
+from bench.operator.argocd_comparison import beside, platform, remove, start_operator
+from bench.operator.fake_regions import Cluster, PlayedRegions
+from bench.operator.report import Cell, page
+from bench.system_info import Start, versions
+from dwcp_runtime.operator import certificate_issuer
+from dwcp_runtime.operator.kube.kind import CLUSTERS, OWN_SECRETS
 from tests.e2e.control_plane import ControlPlane, start_control_plane, start_etcd
 from tests.e2e.delivery_clusters import delete, installed, kube, registration
 from tests.e2e.kubectl import condition
-from tests.e2e.machine import look
-from tests.e2e.processes import Process, Supervisor
+from tests.harness.processes import Process, Supervisor
+from tests.harness.toolchain import look
 
 REGIONS: Final = (3, 30, 300)
 OF_ONE_CLUSTER: Final = 100
@@ -97,8 +97,8 @@ class Bench:
 
     async def _register(self) -> None:
         now, folder = time.time(), self._supervisor.folder
-        authority = issue.authority("bench", "played", now)
-        pair = issue.certificate(authority, ["127.0.0.1"], now)
+        authority = certificate_issuer.authority("bench", "played", now)
+        pair = certificate_issuer.certificate(authority, ["127.0.0.1"], now)
         (folder / "played.pem").write_bytes(pair.certificate + pair.key)
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         context.load_cert_chain(folder / "played.pem")

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import yaml
 
-from tests.e2e.machine import CHECKOUT
+from tests.harness.toolchain import CHECKOUT
 
 
 def write_fleet(regions: int | None, target: Path) -> None:

@@ -9,22 +9,22 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final
 
-from bench.command import Benchmark
-from bench.dwcp import line
-from bench.machine import Start
+from bench.cli import Benchmark
+from bench.dwcp import wan_link
 from bench.measure import MeasureError, run_command
+from bench.system_info import Start
 from bench.verdict import Section
-from bench.vm import copies, large_disk, starts
-from bench.vm.ways import CONTENT_MIB, DISK_MIB
-from tests.e2e.processes import Supervisor
+from bench.vm import failover, incremental_sync, large_disk
+from bench.vm.replicators import CONTENT_MIB, DISK_MIB
+from tests.harness.processes import Supervisor
 from tests.vm import guest
 
 PARTS: Final = {
-    "copies": copies.TITLE,
+    "copies": incremental_sync.TITLE,
     "cost": large_disk.TITLE,
-    "start": starts.FIRST_ANSWER,
-    "home": starts.WAY_HOME,
-    "all": starts.ALL_UP,
+    "start": failover.FIRST_ANSWER,
+    "home": failover.WAY_HOME,
+    "all": failover.ALL_UP,
 }
 """In the order of the page."""
 
@@ -43,13 +43,13 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
         missing and f"{', '.join(missing)} not found; apt-get install {PACKAGES}"
     ):
         raise MeasureError(reason)
-    wan = line.emulator(options.wan) if "copies" in chosen else ""
+    wan = wan_link.emulator(options.wan) if "copies" in chosen else ""
     measures: Mapping[str, Callable[[Supervisor], Iterator[Section]]] = {
-        "copies": partial(copies.measure, wan=wan, runs=options.runs),
+        "copies": partial(incremental_sync.measure, wan=wan, runs=options.runs),
         "cost": large_disk.measure,
-        "start": partial(starts.first_answer, runs=min(3, options.runs)),
-        "home": starts.way_home,
-        "all": starts.all_up,
+        "start": partial(failover.first_answer, runs=min(3, options.runs)),
+        "home": failover.way_home,
+        "all": failover.all_up,
     }
     parts = {
         title: partial(_told, measures[name], wan if name == "copies" else "") if name in chosen else None
@@ -67,7 +67,7 @@ def _told(
         used = "; ".join(run_command(name, "--version").splitlines()[0] for name in ("libvirtd", "rsync"))
         backup = f"virtnbdbackup {run_command('virtnbdbackup', '--version').strip()}"
         how = [
-            f"Line: {line.IMAGE}, by {line.called(wan)}. The machine is emulated, with a disk of "
+            f"Line: {wan_link.IMAGE}, by {wan_link.called(wan)}. The machine is emulated, with a disk of "
             f"{DISK_MIB} MiB, {CONTENT_MIB} MiB of it in use. The receivers' volumes have XFS, as the store "
             "of a new region has.",
             f"{how[0][:-1]}; {used}; {backup}.",

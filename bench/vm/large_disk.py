@@ -14,15 +14,15 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from bench.dwcp.files import write_random
+from bench.dwcp.sample_files import write_random
 from bench.measure import MeasureError, guarded, run_command, say
 from bench.table import markdown
 from bench.verdict import Section, Verdict
-from bench.vm.ways import LIMIT_S, ON_VOLUME
-from dwcp_runtime.machines.recovery_points.folder import newest
+from bench.vm.replicators import LIMIT_S, ON_VOLUME
+from dwcp_runtime.vms.recovery_points.store_layout import newest
 from tests import worker
-from tests.e2e.machine import CHECKOUT
-from tests.e2e.processes import Process, Supervisor
+from tests.harness.processes import Process, Supervisor
+from tests.harness.toolchain import CHECKOUT
 from tests.vm.other_tool import Line
 
 TITLE: Final = "Cost of a recovery point of a 2 TiB disk"

@@ -11,7 +11,7 @@ from charts_py.charts.manifests import Manifests
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.fleet.python_region import validate_region
-from charts_py.resources import parts
+from charts_py.resources import region_layers
 from charts_py.resources.additions import left_out, with_additions
 
 
@@ -68,13 +68,15 @@ def omitted_objects(component: Component) -> list[Manifest]:
 
 
 class BuiltIn(Component):
-    """A component that is listed in `resources/parts.py`."""
+    """A component that is listed in `resources/region_layers.py`."""
 
     LAYER: ClassVar[str]
     NAME: ClassVar[str]
 
     def __init__(self, scope: constructs.Construct, id: str, *, region: Region) -> None:
-        super().__init__(scope, id, region=region, resources=parts.PARTS[self.LAYER][self.NAME].manifests)
+        super().__init__(
+            scope, id, region=region, resources=region_layers.PARTS[self.LAYER][self.NAME].manifests
+        )
 
     def _name(self, id: str) -> str:
         return self.NAME

@@ -17,7 +17,7 @@ from charts_py.charts.manifests import Manifests, render
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
-from charts_py.resources.parts import PARTS
+from charts_py.resources.region_layers import PARTS
 
 
 def _create(construct: constructs.Construct, *arguments: object, **props: object) -> None:

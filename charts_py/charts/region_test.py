@@ -19,7 +19,7 @@ from charts_py import (
     settings,
 )
 from charts_py.charts.component import BuiltIn
-from charts_py.resources import parts
+from charts_py.resources import region_layers
 
 ROOT = Path(__file__).parents[2]
 REGION = Region(environment="lab", name="lab-1", cluster="lab-1", version="1.4.0")
@@ -43,7 +43,7 @@ def test_app_holds_the_same_objects_that_the_operator_applies(apps: list[RegionA
     for app in apps:
         expected = {
             part: [(component, manifest) for component, held in components.items() for manifest in held]
-            for part, components in parts.manifests(app.region).items()
+            for part, components in region_layers.manifests(app.region).items()
         }
         assert {chart.PART: found for chart in app.layers if (found := render(chart))} == expected
 
@@ -54,7 +54,7 @@ def test_construct_works_alone_in_any_chart(construct: type[BuiltIn], apps: list
     for app in apps:
         chart = cdk8s.Chart(cdk8s.App(), "own", namespace="elsewhere")
         construct(chart, "any id", region=app.region)
-        expected = parts.manifests(app.region).get(construct.LAYER, {}).get(construct.NAME, [])
+        expected = region_layers.manifests(app.region).get(construct.LAYER, {}).get(construct.NAME, [])
         assert [manifest for _, manifest in render(chart)] == expected
 
 

@@ -18,7 +18,7 @@ from charts_py.contract.repository import APP
 from charts_py.synth.streams import answer
 
 if TYPE_CHECKING:
-    from charts_py.review.reviewed import Report
+    from charts_py.review.model import Report
 
 HELP = "show the diff of generated/ and argocd/ against a commit, with its effects, risks and causes"
 EXAMPLE = "novacron diff main"
@@ -82,15 +82,15 @@ def _url(text: str) -> str:
 
 def run(arguments: argparse.Namespace) -> int:
     report = _report(arguments.root, arguments.base, checked=arguments.synth_check)
-    from charts_py.review import text
-    from charts_py.review.reviewed import Effect
+    from charts_py.review import report_formats
+    from charts_py.review.model import Effect
 
     if arguments.json:
-        answer(json.dumps(text.data(report), indent=2))
+        answer(json.dumps(report_formats.data(report), indent=2))
     elif arguments.html:
-        answer(text.page(report))
+        answer(report_formats.page(report))
     elif arguments.markdown:
-        from charts_py.review.comment import markdown
+        from charts_py.review.github_comment import markdown
 
         answer(markdown(report, full=arguments.full, url=arguments.report_url))
     else:
@@ -111,10 +111,10 @@ def _report(root: Path, named: str | None, *, checked: str | None) -> Report:
     comparison = Comparison(root, base)
     # These take about as long to load as Git needs.
     from charts_py.commands.diff_causes import Sources
-    from charts_py.commands.diff_fleet import accepted
-    from charts_py.review.landing_files import read_landing, with_moved
+    from charts_py.commands.diff_waivers import accepted
+    from charts_py.review.destination_files import read_landing, with_moved
+    from charts_py.review.model import Report
     from charts_py.review.review import other_files, verdicts
-    from charts_py.review.reviewed import Report
 
     files = comparison.files()
     landing = read_landing(

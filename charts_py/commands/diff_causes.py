@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING, Final
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.contract.repository import ARGOCD, GENERATED, folder_of_part
-from charts_py.fleet.changed import ABSENT, Changed, WrittenFile, changed, read_written
+from charts_py.fleet.changes import ABSENT, Changed, WrittenFile, changed, read_written
 from charts_py.fleet.positions import Node
 from charts_py.fleet.problem import show_path
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.review.change import Change, changes
 from charts_py.review.documents import is_manifest_file
 from charts_py.review.git_tree import file_at, read
+from charts_py.review.model import Verdict
 from charts_py.review.redact import redacted
 from charts_py.review.review import is_own
-from charts_py.review.reviewed import Verdict
 from charts_py.tree.app_sources import FILE_NAME, AppSource, overlaps, parse_sources
 from charts_py.tree.finding import Cause
 
@@ -267,7 +267,7 @@ class Sources:
 
     @cached_property
     def _places(self) -> Callable[[str, str], Mapping[ObjectId, tuple[str, int]]]:
-        from charts_py.fleet.own_manifests import places
+        from charts_py.fleet.custom_manifests import places
 
         return cache(places(self._root / "fleet"))
 

@@ -18,13 +18,13 @@ from charts_py.contract.repository import ARGOCD
 from charts_py.contract.schema.load import load
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet import merge
-from charts_py.fleet.changed import Changed, transplanted
+from charts_py.fleet.changes import Changed, transplanted
 from charts_py.fleet.check import FleetSource, with_wanted_types
-from charts_py.fleet.own_manifests import with_own_manifests
+from charts_py.fleet.custom_manifests import with_own_manifests
+from charts_py.fleet.fleet_schema import written_shape
 from charts_py.fleet.positions import Node, Path
 from charts_py.fleet.problem import Source
-from charts_py.fleet.shape import written_shape
-from charts_py.resources import parts
+from charts_py.resources import region_layers
 from charts_py.resources.additions import left_out
 from charts_py.resources.argocd import argocd
 
@@ -138,7 +138,7 @@ class Replay:
                 for each in held
                 if not left_out(region, component, each)
             }
-            for layer, components in parts.manifests(region).items()
+            for layer, components in region_layers.manifests(region).items()
         }
         known.append((region, layers))
         return layers

@@ -14,15 +14,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from charts_py.commands import exit_codes, policy_trial
+from charts_py.commands import exit_codes, network_policy_probe
 from charts_py.commands.kubectl import Kubectl
 from charts_py.contract.names import PRODUCT
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import TOOLS
 from charts_py.fleet.read import read_fleet
-from charts_py.resources.prerequisites.policy_trial import NAMESPACE, OPTION, TrialResult
-from charts_py.resources.prerequisites.policy_trial import judged as policies_judged
+from charts_py.resources.prerequisites.network_policy_probe import NAMESPACE, OPTION, TrialResult
+from charts_py.resources.prerequisites.network_policy_probe import judged as policies_judged
 from charts_py.resources.prerequisites.prerequisites import judged, paths
 from charts_py.synth.streams import answer
 from charts_py.tree.schemas import bundled
@@ -200,7 +200,9 @@ def _ask_cluster(arguments: argparse.Namespace) -> int:
     kubectl = Kubectl(Path.cwd(), arguments.context)
     found = list(judged(region, kubectl.answers(paths(region))))
     found.append(
-        policy_trial.held(region, kubectl) if arguments.try_policies else policies_judged(TrialResult.UNTRIED)
+        network_policy_probe.held(region, kubectl)
+        if arguments.try_policies
+        else policies_judged(TrialResult.UNTRIED)
     )
     if arguments.json:
         answer(json.dumps([asdict(each) for each in found], indent=2))

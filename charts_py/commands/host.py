@@ -12,7 +12,7 @@ from charts_py.commands import ROOT, exit_codes
 from charts_py.commands.kubectl import Kubectl
 from charts_py.contract import names
 from charts_py.contract.access.certificates import agent_name
-from charts_py.contract.processes.invitation import Invitation
+from charts_py.contract.processes.host_enrollment import Invitation
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.fleet.find_region import FOLDER

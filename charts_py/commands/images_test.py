@@ -6,8 +6,8 @@ import pytest
 from charts_py.commands import images
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.settings.images import IMAGES
+from tests.in_process_cli import ended, novacron
 from tests.repository import Repository, write_program
-from tests.synth_inside import ended, novacron
 
 DIGEST = f"sha256:{'5e' * 32}"
 

@@ -18,12 +18,12 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import APP, EDITOR_SCHEMA
 from charts_py.contract.schema.patterns import REGION_NAME
 from charts_py.contract.schema.setting import matches
-from charts_py.fleet.shape import fleet_schema_text
+from charts_py.fleet.fleet_schema import fleet_schema_text
 from charts_py.starter.files import REQUIREMENTS, WORKFLOW, app_files, starting_files
 from charts_py.starter.from_cluster import fleet_text
 from charts_py.starter.requirement import installed
 from charts_py.synth.cache import write_cache_file
-from charts_py.synth.git_folder import git_folder, git_top
+from charts_py.synth.git_paths import git_folder, git_top
 from charts_py.synth.streams import answer
 
 HELP = "create a fleet repository with one region and a pull-request workflow"

@@ -31,7 +31,7 @@ def orderly() -> Iterator[None]:
 
     Python can lose that exception, for example while it releases an import lock, and may then wait for ever.
     So a thread ends the process after `_TIDY_UP_SECONDS`, and a second signal ends it at once. That is as
-    safe as `kill -9`: see `tree.publish`.
+    safe as `kill -9`: see `tree.writer`.
     """
     if threading.current_thread() is not threading.main_thread():
         yield

@@ -15,7 +15,7 @@ from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.images import ImagePin, Images
 from charts_py.contract.version import VERSION
 from charts_py.fleet.read import read_fleet
-from charts_py.resources.operator import crds, delivery
+from charts_py.resources.operator import crds, delivery_operator
 from charts_py.synth.streams import answer
 from charts_py.tree.canonical import to_yaml
 
@@ -51,7 +51,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    found = crds.manifests() if arguments.part == "definitions" else delivery.manifests(_hub(arguments))
+    found = (
+        crds.manifests() if arguments.part == "definitions" else delivery_operator.manifests(_hub(arguments))
+    )
     answer("---\n".join(to_yaml(each, _HEAD).decode() for each in found).rstrip("\n"))
     return exit_codes.OK
 

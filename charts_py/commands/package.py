@@ -15,7 +15,7 @@ from charts_py.synth.cache import is_remembered
 from charts_py.synth.outdated import outdated
 from charts_py.synth.streams import answer, remark
 from charts_py.tree.helm_chart import METADATA, chart, in_federation, is_unmodified
-from charts_py.tree.publish_plan import INDEX_NAME
+from charts_py.tree.write_plan import INDEX_NAME
 
 HELP = "package the generated manifests for installation without Argo CD"
 EXAMPLE = "novacron package helm --output chart"

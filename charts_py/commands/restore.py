@@ -18,8 +18,8 @@ from charts_py.contract.settings.platform import Copies
 from charts_py.fleet import find_region
 from charts_py.fleet.find_region import FoundRegion
 from charts_py.fleet.read import read_fleet
-from charts_py.resources.backup import restore, restore_own
-from charts_py.resources.backup.restore_own import Loss
+from charts_py.resources.backup import restore, restore_in_place
+from charts_py.resources.backup.restore_in_place import Loss
 from charts_py.synth.streams import answer
 from charts_py.tree.canonical import to_yaml
 
@@ -179,8 +179,8 @@ def _own_plan(found: FoundRegion, loss: Loss, backup: str | None, file: str) -> 
     if loss == "cluster":
         about.append(f"First install Velero and the region's manifests in the new cluster; see {PAGE}.")
     return _Plan(
-        manifests=restore_own.manifests(region, loss, backup),
-        steps=restore_own.steps(region, loss, file),
+        manifests=restore_in_place.manifests(region, loss, backup),
+        steps=restore_in_place.steps(region, loss, file),
         about=about,
     )
 

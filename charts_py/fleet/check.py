@@ -14,18 +14,18 @@ from typing import Any, Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import FleetSettings
-from charts_py.contract.schema.deviations import accepts
 from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.schema.load import load
-from charts_py.contract.schema.yaml_word import resolve
+from charts_py.contract.schema.validator import accepts
+from charts_py.contract.schema.yaml_scalar import resolve
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.file_rules import file_findings, findings_between
+from charts_py.fleet.fleet_schema import written_shape
 from charts_py.fleet.merge import environment, merged_settings
 from charts_py.fleet.positions import Node, Path
 from charts_py.fleet.problem import Problem, Source
+from charts_py.fleet.schema_problems import describe, shape_problems
 from charts_py.fleet.settings_rules import Finding, settings_findings
-from charts_py.fleet.shape import written_shape
-from charts_py.fleet.validate import describe, shape_problems
 from charts_py.fleet.yaml_reader import Document
 
 

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from charts_py.fleet.check import FleetSource, check
-from charts_py.fleet.shape import written_shape
+from charts_py.fleet.fleet_schema import written_shape
 from charts_py.fleet.yaml_reader import read_yaml
 
 FLEET = yaml.safe_load((Path(__file__).parents[2] / "fleet/production.yaml").read_text(encoding="utf-8"))

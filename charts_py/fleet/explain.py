@@ -14,8 +14,8 @@ from charts_py.contract.schema.setting import info_of, key_of, plain
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, checked_settings
 from charts_py.fleet.merge import merged_settings
-from charts_py.fleet.nearest import nearest
 from charts_py.fleet.positions import Mark, Path
+from charts_py.fleet.suggestions import nearest
 
 _SEPARATORS = re.compile(r"[\s./\[\]]+")
 _NOT_SETTINGS = frozenset(

@@ -15,9 +15,9 @@ from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.images import Images
 from charts_py.contract.settings.platform import SharedName
 from charts_py.fleet.merge import merged
-from charts_py.fleet.nearest import nearest
 from charts_py.fleet.positions import Path
 from charts_py.fleet.settings_rules import Finding
+from charts_py.fleet.suggestions import nearest
 
 
 def file_findings(

@@ -13,9 +13,9 @@ from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet import kustomize
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
-from charts_py.fleet.nearest import nearest
+from charts_py.fleet.normalize import normalized
 from charts_py.fleet.problem import Problem
-from charts_py.fleet.user_manifest import normalized
+from charts_py.fleet.suggestions import nearest
 
 SETTINGS_FILE: Final = ".novacron.yaml"
 """Sets the default namespace of its directory, and marks the directory as an app's."""

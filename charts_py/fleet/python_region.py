@@ -13,15 +13,15 @@ from weakref import WeakValueDictionary
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import FleetRegion, Region
-from charts_py.contract.schema.deviations import Deviation, deviations
 from charts_py.contract.schema.json_schema import field_types, json_schema, strip_optional
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import keys_of, plain
+from charts_py.contract.schema.validator import Deviation, deviations
 from charts_py.fleet.problem import show_path
 from charts_py.fleet.read import read_fleet
+from charts_py.fleet.schema_problems import spelling
 from charts_py.fleet.settings_rules import settings_findings
-from charts_py.fleet.validate import spelling
 
 
 class RegionError(UserError, ValueError):

@@ -10,7 +10,7 @@ from pathlib import Path as FilePath
 from charts_py.contract.repository import APP
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check
-from charts_py.fleet.own_manifests import ALL_ENVIRONMENTS, FOLDER, with_own_manifests
+from charts_py.fleet.custom_manifests import ALL_ENVIRONMENTS, FOLDER, with_own_manifests
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.yaml_reader import MOST_BYTES, read_yaml
 

@@ -23,8 +23,8 @@ from charts_py.contract.settings import database_parameters
 from charts_py.contract.settings.additions import PATCHES, Additions, PodAdditions
 from charts_py.contract.settings.compute import Resources
 from charts_py.contract.settings.nodes import Nodes
-from charts_py.fleet.nearest import nearest
 from charts_py.fleet.positions import Path
+from charts_py.fleet.suggestions import nearest
 
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance

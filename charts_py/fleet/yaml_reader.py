@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import yaml
 
-from charts_py.contract.schema.yaml_word import resolve
+from charts_py.contract.schema.yaml_scalar import resolve
 from charts_py.fleet.positions import Entry, Mark, Node, Path
 from charts_py.fleet.problem import ODD_SPACES, Problem, Source, quoted
 

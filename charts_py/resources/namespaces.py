@@ -20,7 +20,7 @@ from charts_py.resources.backup import consensus as consensus_backup
 from charts_py.resources.dwcp import host_network
 from charts_py.resources.mesh import sidecar
 from charts_py.resources.monitoring import traces
-from charts_py.resources.nodes import spare_room
+from charts_py.resources.nodes import spare_capacity
 from charts_py.resources.objects import manifest
 from charts_py.resources.postgresql import archive as postgresql_archive
 from charts_py.resources.postgresql import postgresql
@@ -88,7 +88,7 @@ def shares(region: Region) -> list[Share]:
     if region.dwcp.enabled:
         found.append(Share(name=names.DWCP, count=region.agent.max_nodes, resources=region.agent.resources))
         found.append(Share(name=names.DWCP_STORE, count=1, resources=region.store.resources))
-    if spare := spare_room.count(region):
+    if spare := spare_capacity.count(region):
         found.append(Share(name="spare capacity", count=spare, resources=region.api.resources))
     if region.backup.enabled:
         found.append(Share(name=names.CONSENSUS_BACKUP, count=1, resources=consensus_backup.RESOURCES))

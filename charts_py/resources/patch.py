@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from charts_py.contract.schema.alternatives import ALTERNATIVES, DISRUPTIONS
+from charts_py.contract.schema.exclusive_fields import ALTERNATIVES, DISRUPTIONS
 
 MERGE_KEYS: Final[Mapping[str, tuple[str, ...]]] = {
     "containers": ("name",),

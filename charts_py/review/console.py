@@ -7,10 +7,10 @@ from typing import Final
 
 from charts_py.contract.program.terminal import line
 from charts_py.contract.risks import Severity
-from charts_py.review import folding
-from charts_py.review.reviewed import Effect, Report
-from charts_py.review.text import counted, few, git_command, summary
-from charts_py.review.unified import Line
+from charts_py.review import grouping
+from charts_py.review.model import Effect, Report
+from charts_py.review.report_formats import counted, few, git_command, summary
+from charts_py.review.unified_diff import Line
 
 Styled = tuple[str, str]
 """The parameters of an ANSI color sequence, or "" for plain text, and one line."""
@@ -26,7 +26,7 @@ _MAX_NAMES: Final = 3
 def lines(report: Report, *, full: bool = False) -> Iterator[Styled]:
     """full: also print the built-in objects that are added or left behind, and every name in long lists."""
     limit = None if full else _MAX_NAMES
-    entries = folding.entries(report.verdicts)
+    entries = grouping.entries(report.verdicts)
     for entry in entries:
         if full or not entry.is_routine:
             yield from _entry(entry, limit)
@@ -37,8 +37,8 @@ def lines(report: Report, *, full: bool = False) -> Iterator[Styled]:
     yield _BOLD, line(summary(report))
 
 
-def _entry(entry: folding.Entry, limit: int | None) -> Iterator[Styled]:
-    regions, objects = folding.regions(entry.verdicts), folding.objects(entry.verdicts)
+def _entry(entry: grouping.Entry, limit: int | None) -> Iterator[Styled]:
+    regions, objects = grouping.regions(entry.verdicts), grouping.objects(entry.verdicts)
     title = objects[0] if len(objects) == 1 else counted(len(objects), "object")
     yield _BOLD, line(f"{title}: {entry.first.effect} in {few(regions, limit)}")
     notes = [
@@ -46,8 +46,8 @@ def _entry(entry: folding.Entry, limit: int | None) -> Iterator[Styled]:
         for words, where in entry.details.items()
     ]
     if len(objects) > 1:
-        for name, group in folding.grouped(entry.verdicts, lambda verdict: str(verdict.object)).items():
-            where = folding.regions(group)
+        for name, group in grouping.grouped(entry.verdicts, lambda verdict: str(verdict.object)).items():
+            where = grouping.regions(group)
             notes.append(name if where == regions else f"{name} ({few(where, limit)})")
     if entry.names_differ:
         notes.append(f"shown for {entry.first.where[0]}; each other region has its own name here")
@@ -64,10 +64,10 @@ def _diff(diff: Iterable[Line]) -> Iterator[Styled]:
     yield _BLANK
 
 
-def _routine(entries: Iterable[folding.Entry]) -> Iterator[Styled]:
+def _routine(entries: Iterable[grouping.Entry]) -> Iterator[Styled]:
     verdicts = (verdict for entry in entries for verdict in entry.verdicts)
-    for (effect, words), group in folding.grouped(verdicts, lambda each: (each.effect, each.words)).items():
-        entry, where = folding.Entry(group), few(folding.regions(group), _MAX_NAMES)
+    for (effect, words), group in grouping.grouped(verdicts, lambda each: (each.effect, each.words)).items():
+        entry, where = grouping.Entry(group), few(grouping.regions(group), _MAX_NAMES)
         yield (
             _BOLD,
             line(f"{counted(entry.count, 'built-in object')}: {effect}{words and f' ({words})'} in {where}"),
@@ -78,7 +78,7 @@ def _routine(entries: Iterable[folding.Entry]) -> Iterator[Styled]:
 
 
 def _other_files(report: Report, limit: int | None) -> Iterator[Styled]:
-    for diff, files in folding.grouped(report.other_files, lambda file: file.diff).items():
+    for diff, files in grouping.grouped(report.other_files, lambda file: file.diff).items():
         paths = few([file.path for file in files], limit)
         if diff:
             yield _BOLD, line(paths)
@@ -89,20 +89,20 @@ def _other_files(report: Report, limit: int | None) -> Iterator[Styled]:
 
 
 def _overview(report: Report, limit: int | None) -> Iterator[Styled]:
-    for image in folding.images(report.verdicts):
+    for image in grouping.images(report.verdicts):
         change = f"{image.old or 'added'} -> {image.new or 'removed'}"
         yield "", line(f"image {image.name}: {change} in {few(image.regions, limit)}")
     refused = (verdict for verdict in report.verdicts if verdict.effect is Effect.REFUSED)
-    for (name, words), group in folding.grouped(refused, lambda each: (each.object, each.words)).items():
+    for (name, words), group in grouping.grouped(refused, lambda each: (each.object, each.words)).items():
         yield (
             _SEVERITIES[Severity.DANGER],
-            line(f"REFUSED: {name} in {few(folding.regions(group), limit)}: {words}"),
+            line(f"REFUSED: {name} in {few(grouping.regions(group), limit)}: {words}"),
         )
-    for risk, group in folding.risks(report.verdicts).items():
+    for risk, group in grouping.risks(report.verdicts).items():
         text = f"{_LABELS[risk.severity]}: {risk.rule.id}: {risk.consequence}; {risk.fix}"
         yield _SEVERITIES[risk.severity], line(text)
-        yield "", line(f"    {few(folding.objects(group), limit)} in {few(folding.regions(group), limit)}")
-    rows = folding.effects_by_region(report.verdicts)
+        yield "", line(f"    {few(grouping.objects(group), limit)} in {few(grouping.regions(group), limit)}")
+    rows = grouping.effects_by_region(report.verdicts)
     for regions, counts in rows if len(rows) > 1 else ():
         listed = ", ".join(f"{counts[effect]} {effect}" for effect in Effect if counts[effect])
         yield "", line(f"{few(regions, limit)}: {listed}{' each' if len(regions) > 1 else ''}")

@@ -9,8 +9,8 @@ from charts_py.contract import names
 from charts_py.review import argo
 from charts_py.review.change import Change
 from charts_py.review.fields import at, items, texts
+from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, Effect, Reviewed, kind_of
 from charts_py.review.restart import restart
-from charts_py.review.reviewed import POSTGRESQL, REDIS, WORKLOADS, Effect, Reviewed, kind_of
 from charts_py.review.server_defaults import is_stored
 
 _SELECTOR: Final = ("spec.selector",)

@@ -7,7 +7,7 @@ from typing import Any
 
 from charts_py.contract.manifest import Manifest
 from charts_py.review.fields import at, items, mapping, number
-from charts_py.review.reviewed import Reviewed
+from charts_py.review.model import Reviewed
 
 
 def restart(review: Reviewed) -> str:

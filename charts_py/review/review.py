@@ -12,14 +12,14 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED, folder_of_part
 from charts_py.review.change import Change, changes
+from charts_py.review.destinations import Landing, Place, by_hand, own_argocd
 from charts_py.review.documents import is_manifest_file, objects
 from charts_py.review.effect import effect
 from charts_py.review.git_tree import ChangedFile
-from charts_py.review.landing import Landing, Place, by_hand, own_argocd
+from charts_py.review.model import Effect, OtherFile, Reviewed, Verdict
 from charts_py.review.redact import redacted
-from charts_py.review.reviewed import Effect, OtherFile, Reviewed, Verdict
 from charts_py.review.risks import risks
-from charts_py.review.unified import text_diff
+from charts_py.review.unified_diff import text_diff
 
 _OWN: Final = "own"
 """The component that holds the manifests from `fleet/manifests/`."""

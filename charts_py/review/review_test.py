@@ -5,8 +5,8 @@ import pytest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.risks import Severity
 from charts_py.review.git_tree import ChangedFile
+from charts_py.review.model import Effect
 from charts_py.review.review import verdicts
-from charts_py.review.reviewed import Effect
 from charts_py.review.risks_test import (
     API,
     CONSENSUS,

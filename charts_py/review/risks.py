@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from charts_py.review import argo
-from charts_py.review.reviewed import Reviewed, Risk
+from charts_py.review.model import Reviewed, Risk
 from charts_py.review.rules import (
     access,
     availability,

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from charts_py.review.destinations import Landing, Side
 from charts_py.review.git_tree import ChangedFile, WorkingTree
-from charts_py.review.landing import Landing, Side
 from charts_py.review.review import verdicts
 
 ROOT = Path(__file__).parents[2]

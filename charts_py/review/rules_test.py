@@ -5,8 +5,8 @@ import yaml
 
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.git_tree import ChangedFile
+from charts_py.review.model import Effect
 from charts_py.review.review import verdicts
-from charts_py.review.reviewed import Effect
 from charts_py.review.risks_test import CASES, beside
 
 KINDS = {

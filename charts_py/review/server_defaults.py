@@ -7,7 +7,7 @@ from typing import Any, Final
 from charts_py.review.change import Change
 from charts_py.review.fields import at
 from charts_py.review.images import Image
-from charts_py.review.reviewed import Reviewed
+from charts_py.review.model import Reviewed
 
 _DEFAULTS: Final[dict[str, Any]] = {
     "completionMode": "NonIndexed",

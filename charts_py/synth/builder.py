@@ -14,7 +14,7 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
 from charts_py.contract.settings.environment import Environment
-from charts_py.fleet.own_manifests import FOLDER
+from charts_py.fleet.custom_manifests import FOLDER
 from charts_py.resources.additions import OWN
 from charts_py.resources.argocd import argocd
 from charts_py.synth.attribution import app_sources

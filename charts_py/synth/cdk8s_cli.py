@@ -12,7 +12,7 @@ from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.fleet.read import read_fleet
 from charts_py.synth.streams import remark
 from charts_py.tree import helm_chart
-from charts_py.tree.publish_plan import INDEX_NAME, parse_index
+from charts_py.tree.write_plan import INDEX_NAME, parse_index
 
 REGION_VARIABLE: Final = "NOVACRON_REGION"
 """Limits the CLI's output to one `ENVIRONMENT/REGION`. The CLI cannot pass arguments to an app."""

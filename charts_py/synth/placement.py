@@ -10,9 +10,9 @@ from charts_py.charts.manifests import Synthesized, initial_objects
 from charts_py.charts.region import RegionApp
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.fleet.user_manifest import cluster_scoped_kinds, in_namespace, normalized
+from charts_py.fleet.normalize import cluster_scoped_kinds, in_namespace, normalized
 from charts_py.resources.additions import OWN, left_out, with_additions
-from charts_py.resources.parts import PARTS
+from charts_py.resources.region_layers import PARTS
 from charts_py.tree.file_names import directory_name
 from charts_py.tree.schemas.check import SchemaCheck
 

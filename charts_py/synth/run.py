@@ -15,7 +15,7 @@ from charts_py.tree.run_lock import run_lock
 if TYPE_CHECKING:
     from charts_py.fleet.problem import Problem
     from charts_py.tree.finding import Finding
-    from charts_py.tree.publish_plan import Difference
+    from charts_py.tree.write_plan import Difference
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -9,15 +9,15 @@ from typing import Final
 from charts_py.contract.repository import ARGOCD, EDITOR_SCHEMA, GENERATED, folder_of_part
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource
+from charts_py.fleet.fleet_schema import fleet_schema_text
 from charts_py.fleet.problem import Problem
 from charts_py.fleet.read import read_beside, read_sources
-from charts_py.fleet.shape import fleet_schema_text
 from charts_py.fleet.warnings import small_member_warnings, trust_warnings, unpinned_warnings
+from charts_py.review.destination_files import delivery_files
+from charts_py.review.destinations import Landing, Side, hub_clusters, is_delivery, projects
 from charts_py.review.git_tree import ChangedFile, beside, read
-from charts_py.review.landing import Landing, Side, hub_clusters, is_delivery, projects
-from charts_py.review.landing_files import delivery_files
 from charts_py.synth.cache import remember, write_cache_file
-from charts_py.synth.git_folder import git_folder, with_folder
+from charts_py.synth.git_paths import git_folder, with_folder
 from charts_py.synth.progress import Progress
 from charts_py.synth.run import Request, SynthResult
 from charts_py.synth.tree import Tree, build_tree
@@ -25,9 +25,9 @@ from charts_py.tree import generator_version
 from charts_py.tree.checks.severity import warning_lines
 from charts_py.tree.checks.waivers import ending
 from charts_py.tree.finding import Finding
-from charts_py.tree.publish import apply, find_units, plan
-from charts_py.tree.publish_plan import Plan
-from charts_py.tree.remarks import images, of_images, of_policies
+from charts_py.tree.warnings import images, of_images, of_policies
+from charts_py.tree.write_plan import Plan
+from charts_py.tree.writer import apply, find_units, plan
 
 
 def synthesise(request: Request, progress: Progress, wait_for_cdk8s: Callable[[], None]) -> SynthResult:
@@ -199,12 +199,12 @@ def warnings(root: Path, plans: Iterable[Plan]) -> list[str]:
     if all(file.old is None for file in files):
         return []  # New objects never get a warning here.
     # Imported here, because most runs change none of these kinds.
-    from charts_py.review import text
+    from charts_py.review import report_formats
+    from charts_py.review.model import Effect
     from charts_py.review.review import verdicts
-    from charts_py.review.reviewed import Effect
 
     found = verdicts(files, beside(root), landing)
-    return text.warnings([verdict for verdict in found if verdict.effect is not Effect.CREATED])
+    return report_formats.warnings([verdict for verdict in found if verdict.effect is not Effect.CREATED])
 
 
 def _written(plan: Plan, landing: Landing) -> Mapping[str, bytes]:

@@ -1,7 +1,7 @@
 from pathlib import Path
 
 from charts_py.synth.synthesis import warnings
-from charts_py.tree.publish import plan
+from charts_py.tree.writer import plan
 
 ROOT = Path(__file__).parents[2]
 UNIT = "generated/production/us-east-1"

@@ -11,7 +11,7 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from charts_py.contract.manifest import ObjectId
-from charts_py.tree.checks.shape import at, mappings, text
+from charts_py.tree.checks.accessors import at, mappings, text
 
 
 def sees(project: Mapping[str, Any], cluster: str, one: ObjectId) -> bool:

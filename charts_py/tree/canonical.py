@@ -17,7 +17,7 @@ import yaml
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.schema.yaml_word import is_text_to_all
+from charts_py.contract.schema.yaml_scalar import is_text_to_all
 
 MAX_DEPTH = 200
 """Most levels of nesting. The deepest CRD schemas have about 60; a value that holds itself has no end."""

@@ -10,8 +10,8 @@ from typing import Final
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED
 from charts_py.contract.version import VERSION
-from charts_py.tree.publish import FILE_MODE, TEMPORARY_PREFIX
-from charts_py.tree.publish_plan import Difference
+from charts_py.tree.write_plan import Difference
+from charts_py.tree.writer import FILE_MODE, TEMPORARY_PREFIX
 
 VERSION_FILE: Final = f"{GENERATED}/.minimum-novacron-version"
 """Version 3.0.0 does not know this file, but refuses to run if `generated/` directly contains any file. Its

@@ -16,14 +16,16 @@ from aiohttp import web
 
 from charts_py.contract.access import http_paths
 from charts_py.contract.processes.commands import RUNTIME
-from dwcp_runtime.api import front_page, image_routes, replication_routes, vm_routes
-from dwcp_runtime.api.bodies import TEXT, Forms, to_json
-from dwcp_runtime.api.guard import UNTIL
-from dwcp_runtime.api.problem import JSON, Problem
-from dwcp_runtime.api.region_now import RegionNow
-from dwcp_runtime.api.replication_store import ReplicationStore
-from dwcp_runtime.api.routes import Answer, Route, Routes
-from dwcp_runtime.api.store import Store
+from dwcp_runtime.api.auth.guard import UNTIL
+from dwcp_runtime.api.http.bodies import TEXT, Forms, to_json
+from dwcp_runtime.api.http.problem import JSON, Problem
+from dwcp_runtime.api.http.routes import Answer, Route, Routes
+from dwcp_runtime.api.models.region_status import RegionNow
+from dwcp_runtime.api.replica_store import Store
+from dwcp_runtime.api.replication import image_routes, replication_routes
+from dwcp_runtime.api.replication.job_store import ReplicationStore
+from dwcp_runtime.api.serving import web_ui
+from dwcp_runtime.api.vms import vm_routes
 
 VERSION: Final = "1"
 """Of the API, not of the program: it grows and breaks nothing."""
@@ -72,7 +74,7 @@ def application(
     async def openapi(_request: web.BaseRequest) -> web.Response:
         return web.Response(body=described(), headers={"Content-Type": JSON})
 
-    front_page.add(routes, signs_on=signs_on)
+    web_ui.add(routes, signs_on=signs_on)
     image_routes.add(routes, store)
     replication_routes.add(routes, store, orders)
     vm_routes.add(routes, store, name)

@@ -1,9 +1,9 @@
 from datetime import UTC, datetime, timedelta
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.api.refused_requests import Reason
-from dwcp_runtime.api.tokens import Role, make, parse
-from tests.fakes.api_server import ADMIN
+from dwcp_runtime.api.auth.refused_requests import Reason
+from dwcp_runtime.api.auth.tokens import Role, make, parse
+from tests.fakes.regional_api import ADMIN
 
 
 async def test_a_region_is_told_as_json_and_to_people_as_a_page(place):

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.fakes.api_server import Place, opened
 from tests.fakes.real_etcd import etcd, start_etcd, tools
-from tests.fakes.region_parts import node_agent
+from tests.fakes.region_services import node_agent
+from tests.fakes.regional_api import Place, opened
 
 __all__ = ["etcd", "start_etcd", "tools"]
 

@@ -20,22 +20,22 @@ from prometheus_client import CollectorRegistry
 
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
-from charts_py.contract.processes import commands, lifetimes
+from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.program.exit_code import FAULT
 from charts_py.contract.settings.workloads import SignOn
 from dwcp_runtime.api.application import application
-from dwcp_runtime.api.ask import Asker, Places
-from dwcp_runtime.api.connection import MOST_CONNECTIONS, Server
-from dwcp_runtime.api.counts import Board, Counts
-from dwcp_runtime.api.front import Front
-from dwcp_runtime.api.guard import Guard
-from dwcp_runtime.api.processes import BACKLOG, Ending, Processes, allow_files
-from dwcp_runtime.api.refused_requests import Refused, RefusedRequests
-from dwcp_runtime.api.region_answer import RegionAnswer
-from dwcp_runtime.api.replication_store import ReplicationStore
-from dwcp_runtime.api.replication_worker import ReplicationWorker
-from dwcp_runtime.api.store import Store
-from dwcp_runtime.api.token_folder import TokenFolder
+from dwcp_runtime.api.auth.guard import Guard
+from dwcp_runtime.api.auth.refused_requests import Refused, RefusedRequests
+from dwcp_runtime.api.auth.token_directory import TokenFolder
+from dwcp_runtime.api.http.connection import MOST_CONNECTIONS, Server
+from dwcp_runtime.api.region.status_cache import RegionAnswer
+from dwcp_runtime.api.region.status_collector import Asker, Places
+from dwcp_runtime.api.replica_store import Store
+from dwcp_runtime.api.replication.job_store import ReplicationStore
+from dwcp_runtime.api.replication.replication_worker import ReplicationWorker
+from dwcp_runtime.api.serving.middleware import Front
+from dwcp_runtime.api.serving.processes import BACKLOG, Ending, Processes, allow_files
+from dwcp_runtime.api.serving.shared_metrics import Board, Counts
 from dwcp_runtime.process import logs, metrics, traces
 from dwcp_runtime.process.clocks import Clocks
 
@@ -57,9 +57,9 @@ class ServerOptions:
     tokens: Path | None = None
     sign_on: SignOn | None = None
     processes: int = 1
-    leave_seconds: int = lifetimes.API_LEAVE_SECONDS
+    leave_seconds: int = shutdown_timing.API_LEAVE_SECONDS
     """How long the server goes on accepting after SIGTERM."""
-    drain_seconds: int = lifetimes.API_DRAIN_SECONDS
+    drain_seconds: int = shutdown_timing.API_DRAIN_SECONDS
 
 
 def run(options: ServerOptions, *, http: list[socket.socket], scraped: socket.socket) -> Ending:

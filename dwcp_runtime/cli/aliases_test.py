@@ -6,7 +6,9 @@ import shlex
 import pytest
 
 from charts_py.contract.program.user_error import UserError
-from dwcp_runtime.cli import drill, dwcp, runtime, transfer_options
+from dwcp_runtime.cli import dwcp, runtime
+from dwcp_runtime.cli.shared import transfer_options
+from dwcp_runtime.cli.vms import drill
 from tests.released.data import HERE
 
 API = "--api https://api.example --token-file token"

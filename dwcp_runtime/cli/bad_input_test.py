@@ -6,8 +6,10 @@ import socket
 import pytest
 
 from charts_py.contract.processes import commands
-from dwcp_runtime.cli import exit_codes, runtime, runtime_exit_codes
+from dwcp_runtime.cli import runtime
 from dwcp_runtime.cli.dwcp import main
+from dwcp_runtime.cli.roles import runtime_exit_codes
+from dwcp_runtime.cli.shared import exit_codes
 
 
 @pytest.fixture

@@ -14,8 +14,8 @@ import pytest
 
 from charts_py.contract.processes import commands
 from dwcp_runtime.cli.dwcp import main
-from dwcp_runtime.transport.ask.server import AskServer
 from dwcp_runtime.transport.get.server import GetServer
+from dwcp_runtime.transport.query.server import AskServer
 from tests.fakes.transfer_ends import receiving
 
 Dwcp = Callable[..., tuple[int, list[str], str]]

@@ -8,7 +8,7 @@ from importlib import import_module
 from typing import Final, NoReturn
 
 from charts_py.contract.program.command_line import CommandParser
-from dwcp_runtime.cli import program, say
+from dwcp_runtime.cli.shared import console, program
 
 MODULES: Final = {
     "send": "send",
@@ -49,7 +49,7 @@ def build_parser(words: Sequence[str]) -> CommandParser:
 
 
 def enter() -> NoReturn:
-    say.leave(main())
+    console.leave(main())
 
 
 if __name__ == "__main__":

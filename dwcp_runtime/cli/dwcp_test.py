@@ -36,5 +36,5 @@ def test_an_interrupted_command_does_not_wait_for_a_name_service_that_does_not_a
 def test_a_command_reads_nothing_of_the_others():
     listing = "import sys; from dwcp_runtime.cli import dwcp; dwcp.main(['ls', '']); print(*sys.modules)"
     ran = subprocess.run([sys.executable, "-c", listing], capture_output=True, text=True, check=True)
-    assert "dwcp_runtime.cli.remote_folder" in ran.stdout.split()
+    assert "dwcp_runtime.cli.files.remote_directory" in ran.stdout.split()
     assert "dwcp_runtime.transport.send.sender" not in ran.stdout.split()

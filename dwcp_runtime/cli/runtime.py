@@ -8,8 +8,9 @@ from typing import NoReturn
 
 from charts_py.contract.processes.commands import RUNTIME
 from charts_py.contract.program.command_line import CommandParser
-from dwcp_runtime.cli import api, consensus, node_agent, operator, program
-from dwcp_runtime.cli.say import leave
+from dwcp_runtime.cli.roles import api, consensus, node_agent, operator
+from dwcp_runtime.cli.shared import program
+from dwcp_runtime.cli.shared.console import leave
 
 
 def run(words: Sequence[str]) -> int:

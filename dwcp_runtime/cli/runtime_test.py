@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 
 from charts_py.contract.processes.commands import CONFIG_VARIABLE, RUNTIME
-from charts_py.contract.processes.lifetimes import AGENT_DRAIN_SECONDS
-from dwcp_runtime.cli import runtime, runtime_exit_codes
+from charts_py.contract.processes.shutdown_timing import AGENT_DRAIN_SECONDS
+from dwcp_runtime.cli import runtime
+from dwcp_runtime.cli.roles import runtime_exit_codes
 
 ROOT = Path(__file__).parents[2]
 SOUND = "environment: lab\nregion: lab-1\n"

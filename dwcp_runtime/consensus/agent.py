@@ -13,34 +13,34 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from dwcp_runtime.consensus.agent_state import AgentState
-from dwcp_runtime.consensus.api.guard import Guard, Rights
-from dwcp_runtime.consensus.api.requests import RefusedError
+from dwcp_runtime.consensus.api.access_control import Guard, Rights
+from dwcp_runtime.consensus.api.request_context import RefusedError
 from dwcp_runtime.consensus.api.routes import HttpApi
+from dwcp_runtime.consensus.cluster_recorder import GroupRecord
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState
 from dwcp_runtime.consensus.decisions.membership import wanted_voters_refusal
 from dwcp_runtime.consensus.etcd.errors import EtcdError
-from dwcp_runtime.consensus.etcd.formats import group_keys
+from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.process import EtcdProcess
 from dwcp_runtime.consensus.etcd.tools import ignored
 from dwcp_runtime.consensus.execute import hand_over
-from dwcp_runtime.consensus.group_record import GroupRecord
 from dwcp_runtime.consensus.measurements import Measurements
 from dwcp_runtime.consensus.member import private_files
 from dwcp_runtime.consensus.member.data_dir import DataDirError
-from dwcp_runtime.consensus.member.hosts_file import HostsFile
+from dwcp_runtime.consensus.member.enrolled_hosts import HostsFile
+from dwcp_runtime.consensus.member.local_member import OwnMember
 from dwcp_runtime.consensus.member.options import EVERYWHERE, MemberOptions
-from dwcp_runtime.consensus.member.own_member import OwnMember
 from dwcp_runtime.consensus.member.snapshots import SnapshotError, Snapshots
 from dwcp_runtime.consensus.member.startup import NotYet, Ready, Startup
 from dwcp_runtime.consensus.member.stored_data import DataWatch
 from dwcp_runtime.consensus.observe import Observer
 from dwcp_runtime.consensus.reconcile import Reconciler
+from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
 from dwcp_runtime.consensus.recovery.recover import Recovery
-from dwcp_runtime.consensus.recovery.wanted import RecoveryError
-from dwcp_runtime.consensus.status import group, health
-from dwcp_runtime.consensus.status.group import GroupOnDisk
+from dwcp_runtime.consensus.status import cluster_status, health
+from dwcp_runtime.consensus.status.cluster_status import GroupOnDisk
 from dwcp_runtime.consensus_client.status import GroupStatus, Moment, Phase, SnapshotStatus
-from dwcp_runtime.process import logs, memory, own_names
+from dwcp_runtime.process import fqdn, logs, memory
 
 RECONCILE_SECONDS: Final = 1.0
 """Between the end of one reconciliation and the next one."""
@@ -98,7 +98,7 @@ class Agent:
         own.data.open()
         private_files.close_to_others(own.data.root)
         self.snapshots.read(self._disk().mark)
-        own_names.learn(self._names)
+        fqdn.learn(self._names)
         measuring = asyncio.create_task(self._measurements.run(self._state))
         try:
             host = None if options.listen == EVERYWHERE else options.me.host
@@ -176,7 +176,7 @@ class Agent:
         refusal = wanted_voters_refusal(voters)
         if refusal is not None:
             raise RefusedError(refusal, allowed="1, 3, 5, 7, 9, 11")
-        await self.etcd.put(group_keys.VOTERS, str(voters).encode())
+        await self.etcd.put(cluster_keys.VOTERS, str(voters).encode())
 
     async def snapshot(self) -> SnapshotStatus:
         observation = self._state.observation
@@ -223,7 +223,7 @@ class Agent:
                 continue
             state.process, self._record.founding = process, ready.record
             state.own = replace(
-                state.own, timings_running=group.timing(ready.timings), ca_digest=self._ca_digest()
+                state.own, timings_running=cluster_status.timing(ready.timings), ca_digest=self._ca_digest()
             )
             planned = await self._attend(process)
             code = await process.stop()
@@ -355,7 +355,9 @@ class Agent:
         disk, members = self.own.data.state(), found.store.members
         others = (each.name for each in members if each.id != disk.member_id)
         reports = await self._observer.reports(others, disk.cluster_id)
-        return group.group_of(members, me=disk.member_id, cluster_id=disk.cluster_id, reports=reports)
+        return cluster_status.group_of(
+            members, me=disk.member_id, cluster_id=disk.cluster_id, reports=reports
+        )
 
     def _log_waiting(self, step: NotYet | str) -> None:
         step = NotYet(why=step) if isinstance(step, str) else step

@@ -15,7 +15,7 @@ from charts_py.contract.processes import commands
 from dwcp_runtime.consensus_client import ConsensusClient, DeletePrefix, Put, RefusedError
 from dwcp_runtime.process import tls_context
 from tests.fakes.certified_lab import CertifiedLab, write
-from tests.fakes.lab_keys import get, put
+from tests.fakes.key_client import get, put
 
 CLIENT, PEER = 2379, 2380
 

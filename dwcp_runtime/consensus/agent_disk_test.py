@@ -14,12 +14,12 @@ from dwcp_runtime.consensus import agent as agent_module
 from dwcp_runtime.consensus.agent import Agent
 from dwcp_runtime.consensus.decisions.peer_map import PeerMap
 from dwcp_runtime.consensus.decisions.view import Timings
-from dwcp_runtime.consensus.etcd.formats import group_keys
+from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.member import data_dir
 from dwcp_runtime.consensus.recovery.recover import Recovery
 from dwcp_runtime.consensus_client.status import TimingStatus
 from dwcp_runtime.process import logs
-from tests.fakes.started_member import address, options_of
+from tests.fakes.local_member import address, options_of
 
 
 @pytest.fixture(autouse=True)
@@ -107,7 +107,7 @@ async def test_a_disk_keeps_its_name_while_the_etcd_that_is_to_join_cannot_be_st
         await until(is_member(joining), running)
         assert instance(second) == before
         # A group that is recovered from a disk of the next seconds would add it as one more member.
-        assert not (await founder.etcd.range(group_keys.joining_key(second.me.name))).kvs
+        assert not (await founder.etcd.range(cluster_keys.joining_key(second.me.name))).kvs
 
 
 @pytest.mark.slow
@@ -215,7 +215,7 @@ async def test_the_only_voter_takes_up_new_timings(member):
     async with serving(member) as ((agent,), running):
         await until(is_member(agent), running)
         slow = Timings(heartbeat_ms=120, election_ms=1200)
-        await agent.etcd.put(group_keys.TIMINGS, group_keys.timings_value(slow, 1))
+        await agent.etcd.put(cluster_keys.TIMINGS, cluster_keys.timings_value(slow, 1))
         taken_up = TimingStatus(**slow._asdict())
         await until(lambda: agent.status().leads and agent.status().timings_running == taken_up, running)
 

@@ -7,9 +7,9 @@ import pytest
 import trustme
 
 from dwcp_runtime.consensus.conftest import Lab
-from dwcp_runtime.consensus.recovery import wanted
+from dwcp_runtime.consensus.recovery import pending_recovery
 from tests.fakes.certified_lab import CertifiedLab
-from tests.fakes.lab_keys import get, put
+from tests.fakes.key_client import get, put
 
 
 def planned(lab, ordinal, *words):
@@ -99,7 +99,7 @@ def test_a_plan_that_was_left_over_on_another_host_is_refused_and_its_member_joi
     assert len(groups) == 1
     assert get(lab, 1, "a") == b"2"
     assert epoch_of_grant(lab) == 2
-    assert (lab.root / "1" / wanted.REFUSED).exists()
+    assert (lab.root / "1" / pending_recovery.REFUSED).exists()
 
 
 @pytest.mark.long(seconds=50)

@@ -6,7 +6,7 @@ import urllib.request
 import pytest
 
 from dwcp_runtime.consensus.agent_recovery_test import ordered, planned
-from tests.fakes.lab_keys import put
+from tests.fakes.key_client import put
 
 
 def saved(lab, name):

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState
-from dwcp_runtime.consensus.decisions.silence import ANSWERED, Silence
+from dwcp_runtime.consensus.decisions.hang_detection import ANSWERED, Silence
 from dwcp_runtime.consensus.decisions.view import Memory, View
 from dwcp_runtime.consensus.etcd.process import EtcdProcess
 from dwcp_runtime.consensus.member.startup import NotYet
 from dwcp_runtime.consensus.observe import Observation
-from dwcp_runtime.consensus.status import group, health
-from dwcp_runtime.consensus.status.group import GroupOnDisk
+from dwcp_runtime.consensus.status import cluster_status, health
+from dwcp_runtime.consensus.status.cluster_status import GroupOnDisk
 from dwcp_runtime.consensus_client.status import GroupStatus, Id, MemberStatus, Phase, Quorum
 
 
@@ -79,10 +79,12 @@ class AgentState:
         if last is None:
             members, quorum = self.on_disk or ((), None)
             return replace(told, members=members, quorum=quorum)
-        leader, members, quorum = group.seen(view, answered=last.answered) if view else _reported(last)
+        leader, members, quorum = (
+            cluster_status.seen(view, answered=last.answered) if view else _reported(last)
+        )
         return replace(
             told,
-            role=group.role(view, learner=last.status.learner),
+            role=cluster_status.role(view, learner=last.status.learner),
             member_id=Id(last.status.member_id),
             cluster_id=Id(last.status.cluster_id),
             leader=leader,
@@ -91,7 +93,7 @@ class AgentState:
             members=members,
             quorum=quorum,
             wanted_voters=last.shared.wanted_voters,
-            timings_wanted=group.timing(last.shared.wanted_timings),
+            timings_wanted=cluster_status.timing(last.shared.wanted_timings),
             db_size=last.status.db_size,
             db_in_use=last.status.db_in_use,
             db_limit=view.quota if view is not None else None,

@@ -5,11 +5,11 @@ from msgspec import structs
 
 from dwcp_runtime.consensus.agent_state import AgentState
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState
-from dwcp_runtime.consensus.etcd.formats.store import StoreMember
+from dwcp_runtime.consensus.etcd.formats.database import StoreMember
 from dwcp_runtime.consensus.member.startup import NotYet
 from dwcp_runtime.consensus.observe_test import OWN
 from dwcp_runtime.consensus.status import health
-from dwcp_runtime.consensus.status.group import group_of
+from dwcp_runtime.consensus.status.cluster_status import group_of
 from dwcp_runtime.consensus_client.status import Phase, Role, Truth
 from tests.fakes import consensus_statuses
 from tests.fakes.consensus_views import observation

@@ -6,7 +6,7 @@ import urllib.request
 
 import pytest
 
-from tests.fakes.lab_keys import get, put
+from tests.fakes.key_client import get, put
 
 
 @pytest.mark.long(seconds=15)

@@ -142,7 +142,7 @@ class Lab:
 
     def start(self, *ordinals: int) -> None:
         for ordinal in ordinals:
-            command = [sys.executable, "-m", "tests.hasty_agent", "consensus", *self.words(ordinal)]
+            command = [sys.executable, "-m", "tests.fast_agent", "consensus", *self.words(ordinal)]
             self.agents[ordinal] = subprocess.Popen(
                 [*command, "--unsafe-no-fsync", "--log", "json"],
                 env={**os.environ, "PYTHONPATH": str(CHECKOUT)},

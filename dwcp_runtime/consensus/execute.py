@@ -31,7 +31,7 @@ from dwcp_runtime.consensus.decisions.view import (
 )
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import CompactedError, EtcdError
-from dwcp_runtime.consensus.etcd.formats import group_keys
+from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import (
     EtcdStatus,
     MemberEntry,
@@ -56,25 +56,25 @@ async def execute(
     match action:
         case AddLearner(peer_url=peer_url, instance=instance):
             added = await own.add_learner(peer_url)
-            await own.put(group_keys.admitted_key(added.id), instance.encode())
+            await own.put(cluster_keys.admitted_key(added.id), instance.encode())
         case Promote(id=learner):
             await own.promote(learner)
         case Remove(id=gone):
             await own.remove(gone)
-            await own.delete(group_keys.admitted_key(gone))
+            await own.delete(cluster_keys.admitted_key(gone))
         case MoveLeader(to=to, for_placement=counted):
             if counted:
                 # Counted before the move, after which this member doesn't lead. A failed move counts, too.
                 lease = (await own.grant_lease(MOVE_COUNTS_SECONDS)).id
-                await own.put(group_keys.MOVES + f"{lease:x}".encode(), b"", lease=lease)
+                await own.put(cluster_keys.MOVES + f"{lease:x}".encode(), b"", lease=lease)
             await own.move_leader(to)
         case SetWantedTimings(timings=timings, generation=generation):
-            await own.put(group_keys.TIMINGS, group_keys.timings_value(timings, generation))
+            await own.put(cluster_keys.TIMINGS, cluster_keys.timings_value(timings, generation))
         case AllowRestart(name=name):
-            await own.txn([], [put_op(group_keys.RESTARTING, name.encode())])
+            await own.txn([], [put_op(cluster_keys.RESTARTING, name.encode())])
         case ClearRestart(name=name):
-            compare = [value_is(group_keys.RESTARTING, name.encode())]
-            await own.txn(compare, [delete_op(group_keys.RESTARTING)])
+            compare = [value_is(cluster_keys.RESTARTING, name.encode())]
+            await own.txn(compare, [delete_op(cluster_keys.RESTARTING)])
         case TakeSnapshot():
             await snapshot()
         case Compact(revision=revision):

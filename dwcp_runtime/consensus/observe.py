@@ -12,7 +12,7 @@ import aiohttp
 from msgspec import structs
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.consensus.decisions import kinship
+from dwcp_runtime.consensus.decisions import cluster_identity
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap, ordinal_of
 from dwcp_runtime.consensus.decisions.view import Member, SharedState, View
 from dwcp_runtime.consensus.etcd.client import Contexts, EtcdClient
@@ -23,9 +23,9 @@ from dwcp_runtime.consensus.etcd.formats.messages import (
     MemberEntry,
     RaisedAlarm,
 )
-from dwcp_runtime.consensus.leader_answers import LeaderAnswers
+from dwcp_runtime.consensus.leader_probe import LeaderAnswers
 from dwcp_runtime.consensus.member.options import STORE_BYTES
-from dwcp_runtime.consensus.status import group, health
+from dwcp_runtime.consensus.status import cluster_status, health
 from dwcp_runtime.consensus_client.status import GroupStatus, Phase, read_status
 
 STATUS_SECONDS: Final = 1.5
@@ -164,10 +164,10 @@ class Observer:
         return status if status.member_id == entry.id else None
 
     async def _voter_report(self, learner: EtcdStatus) -> GroupStatus | None:
-        before = group.best_report(self._reports.values(), learner)
+        before = cluster_status.best_report(self._reports.values(), learner)
         # The members by the last report, or else every address, though there are pods at few of them.
         await self._ask_agents((each.name for each in (before or self._peers).members), learner.cluster_id)
-        return group.best_report(self._reports.values(), learner)
+        return cluster_status.best_report(self._reports.values(), learner)
 
     async def reports(self, members: Iterable[str], cluster_id: int | None) -> Mapping[str, GroupStatus]:
         """What the agents of these members of the group say, by name. They are asked while the own etcd
@@ -216,7 +216,9 @@ class Observer:
             member = self._member(entry, report, leader=status.leader if heard else None)
             members.append(replace(member, instance=shared.admitted.get(entry.id), alarms=raised))
         self._missed = {each.id: self._missed.get(each.id, now) for each in members if not each.reachable}
-        strangers = {each: kinship.why_not_invited(each, shared.mark, self._peers) for each in shared.joiners}
+        strangers = {
+            each: cluster_identity.why_not_invited(each, shared.mark, self._peers) for each in shared.joiners
+        }
         full = {each.member for each in alarms if each.alarm == NO_SPACE_ALARM}
         return View(
             **{**vars(shared), "joiners": tuple(each for each, why in strangers.items() if why is None)},
@@ -249,7 +251,7 @@ class Observer:
             db_in_use=status.db_in_use if status is not None else None,
             commit_seconds=report.commit_seconds,
             round_trips=report.round_trips,
-            timings=group.timings_of(report.timings_running),
+            timings=cluster_status.timings_of(report.timings_running),
             ca_digest=report.ca_digest,
             ca_file_digest=report.ca_file_digest,
             restart_due=report.restart_due,

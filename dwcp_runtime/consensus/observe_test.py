@@ -9,11 +9,11 @@ from dwcp_runtime.consensus.decisions.peer_map import parse
 from dwcp_runtime.consensus.decisions.view import Joiner
 from dwcp_runtime.consensus.etcd.client import EtcdClient, no_tls
 from dwcp_runtime.consensus.etcd.errors import EtcdError
-from dwcp_runtime.consensus.etcd.formats import group_keys
+from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import AddedMember
 from dwcp_runtime.consensus.member.options import STORE_BYTES
 from dwcp_runtime.consensus.observe import Observer
-from dwcp_runtime.consensus.status import group
+from dwcp_runtime.consensus.status import cluster_status
 from dwcp_runtime.consensus_client.status import GroupStatus, Phase, Quorum, TimingStatus
 from tests.fakes.clock import Clock
 
@@ -42,10 +42,10 @@ def observer(etcd):
 
 async def test_a_leader_sees_its_group_and_what_is_agreed_on(client, observer):
     joiner = Joiner(name="lab-3", peer_url="http://127.0.0.4:2380", instance="disk")
-    await client.put(group_keys.joining_key("lab-3"), group_keys.joiner_value(joiner))
-    await client.put(group_keys.VOTERS, b"3")
+    await client.put(cluster_keys.joining_key("lab-3"), cluster_keys.joiner_value(joiner))
+    await client.put(cluster_keys.VOTERS, b"3")
     learner = await client.add_learner("http://127.0.0.2:2380")
-    await client.put(group_keys.admitted_key(learner.id), b"disk")
+    await client.put(cluster_keys.admitted_key(learner.id), b"disk")
     view = (await observer.observe(OWN)).view
     assert view.leading
     assert view.wanted_voters == 3
@@ -64,8 +64,8 @@ async def test_pods_of_another_group_that_ask_to_join_are_no_joiners(client, obs
         ("lab-5", "http://127.0.0.9:2380", None),
     ):
         joiner = Joiner(name=name, peer_url=peer_url, instance="disk", mark=mark)
-        await client.put(group_keys.joining_key(name), group_keys.joiner_value(joiner))
-    await client.put(group_keys.GROUP, group_keys.mark_value("ours", (await client.status()).cluster_id))
+        await client.put(cluster_keys.joining_key(name), cluster_keys.joiner_value(joiner))
+    await client.put(cluster_keys.GROUP, cluster_keys.mark_value("ours", (await client.status()).cluster_id))
     view = (await observer.observe(OWN)).view
     assert [each.name for each in view.joiners] == ["lab-3"]
     assert [each.partition(" ")[0] for each in view.strangers] == ["lab-4", "lab-5"]
@@ -91,7 +91,7 @@ async def test_who_is_left_alone_decides_nothing_and_counts_itself_among_those_t
     while (await client.status()).leader:
         await asyncio.sleep(0.05)
     view = (await observer.observe(OWN)).view
-    assert group.quorum_of(view) == Quorum(size=2, voters=2, healthy=1, held=False)
+    assert cluster_status.quorum_of(view) == Quorum(size=2, voters=2, healthy=1, held=False)
 
 
 async def test_how_long_a_member_is_missed_counts_from_the_first_time(etcd, client):

@@ -10,19 +10,19 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from dwcp_runtime.consensus.agent_state import AgentState
+from dwcp_runtime.consensus.cluster_recorder import GroupRecord
 from dwcp_runtime.consensus.decisions.policy import decide
 from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS, timings_to_take_up
 from dwcp_runtime.consensus.decisions.view import Action, AddLearner, Decision, Memory, Timings, View
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import EtcdError, NoAnswerError
-from dwcp_runtime.consensus.etcd.formats import group_keys
+from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import EtcdStatus
 from dwcp_runtime.consensus.execute import ask_why_stale, execute
-from dwcp_runtime.consensus.group_record import GroupRecord
 from dwcp_runtime.consensus.member.data_dir import DataDirError
-from dwcp_runtime.consensus.member.own_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import OwnMember
 from dwcp_runtime.consensus.observe import Observation, Observer
-from dwcp_runtime.consensus.status import group
+from dwcp_runtime.consensus.status import cluster_status
 from dwcp_runtime.process import logs
 
 OBSERVE_SECONDS: Final = 1.0
@@ -131,7 +131,7 @@ class Reconciler:
 
     def _timings(self) -> Timings:
         """Those that the own etcd runs with."""
-        return group.timings_of(self.state.own.timings_running) or DEFAULT_TIMINGS
+        return cluster_status.timings_of(self.state.own.timings_running) or DEFAULT_TIMINGS
 
     async def _done(self, action: Action, view: View) -> bool:
         """Carry out what was decided for `view`; False if the group has changed since."""
@@ -176,7 +176,7 @@ class Reconciler:
             return False
         if not observation.status.learner:
             # A quorum must confirm that it may. A learner can't ask a quorum, which also doesn't need it.
-            allowed = (await self.own.etcd.range(group_keys.RESTARTING)).kvs
+            allowed = (await self.own.etcd.range(cluster_keys.RESTARTING)).kvs
             if not allowed or allowed[0].value != name.encode():
                 return False
         self.own.data.update(timings=timings)

@@ -10,23 +10,23 @@ import pytest
 from yarl import URL
 
 from dwcp_runtime.consensus.agent_state import AgentState
+from dwcp_runtime.consensus.cluster_recorder import FENCE_SECONDS, GroupRecord
 from dwcp_runtime.consensus.conftest import TOOLS, add_voter
-from dwcp_runtime.consensus.decisions import silence
+from dwcp_runtime.consensus.decisions import hang_detection
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, parse
 from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS
 from dwcp_runtime.consensus.decisions.view import AddLearner, Decision, TakeSnapshot
 from dwcp_runtime.consensus.etcd.client import EtcdClient, no_tls
-from dwcp_runtime.consensus.etcd.formats import group_keys
-from dwcp_runtime.consensus.group_record import FENCE_SECONDS, GroupRecord
+from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.member.options import MemberOptions
 from dwcp_runtime.consensus.observe import Observer
 from dwcp_runtime.consensus.observe_test import OWN
 from dwcp_runtime.consensus.reconcile import Reconciler
-from dwcp_runtime.consensus.status import group
+from dwcp_runtime.consensus.status import cluster_status
 from dwcp_runtime.consensus_client.status import Id, Phase
 from tests import worker
 from tests.fakes.clock import Clock
-from tests.fakes.started_member import own_member
+from tests.fakes.local_member import own_member
 
 PEERS = parse("lab-{i}=127.0.0.{i+1}")
 PORTS = ("peer_port", "http_port", "metrics_port")
@@ -55,7 +55,7 @@ async def reconciling(url, folder, *, name="lab-0", observer=Observer, clock=tim
     )
     async with own_member(options) as own:
         looks = observer(url, PEERS, contexts=no_tls)
-        running = replace(OWN, name=name, timings_running=group.timing(DEFAULT_TIMINGS))
+        running = replace(OWN, name=name, timings_running=cluster_status.timing(DEFAULT_TIMINGS))
         state = AgentState(own=running, process=SimpleNamespace(work=None))
         record = GroupRecord(own, clock=clock)
         made = Reconciler(own=own, state=state, observer=looks, record=record, snapshot=nothing, clock=clock)
@@ -126,14 +126,14 @@ async def test_an_etcd_that_hangs_is_to_be_restarted_and_one_that_starts_is_not(
     async with reconciling("http://127.0.0.1:1", tmp_path, clock=clock) as (hung, _):
         hung.state.process.work = 7
         assert not await hung.reconcile()
-        clock.now += silence.IDLE_SECONDS
+        clock.now += hang_detection.IDLE_SECONDS
         assert await hung.reconcile()
         assert "idle for 20 s" in hung.state.waiting[0]
         hung.state.ended()
         assert not await hung.reconcile()
     async with reconciling("http://127.0.0.1:1", tmp_path, clock=clock) as (starts, _):
         for starts.state.process.work in range(100):
-            clock.now += silence.IDLE_SECONDS
+            clock.now += hang_detection.IDLE_SECONDS
             assert not await starts.reconcile()
 
 
@@ -179,7 +179,7 @@ async def test_a_group_that_was_made_anew_without_space_is_given_some_and_then_t
         assert "cannot write the cluster's metadata" in reconciler.state.waiting[-1]
         assert await reconciler.own.etcd.alarms() == ()
         await reconciler.reconcile()
-        assert (await reconciler.own.etcd.range(group_keys.EPOCH)).kvs[0].value == b"2"
+        assert (await reconciler.own.etcd.range(cluster_keys.EPOCH)).kvs[0].value == b"2"
 
 
 async def test_nobody_is_admitted_to_a_group_that_was_not_told_its_epoch(start_etcd, tmp_path):

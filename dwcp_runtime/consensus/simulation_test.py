@@ -9,7 +9,7 @@ import pytest
 
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS
-from tests.fakes.simulated_group import QUOTA, BrokenError, Pod, SimulatedGroup, empty
+from tests.fakes.simulated_cluster import QUOTA, BrokenError, Pod, SimulatedGroup, empty
 
 SCHEDULES = int(os.environ.get("ACP_SCHEDULES", "300"))
 """They take a few seconds; `make simulate-acp` tries 50,000."""

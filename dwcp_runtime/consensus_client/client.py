@@ -27,14 +27,14 @@ from dwcp_runtime.consensus_client.entries import (
 )
 from dwcp_runtime.consensus_client.errors import HistoryLostError
 from dwcp_runtime.consensus_client.lease import Lease
-from dwcp_runtime.consensus_client.members import (
+from dwcp_runtime.consensus_client.member_pool import (
     LEAST_PAUSE_SECONDS,
     MOST_PAUSE_SECONDS,
     SILENT_SECONDS,
     Heard,
     Members,
 )
-from dwcp_runtime.process.lines import Lines
+from dwcp_runtime.process.line_splitter import Lines
 from dwcp_runtime.process.tls_context import TlsFolder
 
 REQUEST_SECONDS: Final = 15.0

@@ -18,7 +18,7 @@ from dwcp_runtime.consensus_client.errors import (
     LeaseEndedError,
     UnknownOutcomeError,
 )
-from dwcp_runtime.consensus_client.members import Members
+from dwcp_runtime.consensus_client.member_pool import Members
 from dwcp_runtime.consensus_client.wire import decoded
 
 if TYPE_CHECKING:

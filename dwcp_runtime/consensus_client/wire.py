@@ -12,7 +12,7 @@ from urllib.parse import unquote_to_bytes
 import msgspec
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.consensus_client import key_text
+from dwcp_runtime.consensus_client import key_encoding
 from dwcp_runtime.consensus_client.entries import Changes, Delete, Entry, Put, Write
 from dwcp_runtime.consensus_client.errors import (
     ConflictError,
@@ -102,7 +102,7 @@ def changes(fields: Mapping[str, Any]) -> Changes:
 
 def encoded(key: str) -> str:
     """A key for a path, a query or a JSON of the API."""
-    return key_text.encode(key.encode("utf-8", "surrogateescape"))
+    return key_encoding.encode(key.encode("utf-8", "surrogateescape"))
 
 
 def decoded(text: str) -> str:

@@ -24,10 +24,10 @@ from charts_py.contract.access import http_paths, ports
 from charts_py.contract.processes import commands
 from charts_py.contract.settings.dwcp import Recovery
 from dwcp_runtime.node_agent.admin_access import Access
-from dwcp_runtime.node_agent.data_folder import DataFolder
+from dwcp_runtime.node_agent.data_directory import DataFolder
 from dwcp_runtime.node_agent.file_routes import FileRoutes
 from dwcp_runtime.node_agent.peers import Peers
-from dwcp_runtime.node_agent.point_routes import PointRoutes
+from dwcp_runtime.node_agent.recovery_point_routes import PointRoutes
 from dwcp_runtime.node_agent.transfer_routes import TransferRoutes
 from dwcp_runtime.node_agent.transfers import Transfers
 from dwcp_runtime.process import host_header, logs, metrics, traced_requests

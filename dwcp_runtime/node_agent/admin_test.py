@@ -11,7 +11,7 @@ from dwcp_runtime.node_agent.admin import MOST_BODY_BYTES, Phase
 from dwcp_runtime.node_agent.admin_access import Access
 from dwcp_runtime.process.http_port import PATIENCE_SECONDS
 from dwcp_runtime.transport.progress import Progress, State
-from tests.fakes.admin_port import ORDER, opened
+from tests.fakes.agent_admin import ORDER, opened
 from tests.fakes.transfer_agent import ask
 
 TOKEN = "0123456789abcdef"

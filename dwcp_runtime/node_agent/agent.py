@@ -16,30 +16,30 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.processes import metrics as contract
 from charts_py.contract.settings.dwcp import AgentConfig, Recovery
-from dwcp_runtime.machines.recovery_points.scrub import Scrubber, ScrubPolicy
 from dwcp_runtime.node_agent.admin import Admin, Phase
 from dwcp_runtime.node_agent.admin_access import Access, read_token
 from dwcp_runtime.node_agent.config import ConfigError, load_config
-from dwcp_runtime.node_agent.config_lines import MistakeError
-from dwcp_runtime.node_agent.copy_watch import LOOK_SECONDS, CopyWatch
-from dwcp_runtime.node_agent.data_folder import DataFolder
+from dwcp_runtime.node_agent.data_directory import DataFolder
 from dwcp_runtime.node_agent.dwcp_port import HostCertificates, open_port
-from dwcp_runtime.node_agent.ledger import Ledger
 from dwcp_runtime.node_agent.links import PathMtu, Reach, links, path_mtu, reach
+from dwcp_runtime.node_agent.located_yaml import MistakeError
 from dwcp_runtime.node_agent.metrics import of_copies, of_drill, of_transfers
 from dwcp_runtime.node_agent.peers import Peers
+from dwcp_runtime.node_agent.recovery_point_watcher import LOOK_SECONDS, CopyWatch
 from dwcp_runtime.node_agent.reload import RELOAD_SECONDS, Reloader
 from dwcp_runtime.node_agent.request_store import RequestStore
 from dwcp_runtime.node_agent.transfer_engine import NotTakenError, TransferEngine
 from dwcp_runtime.node_agent.transfer_request import parse_request
+from dwcp_runtime.node_agent.transfer_stats import Ledger
 from dwcp_runtime.node_agent.transfers import AlreadySentError, Transfers
-from dwcp_runtime.process import logs, own_names
+from dwcp_runtime.process import fqdn, logs
 from dwcp_runtime.process.http_error import HttpError
 from dwcp_runtime.process.metrics import AppCollector, Figures, registry
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.process.tls_check import ends_at
 from dwcp_runtime.process.tls_context import AUTHORITIES, TlsFilesError, TlsFolder
 from dwcp_runtime.transport.connection.listen import Listener
+from dwcp_runtime.vms.recovery_points.scrub import Scrubber, ScrubPolicy
 
 TICK_SECONDS: Final = 1.0
 
@@ -120,7 +120,7 @@ class Agent:
         self.ledger = Ledger(regions=_regions(self.peers))
         self.dwcp_port: Listener | None = None
         known_as = {names.NAMESPACE, *options.admin_names}
-        own_names.learn(known_as)
+        fqdn.learn(known_as)
         self.admin = Admin(
             self.transfers,
             registry(AppCollector(names.DWCP, self._figures)),

@@ -14,7 +14,7 @@ from dwcp_runtime.node_agent.agent import Agent, AgentOptions, Ending
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.process import logs
 from dwcp_runtime.transport.progress import State
-from tests.fakes.mounted import publish
+from tests.fakes.mounted_volume import publish
 from tests.fakes.transfer_agent import LOOPBACK, alive, ask, issue, metric
 from tests.fakes.transfer_engine import FakeEngine
 

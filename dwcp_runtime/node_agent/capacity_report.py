@@ -6,8 +6,8 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from dwcp_runtime.machines.recovery_points.capacity import retention_cost, volume_usage
-from dwcp_runtime.machines.recovery_points.machines import Machine
+from dwcp_runtime.vms.recovery_points.capacity import retention_cost, volume_usage
+from dwcp_runtime.vms.recovery_points.stored_vms import Machine
 
 
 def capacity(folder: Path) -> dict[str, Any]:

@@ -11,11 +11,11 @@ from typing import Any
 
 from charts_py.contract.processes.commands import CONFIG_VARIABLE
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.schema.deviations import deviations
 from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.schema.load import broken_rules, load
+from charts_py.contract.schema.validator import deviations
 from charts_py.contract.settings.dwcp import AgentConfig
-from dwcp_runtime.node_agent.config_lines import MOST_BYTES, Lines, MistakeError, read_lines
+from dwcp_runtime.node_agent.located_yaml import MOST_BYTES, Lines, MistakeError, read_lines
 
 _NOUNS = {
     "object": "a mapping",

@@ -8,11 +8,11 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, TypeVar
 
-from dwcp_runtime.machines.recovery_points import limits, machines, marks
-from dwcp_runtime.machines.recovery_points.folder import unreadable_points
-from dwcp_runtime.machines.recovery_points.machines import Machine
-from dwcp_runtime.machines.recovery_points.takeover import Sides
 from dwcp_runtime.process import logs
+from dwcp_runtime.vms.recovery_points import limits, stored_vms, vm_metadata
+from dwcp_runtime.vms.recovery_points.failover_state import Sides
+from dwcp_runtime.vms.recovery_points.store_layout import unreadable_points
+from dwcp_runtime.vms.recovery_points.stored_vms import Machine
 
 _T = TypeVar("_T")
 _log = logs.logger("points")
@@ -26,12 +26,12 @@ def confined(
     If loading the VM or `view` fails, return `fallback` of a VM without recovery points and the problem.
     """
     try:
-        found = machines.find(folder, vm)
+        found = stored_vms.find(folder, vm)
         return None if found is None else view(found)
     except Exception as error:
         # Any error counts: the data came from a host, possibly through a release that checked less.
         problem = failure(vm, error)
-    empty = Machine(vm=vm, mark=marks.read(folder, vm), points=(), takeover=None, sides=Sides())
+    empty = Machine(vm=vm, mark=vm_metadata.read(folder, vm), points=(), takeover=None, sides=Sides())
     return fallback(empty, problem)
 
 

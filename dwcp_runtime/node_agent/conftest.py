@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from dwcp_runtime.node_agent import admin, transfer_routes
-from tests.fakes.admin_port import opened
+from tests.fakes.agent_admin import opened
 from tests.fakes.point_store import PointStore
 
 

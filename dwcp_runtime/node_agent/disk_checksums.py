@@ -12,11 +12,11 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.machines.recovery_points.folder import Point, thin_file
-from dwcp_runtime.machines.recovery_points.reading import forget_sha256, known_sha256, read_disk
-from dwcp_runtime.machines.recovery_points.record import Disk
 from dwcp_runtime.node_agent import thin_disks
 from dwcp_runtime.process import logs
+from dwcp_runtime.vms.recovery_points.record import Disk
+from dwcp_runtime.vms.recovery_points.store_layout import Point, thin_file
+from dwcp_runtime.vms.recovery_points.verification import forget_sha256, known_sha256, read_disk
 
 AT_ONCE: Final = 2
 

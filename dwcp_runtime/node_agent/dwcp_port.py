@@ -9,19 +9,19 @@ from collections.abc import Callable
 from pathlib import Path
 
 from charts_py.contract import names
-from dwcp_runtime.machines.recovery_points.arrival import PointKeeper
 from dwcp_runtime.node_agent.peers import Peers
 from dwcp_runtime.process import logs, tls_files
 from dwcp_runtime.process.certificate_names import leaf, names_of
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.process.tls_context import TlsContexts
-from dwcp_runtime.transport.ask import renewal
 from dwcp_runtime.transport.connection.channel import reason
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
 from dwcp_runtime.transport.connection.listen import Arrival, Listener, listen
+from dwcp_runtime.transport.query import renewal
 from dwcp_runtime.transport.receive.receiver import Receiver
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Ask
+from dwcp_runtime.vms.recovery_points.arrival import PointKeeper
 
 _log = logs.logger("gate")
 

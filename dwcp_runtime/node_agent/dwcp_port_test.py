@@ -2,11 +2,11 @@ import asyncio
 
 import trustme
 
-from dwcp_runtime.machines.recovery_points.identity import Owner
 from dwcp_runtime.node_agent.config import parse_config
 from dwcp_runtime.node_agent.dwcp_port import open_port
 from dwcp_runtime.node_agent.peers import Peers
 from dwcp_runtime.process.tls_context import load
+from dwcp_runtime.vms.recovery_points.identity import Owner
 from tests.fakes.transfer_agent import LOOPBACK, issue
 from tests.fakes.transfer_engine import FakeIncoming
 

@@ -18,10 +18,10 @@ from typing import Final
 
 from aiohttp import web
 
-from dwcp_runtime.machines.recovery_points.thin_disk import Stretch, ThinDisk
 from dwcp_runtime.process.http_error import HttpError
-from dwcp_runtime.process.own_socket import PATIENCE_SECONDS, own_socket
+from dwcp_runtime.process.sendfile_socket import PATIENCE_SECONDS, own_socket
 from dwcp_runtime.transport.connection.in_thread import drop_failure, in_thread
+from dwcp_runtime.vms.recovery_points.thin_disk import Stretch, ThinDisk
 
 _PORTION: Final = 4 << 20
 

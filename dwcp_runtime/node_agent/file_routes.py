@@ -19,18 +19,18 @@ from typing import Any, Final
 from aiohttp import web
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.machines.recovery_points.folder import POINTS
 from dwcp_runtime.node_agent import file_response
-from dwcp_runtime.node_agent.data_folder import DataFolder
+from dwcp_runtime.node_agent.data_directory import DataFolder
 from dwcp_runtime.node_agent.file_checksums import FileChecksums
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.http_error import HttpError, bad_request, conflict
 from dwcp_runtime.transport.file_version import tag
 from dwcp_runtime.transport.receive.file_system import open_folder
-from dwcp_runtime.transport.receive.guarded_place import PLACING
 from dwcp_runtime.transport.receive.remover import give_name
+from dwcp_runtime.transport.receive.replace_guard import PLACING
 from dwcp_runtime.transport.target_name import RECEIVER_FOLDER, components
 from dwcp_runtime.transport.wire.errors import DwcpError
+from dwcp_runtime.vms.recovery_points.store_layout import POINTS
 
 MOST: Final = 16
 """Files that are taken out or put in at a time, each by a thread."""

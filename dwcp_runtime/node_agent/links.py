@@ -9,8 +9,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from dwcp_runtime.node_agent.ledger import Ledger
 from dwcp_runtime.node_agent.peers import Peers
+from dwcp_runtime.node_agent.transfer_stats import Ledger
 from dwcp_runtime.process.tls_context import TlsContexts
 from dwcp_runtime.transport.connection import tcp_info
 from dwcp_runtime.transport.connection.dial import dial

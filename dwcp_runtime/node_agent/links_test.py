@@ -5,9 +5,9 @@ import pytest
 import trustme
 
 from charts_py.contract.settings.dwcp import AgentConfig, Peer
-from dwcp_runtime.node_agent.ledger import Ledger
 from dwcp_runtime.node_agent.links import PathMtu, Reach, links, path_mtu, reach
 from dwcp_runtime.node_agent.peers import Peers
+from dwcp_runtime.node_agent.transfer_stats import Ledger
 from dwcp_runtime.process.tls_context import load
 from dwcp_runtime.transport.progress import Progress, State
 from tests.fakes.transfer_agent import issue

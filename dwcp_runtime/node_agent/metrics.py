@@ -11,12 +11,12 @@ from datetime import UTC, datetime, timedelta
 
 from charts_py.contract.processes import metrics as contract
 from charts_py.contract.settings.dwcp import Recovery
-from dwcp_runtime.machines.recovery_points import held_drill
-from dwcp_runtime.machines.recovery_points.held_drill import Drill
-from dwcp_runtime.machines.recovery_points.scrub_state import OVERDUE_AFTER_INTERVALS
-from dwcp_runtime.node_agent import copy_watch
-from dwcp_runtime.node_agent.ledger import Ledger
+from dwcp_runtime.node_agent import recovery_point_watcher
+from dwcp_runtime.node_agent.transfer_stats import Ledger
 from dwcp_runtime.process.metrics import Figures
+from dwcp_runtime.vms.recovery_points import drill_result
+from dwcp_runtime.vms.recovery_points.drill_result import Drill
+from dwcp_runtime.vms.recovery_points.scrub_state import OVERDUE_AFTER_INTERVALS
 
 
 def of_transfers(ledger: Ledger) -> Figures:
@@ -49,7 +49,7 @@ def of_transfers(ledger: Ledger) -> Figures:
     }
 
 
-def of_copies(machines: Iterable[copy_watch.Figures], scrub_interval: timedelta) -> Figures:
+def of_copies(machines: Iterable[recovery_point_watcher.Figures], scrub_interval: timedelta) -> Figures:
     machines = list(machines)
     allowed = OVERDUE_AFTER_INTERVALS * scrub_interval.total_seconds()
     return {
@@ -70,7 +70,7 @@ def of_copies(machines: Iterable[copy_watch.Figures], scrub_interval: timedelta)
 
 def of_drill(last: Drill | None, wanted: Recovery) -> Figures:
     """Of all machines of a store that has some."""
-    due = held_drill.due(last, wanted, datetime.now(UTC))
+    due = drill_result.due(last, wanted, datetime.now(UTC))
     return {
         contract.VM_DRILL_TIME: [((), last.held.timestamp())] if last and last.held else [],
         contract.VM_DRILL_DUE: [((), due.timestamp())] if due else [],

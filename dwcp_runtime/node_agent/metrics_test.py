@@ -1,9 +1,9 @@
 from datetime import timedelta
 
 from charts_py.contract.processes import metrics as contract
-from dwcp_runtime.node_agent.copy_watch import Figures
-from dwcp_runtime.node_agent.ledger import Ledger
 from dwcp_runtime.node_agent.metrics import of_copies, of_transfers
+from dwcp_runtime.node_agent.recovery_point_watcher import Figures
+from dwcp_runtime.node_agent.transfer_stats import Ledger
 from dwcp_runtime.transport.progress import Progress, State
 
 PROGRESS = Progress(

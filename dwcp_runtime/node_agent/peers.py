@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from charts_py.contract.access.certificates import Holder, agent_name, holders
 from charts_py.contract.settings.dwcp import AgentConfig, Peer
-from dwcp_runtime.machines.recovery_points.identity import Owner, owner_of
+from dwcp_runtime.vms.recovery_points.identity import Owner, owner_of
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -5,7 +5,7 @@ import pytest
 
 from dwcp_runtime.node_agent.request_store import KEEP_SECONDS, OPEN, RequestStore
 from dwcp_runtime.node_agent.transfer_request import parse_request
-from tests.fakes.admin_port import PEERS
+from tests.fakes.agent_admin import PEERS
 
 
 def order(**to):

@@ -13,12 +13,12 @@ from typing import Final
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
 from dwcp_runtime.encoding.file_blocks import read_into
 from dwcp_runtime.encoding.page_buffer import page_buffer
-from dwcp_runtime.machines.recovery_points.block_check import MEDIA_ERRORS, drop_cache
-from dwcp_runtime.machines.recovery_points.folder import THIN_FORMAT, Point, blocks_file, thin_file
-from dwcp_runtime.machines.recovery_points.reading import read_disk
-from dwcp_runtime.machines.recovery_points.record import Disk
-from dwcp_runtime.machines.recovery_points.thin_disk import Stretch, ThinDisk
 from dwcp_runtime.process.synced_file import write_synced
+from dwcp_runtime.vms.recovery_points.block_check import MEDIA_ERRORS, drop_cache
+from dwcp_runtime.vms.recovery_points.record import Disk
+from dwcp_runtime.vms.recovery_points.store_layout import THIN_FORMAT, Point, blocks_file, thin_file
+from dwcp_runtime.vms.recovery_points.thin_disk import Stretch, ThinDisk
+from dwcp_runtime.vms.recovery_points.verification import read_disk
 
 _MOST_REMEMBERED: Final = 32
 """Layouts. That of a disk of 4 TiB has up to 48 MiB, and most have some KiB."""

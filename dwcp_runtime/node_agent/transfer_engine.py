@@ -17,7 +17,6 @@ from charts_py.contract.processes import agent_memory
 from charts_py.contract.settings.dwcp import AgentConfig, History
 from charts_py.contract.settings.rates import RateByTime
 from dwcp_runtime.encoding.shared_indexes import SHARED
-from dwcp_runtime.machines.recovery_points import failed_attempt, history
 from dwcp_runtime.node_agent.stream_pool import StreamPool
 from dwcp_runtime.node_agent.transfer_request import TransferRequest
 from dwcp_runtime.process import logs
@@ -33,6 +32,7 @@ from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.send.steering import BLOCK_SECONDS
 from dwcp_runtime.transport.wire.capabilities import NONE, Capability
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
+from dwcp_runtime.vms.recovery_points import failed_attempt, retention
 
 LEAST_RATE: Final = int(8 * DEFAULT_BLOCK / BLOCK_SECONDS) + 1
 """Bits per second by which a transfer sends its blocks in time."""
@@ -55,7 +55,7 @@ class TransferEngine:
         self.incoming = Receiver(root, streams=config.amst.max_streams, on_ended=self._received)
         self._failures = ThreadPoolExecutor(1, thread_name_prefix="failed-attempts")
         """One thread, so that failures are recorded in the order in which they happened."""
-        history.tell(self._root, config.history or History())
+        retention.tell(self._root, config.history or History())
         self._pool = StreamPool(config.amst.max_streams)
         self._sends = count()
         SHARED.most = agent_memory.BASELINE_PAGES
@@ -124,7 +124,7 @@ class TransferEngine:
         self._config = config
         self.incoming.streams = config.amst.max_streams
         self._pool.resize(config.amst.max_streams)
-        history.tell(self._root, config.history or History())
+        retention.tell(self._root, config.history or History())
 
     async def _dial(self, wanted: TransferRequest, plan: SocketPlan) -> Channel:
         host, _, port = wanted.endpoint.rpartition(":")

@@ -13,12 +13,12 @@ from charts_py.contract.processes import metrics as contract
 from charts_py.contract.settings.dwcp import AgentConfig, Amst, History, Networking
 from dwcp_runtime.encoding.page_index import MAX_PAGES
 from dwcp_runtime.encoding.shared_indexes import SHARED
-from dwcp_runtime.machines.recovery_points.history import told
 from dwcp_runtime.node_agent.agent import Agent, AgentOptions
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.node_agent.transfer_engine import NotTakenError, TransferEngine
 from dwcp_runtime.node_agent.transfer_request import TransferRequest
 from dwcp_runtime.transport.progress import State
+from dwcp_runtime.vms.recovery_points.retention import told
 from tests.fakes.transfer_agent import LOOPBACK, alive, ask, issue, metric
 
 CONTENT = bytes(range(256)) * 4096 * 3 + bytes(1 << 20) + b"end"

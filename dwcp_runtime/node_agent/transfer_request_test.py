@@ -9,7 +9,7 @@ from charts_py.contract.settings.dwcp import AgentConfig, Peer
 from dwcp_runtime.node_agent.peers import Peers
 from dwcp_runtime.node_agent.transfer_request import TransferRequest, parse_request
 from dwcp_runtime.process.http_error import HttpError
-from tests.fakes.admin_port import PEERS
+from tests.fakes.agent_admin import PEERS
 
 SOUND = {"path": "disk.img", "name": "vm/disk.img", "peer": "lab-2"}
 

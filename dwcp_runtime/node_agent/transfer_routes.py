@@ -12,7 +12,7 @@ from typing import Final
 from aiohttp import web
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.node_agent.data_folder import DataFolder
+from dwcp_runtime.node_agent.data_directory import DataFolder
 from dwcp_runtime.node_agent.peers import Peers
 from dwcp_runtime.node_agent.request_store import CLIENT_ID
 from dwcp_runtime.node_agent.transfer_engine import NotTakenError

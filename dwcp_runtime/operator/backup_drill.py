@@ -16,8 +16,8 @@ from charts_py.contract.processes.backup_drill import BackupDrillResult, parse
 from dwcp_runtime.operator.decisions import backup_drill_plan as plan
 from dwcp_runtime.operator.decisions.backup_drill_plan import Source
 from dwcp_runtime.operator.decisions.conditions import HinderedError
-from dwcp_runtime.operator.kind import BACKUPS, DRILL_PODS, DRILL_RESULTS, RESTORES
-from dwcp_runtime.operator.kubernetes import Kube, KubeError, answered
+from dwcp_runtime.operator.kube.client import Kube, KubeError, answered
+from dwcp_runtime.operator.kube.kind import BACKUPS, DRILL_PODS, DRILL_RESULTS, RESTORES
 from dwcp_runtime.process.metrics import Figures
 
 RESTORE_SECONDS: Final = 3600

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterator
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.operator import kind
 from dwcp_runtime.operator.decisions import stuck_pods
-from dwcp_runtime.operator.informer import Informer
-from dwcp_runtime.operator.kind import Kind
-from dwcp_runtime.operator.kubernetes import Kube
+from dwcp_runtime.operator.kube import kind
+from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.kube.informer import Informer
+from dwcp_runtime.operator.kube.kind import Kind
 
 ALL_PODS = "all-pods"
 """What `changed` gets for a pod of any workload, beside `pods` for those of consensus members."""

@@ -16,8 +16,9 @@ from charts_py.contract.settings.dwcp import Host
 from charts_py.contract.settings.platform import Network
 from charts_py.contract.settings.workloads import Store
 from dwcp_runtime.consensus_client.status import GroupStatus
-from dwcp_runtime.operator import issue
+from dwcp_runtime.operator import certificate_issuer
 from dwcp_runtime.operator.caches import Caches, known, only
+from dwcp_runtime.operator.certificate_issuer import Pair
 from dwcp_runtime.operator.decisions.certificate_plan import (
     Files,
     Issue,
@@ -31,10 +32,9 @@ from dwcp_runtime.operator.decisions.conditions import stamp
 from dwcp_runtime.operator.decisions.issued_secrets import changed, content, is_foreign, secret
 from dwcp_runtime.operator.events import tell
 from dwcp_runtime.operator.host_certificates import HostCertificates
-from dwcp_runtime.operator.informer import Informer
-from dwcp_runtime.operator.issue import Pair
-from dwcp_runtime.operator.kind import SECRETS
-from dwcp_runtime.operator.kubernetes import KubeError
+from dwcp_runtime.operator.kube.client import KubeError
+from dwcp_runtime.operator.kube.informer import Informer
+from dwcp_runtime.operator.kube.kind import SECRETS
 
 LOOK_SECONDS: Final = 3600.0
 """How often certificates are looked at without a change. They end by themselves."""
@@ -140,7 +140,7 @@ class Certificates:
             return Pair(certificate=files.certificate, key=files.key)
         if is_foreign(secret):
             return None
-        made = issue.authority(self._caches.environment, self._caches.region_name, time.time())
+        made = certificate_issuer.authority(self._caches.environment, self._caches.region_name, time.time())
         await _write(informer, names.OPERATOR_AUTHORITY, names.OPERATOR, made, made.certificate)
         about = only(self._caches.stateful_set) or only(self._caches.daemon_set)
         assert about is not None
@@ -169,7 +169,10 @@ class Certificates:
         if is_foreign(only(informer)):
             return None
         if isinstance(step, Issue):
-            made, reason = issue.certificate(authority, request.dns_names, now), "CertificateIssued"
+            made, reason = (
+                certificate_issuer.certificate(authority, request.dns_names, now),
+                "CertificateIssued",
+            )
         else:
             assert files is not None
             made, reason = Pair(certificate=files.certificate, key=files.key), "AuthoritiesChanged"

@@ -8,13 +8,13 @@ from typing import Final
 from charts_py.contract import labels, names
 from dwcp_runtime.consensus_client.status import GroupStatus
 from dwcp_runtime.operator.caches import Caches, known, only
-from dwcp_runtime.operator.decisions import issued_secrets, known_group
-from dwcp_runtime.operator.decisions.cluster_plan import GITOPS
-from dwcp_runtime.operator.decisions.known_group import KnownGroup
-from dwcp_runtime.operator.decisions.members import Scale, Wanted, next_step, recorded, wanted_voters
+from dwcp_runtime.operator.decisions import etcd_cluster_record, issued_secrets
+from dwcp_runtime.operator.decisions.cluster_status import GITOPS
+from dwcp_runtime.operator.decisions.etcd_cluster_record import KnownGroup
+from dwcp_runtime.operator.decisions.membership_plan import Scale, Wanted, next_step, recorded, wanted_voters
 from dwcp_runtime.operator.events import tell
-from dwcp_runtime.operator.kind import OWN_CONFIG_MAPS, STATEFUL_SETS
-from dwcp_runtime.operator.kubernetes import FIELD_MANAGER
+from dwcp_runtime.operator.kube.client import FIELD_MANAGER
+from dwcp_runtime.operator.kube.kind import OWN_CONFIG_MAPS, STATEFUL_SETS
 from dwcp_runtime.operator.pod_client import PodClient
 
 CALM_SECONDS: Final = 10.0
@@ -39,7 +39,7 @@ class Consensus:
     @property
     def group(self) -> KnownGroup | None:
         """The one that is remembered."""
-        return known_group.parse((only(self._caches.known_group) or {}).get("data") or {})
+        return etcd_cluster_record.parse((only(self._caches.known_group) or {}).get("data") or {})
 
     async def run(self) -> float:
         """Ask the agents and take one step; in how many seconds to look again."""
@@ -93,8 +93,11 @@ class Consensus:
         kept = only(caches.known_group)
         if kept is not None and not issued_secrets.by_operator(kept["metadata"]):
             return
-        now, before = known_group.running(self.reports or (), caches.claims.objects.values()), self.group
-        if now is None or (after := known_group.compared(before, now)) == before:
+        now, before = (
+            etcd_cluster_record.running(self.reports or (), caches.claims.objects.values()),
+            self.group,
+        )
+        if now is None or (after := etcd_cluster_record.compared(before, now)) == before:
             return
         marks = {**labels.standard(names.OPERATOR, component="group"), labels.MANAGED_BY_KEY: FIELD_MANAGER}
         await caches.known_group.write(

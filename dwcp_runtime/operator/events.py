@@ -14,9 +14,9 @@ from typing import Any, Final, Literal
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from dwcp_runtime.operator.decisions.conditions import ALL_READY, condition, holds, stamp
-from dwcp_runtime.operator.informer import Informer
-from dwcp_runtime.operator.kind import EVENTS, reference
-from dwcp_runtime.operator.kubernetes import Kube, KubeError
+from dwcp_runtime.operator.kube.client import Kube, KubeError
+from dwcp_runtime.operator.kube.informer import Informer
+from dwcp_runtime.operator.kube.kind import EVENTS, reference
 from dwcp_runtime.process import logs
 
 AGAIN_SECONDS: Final = 3600.0

@@ -12,14 +12,14 @@ from charts_py.contract import labels, names
 from charts_py.contract.access.certificates import of_hosts
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
-from dwcp_runtime.operator import issue
+from dwcp_runtime.operator import certificate_issuer
 from dwcp_runtime.operator.caches import Caches, known, only
+from dwcp_runtime.operator.certificate_issuer import Pair
 from dwcp_runtime.operator.decisions import issued_secrets
 from dwcp_runtime.operator.decisions.certificate_plan import Files, Issue, end_of, read
 from dwcp_runtime.operator.decisions.conditions import stamp
-from dwcp_runtime.operator.decisions.host_plan import all_trust, host_plan
+from dwcp_runtime.operator.decisions.host_certificate_plan import all_trust, host_plan
 from dwcp_runtime.operator.events import tell
-from dwcp_runtime.operator.issue import Pair
 
 
 class HostCertificates:
@@ -51,7 +51,7 @@ class HostCertificates:
         for host, step in plan.steps.items():
             files = {names.host_file(host, "ca.crt"): step.authorities}
             if isinstance(step, Issue):
-                made = issue.certificate(authority, wanted[host], now)
+                made = certificate_issuer.certificate(authority, wanted[host], now)
                 files[names.host_file(host, "tls.crt")] = made.certificate
                 files[names.host_file(host, "tls.key")] = made.key
             new |= files

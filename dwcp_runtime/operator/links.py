@@ -7,8 +7,8 @@ from typing import Any, Final
 from charts_py.contract import names
 from dwcp_runtime.operator.caches import Caches
 from dwcp_runtime.operator.decisions.link_report import read_links, steady, unknown
-from dwcp_runtime.operator.decisions.region_plan import has_store
-from dwcp_runtime.operator.kind import PODS
+from dwcp_runtime.operator.decisions.region_status import has_store
+from dwcp_runtime.operator.kube.kind import PODS
 from dwcp_runtime.operator.pod_client import PodClient, PodError
 
 LOOK_SECONDS: Final = 15.0

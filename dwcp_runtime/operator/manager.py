@@ -14,8 +14,8 @@ from aiohttp import web
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from charts_py.contract.processes import metrics as contract
-from dwcp_runtime.operator.kubernetes import Kube
-from dwcp_runtime.operator.lease import Leadership
+from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.kube.lease import Leadership
 from dwcp_runtime.process import logs, metrics
 from dwcp_runtime.process.api_server import ApiServer
 from dwcp_runtime.process.http_port import HttpPort

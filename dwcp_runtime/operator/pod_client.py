@@ -19,8 +19,8 @@ from charts_py.contract.access import http_paths, ports
 from charts_py.contract.access.ports import Port
 from charts_py.contract.manifest import Manifest
 from dwcp_runtime.consensus_client.status import GroupStatus, read_status
-from dwcp_runtime.operator.kind import SECRETS
-from dwcp_runtime.operator.kubernetes import Kube
+from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.kube.kind import SECRETS
 from dwcp_runtime.process import tls_context
 from dwcp_runtime.process.tls_context import TlsFilesError
 

@@ -15,14 +15,14 @@ from dwcp_runtime.operator.caches import ALL_PODS, Caches
 from dwcp_runtime.operator.certificates import Certificates, StoreToken
 from dwcp_runtime.operator.consensus import Consensus
 from dwcp_runtime.operator.decisions.conditions import holds
-from dwcp_runtime.operator.kubernetes import Kube
+from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.kube.workqueue import WorkQueue
 from dwcp_runtime.operator.links import Links
 from dwcp_runtime.operator.manager import Manager, ManagerOptions
 from dwcp_runtime.operator.pod_client import PodClient, member_context
 from dwcp_runtime.operator.statuses import Statuses
-from dwcp_runtime.operator.vms import Vms
+from dwcp_runtime.operator.vm_replication import Vms
 from dwcp_runtime.operator.volumes import Volumes
-from dwcp_runtime.operator.workqueue import WorkQueue
 from dwcp_runtime.process.metrics import Figures
 
 CERTIFICATES: Final = "certificates"

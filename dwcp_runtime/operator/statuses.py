@@ -9,13 +9,13 @@ from charts_py.contract import names
 from dwcp_runtime.operator.caches import Caches, known, only
 from dwcp_runtime.operator.certificates import Certificates
 from dwcp_runtime.operator.consensus import Consensus
-from dwcp_runtime.operator.decisions import cluster_plan, known_group, region_plan, stuck_pods
+from dwcp_runtime.operator.decisions import cluster_status, etcd_cluster_record, region_status, stuck_pods
 from dwcp_runtime.operator.decisions.conditions import judged, patience_ends
 from dwcp_runtime.operator.decisions.stuck_pods import Stuck
 from dwcp_runtime.operator.decisions.volume_plan import lost
 from dwcp_runtime.operator.events import write_status
-from dwcp_runtime.operator.kind import EVENTS
-from dwcp_runtime.operator.kubernetes import KubeError
+from dwcp_runtime.operator.kube.client import KubeError
+from dwcp_runtime.operator.kube.kind import EVENTS
 from dwcp_runtime.operator.links import Links
 from dwcp_runtime.operator.volumes import Volumes
 
@@ -48,31 +48,31 @@ class Statuses:
         """Write what has changed; in how many seconds the same observations mean something else."""
         caches, now = self._caches, self._caches.kube.now()
         if (own := caches.region) is not None:
-            caches.follow(caches.rollout, wanted=region_plan.has_rollout(own))
-            if region_plan.has_store(own["spec"]):
+            caches.follow(caches.rollout, wanted=region_status.has_rollout(own))
+            if region_status.has_store(own["spec"]):
                 caches.follow(caches.store)
         blind = self._blind()
         if not blind and (self._consensus.reports is None or not known(*caches)):
             return LOOK_SECONDS
         again = None
         for name, region in list(caches.regions.objects.items()):
-            if region["spec"].get("management") != cluster_plan.GITOPS:
-                refused = judged(region, [cluster_plan.NOT_MANAGED], now)
+            if region["spec"].get("management") != cluster_status.GITOPS:
+                refused = judged(region, [cluster_status.NOT_MANAGED], now)
                 await write_status(caches.regions, region, refused, tells=True)
             elif name == caches.region_name:
-                status = region_plan.status(region, await self._observed(), now)
+                status = region_status.status(region, await self._observed(), now)
                 await write_status(caches.regions, region, status, tells=True)
-                again = patience_ends(status, now, progressed=region_plan.progressed(status))
+                again = patience_ends(status, now, progressed=region_status.progressed(status))
         here = caches.region
         for cluster in list(caches.clusters.objects.values()):
-            managed = cluster["spec"].get("management") != cluster_plan.GITOPS
+            managed = cluster["spec"].get("management") != cluster_status.GITOPS
             if managed and names.DELIVERY_FINALIZER in (cluster["metadata"].get("finalizers") or ()):
                 # Whoever applies its regions says how they are.
                 continue
             status = (
-                judged(cluster, [cluster_plan.NOT_MANAGED], now)
+                judged(cluster, [cluster_status.NOT_MANAGED], now)
                 if managed
-                else cluster_plan.status(cluster, here, now)
+                else cluster_status.status(cluster, here, now)
             )
             # A cluster says what its region says, and one event is enough.
             await write_status(caches.clusters, cluster, status, tells=False)
@@ -83,9 +83,9 @@ class Statuses:
         now = asyncio.get_running_loop().time()
         return {each.kind.plural: str(each.problem) for each in self._caches if each.blind(now)}
 
-    async def _observed(self) -> region_plan.Observed:
+    async def _observed(self) -> region_status.Observed:
         caches, blind = self._caches, tuple(self._blind().values())
-        return region_plan.Observed(
+        return region_status.Observed(
             stateful_set=only(caches.stateful_set),
             store=only(caches.store),
             daemon_set=only(caches.daemon_set),
@@ -102,7 +102,7 @@ class Statuses:
             lost=lost(caches.claims.objects.values()),
             links=self._links.found,
             wrong_clocks=caches.kube.clocks.problems(),
-            remark=known_group.remark(
+            remark=etcd_cluster_record.remark(
                 self._consensus.group, environment=caches.environment, region=caches.region_name
             ),
         )

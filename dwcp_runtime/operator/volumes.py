@@ -7,7 +7,7 @@ from typing import Final
 from dwcp_runtime.operator.caches import Caches, known, only
 from dwcp_runtime.operator.decisions.volume_plan import plan, sizes
 from dwcp_runtime.operator.events import tell
-from dwcp_runtime.operator.kind import CLAIMS, STORAGE_CLASSES
+from dwcp_runtime.operator.kube.kind import CLAIMS, STORAGE_CLASSES
 
 AGAIN_SECONDS: Final = 60.0
 """How often a class that lets no volume grow is looked at again."""

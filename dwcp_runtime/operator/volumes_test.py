@@ -2,8 +2,8 @@ import pytest
 
 from charts_py.contract import names
 from dwcp_runtime.operator.caches import Caches
-from dwcp_runtime.operator.kind import CLAIMS, REGIONS, STATEFUL_SETS
-from dwcp_runtime.operator.kubernetes import Kube, KubeError
+from dwcp_runtime.operator.kube.client import Kube, KubeError
+from dwcp_runtime.operator.kube.kind import CLAIMS, REGIONS, STATEFUL_SETS
 from dwcp_runtime.operator.volumes import Volumes
 from tests.fakes.kubernetes import Kubernetes
 

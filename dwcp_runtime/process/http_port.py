@@ -19,7 +19,7 @@ from typing import Any, Final, Self
 
 from aiohttp import web
 
-from dwcp_runtime.process.connection_room import ConnectionRoom, accepted
+from dwcp_runtime.process.pending_connections import ConnectionRoom, accepted
 
 HANDSHAKE: Final = b"\x16"
 """What TLS begins with. No HTTP request does."""

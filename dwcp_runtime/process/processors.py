@@ -10,12 +10,12 @@ from functools import lru_cache
 from pathlib import Path
 
 from charts_py.contract.processes.agent_memory import PROCESSORS
-from dwcp_runtime.process import control_groups
+from dwcp_runtime.process import cgroups
 
 
 def available() -> int:
     """At least 1."""
-    return max(1, min([len(os.sched_getaffinity(0)), *quotas(control_groups.OWN, control_groups.GROUPS)]))
+    return max(1, min([len(os.sched_getaffinity(0)), *quotas(cgroups.OWN, cgroups.GROUPS)]))
 
 
 @lru_cache(maxsize=1)
@@ -27,7 +27,7 @@ def usable() -> int:
 def quotas(own_groups: Path, groups: Path) -> Iterator[int]:
     """The limits of the process's control groups, in whole processors: one for each group that has a limit,
     those around the own one included."""
-    for folder in control_groups.folders("cpu", own_groups, groups):
+    for folder in cgroups.folders("cpu", own_groups, groups):
         yield from _quota(folder)
 
 

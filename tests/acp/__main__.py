@@ -11,24 +11,24 @@ from typing import Any
 
 import aiohttp
 
-from bench import page_file
-from bench.machine import load
+from bench import report_file
+from bench.system_info import load
 from tests import sample
 from tests.acp import (
     disk_scenario,
     loss_scenario,
     network,
-    page,
+    results_page,
     scale_scenario,
     serving_scenario,
     timing_scenario,
 )
-from tests.acp.site import MOST, NEIGHBOURS, Site
+from tests.acp.testbed import MOST, NEIGHBOURS, Site
 from tests.acp.trial import Measured
-from tests.e2e.machine import CHECKOUT, MissingToolError, look
-from tests.e2e.processes import Supervisor
-from tests.e2e.report import NotRunError, Report
-from tests.e2e.whole_run import whole_run
+from tests.harness.processes import Supervisor
+from tests.harness.report import NotRunError, Report
+from tests.harness.runner import whole_run
+from tests.harness.toolchain import CHECKOUT, MissingToolError, look
 
 SCENARIOS: dict[str, Any] = {
     **loss_scenario.SCENARIOS,
@@ -72,7 +72,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--keep", action="store_true", help="keep the folder with logs and histories")
     parser.add_argument("--list", action="store_true", help="list the scenarios")
     parser.add_argument(
-        "--write", action="store_true", help=f"write {page.PAGE.relative_to(CHECKOUT)} if nothing fails"
+        "--write",
+        action="store_true",
+        help=f"write {results_page.PAGE.relative_to(CHECKOUT)} if nothing fails",
     )
     options = parser.parse_args(arguments)
     if options.write and (options.only or options.short or options.within):
@@ -95,7 +97,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if reason := network.why_not():
         left_out = dict.fromkeys(chosen, reason)
     measured: list[Measured] = []
-    about = page.about(machine.versions["etcd"], load())
+    about = results_page.about(machine.versions["etcd"], load())
 
     def run(supervisor: Supervisor, report: Report) -> None:
         for name in chosen:
@@ -103,11 +105,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
                 report.step(name, partial(_not_run, left_out[name]))
         if drawn := [name for name in chosen if name not in left_out]:
             measured.extend(_run(supervisor, report, drawn, options.seed or 1))
-            print(page.table(measured), flush=True)
+            print(results_page.table(measured), flush=True)
 
     code = whole_run(run, machine.versions, keep=options.keep)
     if options.write and measured and not code:
-        page_file.write(page.PAGE, page.page(measured, about))
+        report_file.write(results_page.PAGE, results_page.page(measured, about))
     return code
 
 

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from dwcp_runtime.consensus.etcd.errors import EtcdError
-from tests.acp.site import Site
+from tests.acp.testbed import Site
 
 VOLUME_MEBIBYTES = 400
 """Room for etcd's log, which it reserves in pieces of 64 MiB. The agent takes no snapshot with so little."""

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Literal
 
 from tests.acp.store import Op
-from tests.e2e.machine import BINARIES
+from tests.harness.toolchain import BINARIES
 
 Outcome = Literal["ok", "unknown", "failed"]
 CHECKER = BINARIES / "porcupine"

@@ -13,8 +13,8 @@ from typing import Literal
 
 from charts_py.contract.access import ports
 from tests.acp import clock
-from tests.acp.group import Group
-from tests.acp.site import VOTERS, Site
+from tests.acp.cluster import Group
+from tests.acp.testbed import VOTERS, Site
 
 Fault = Literal["kill", "pause", "cut", "one way", "unplug"]
 

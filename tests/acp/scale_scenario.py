@@ -7,8 +7,8 @@ import json
 import random
 from pathlib import Path
 
-from tests.acp.group import Group
-from tests.acp.site import VOTERS, Site
+from tests.acp.cluster import Group
+from tests.acp.testbed import VOTERS, Site
 
 STEP_S = 120.0
 KILLS_OF_EACH = 2

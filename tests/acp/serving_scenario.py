@@ -13,8 +13,8 @@ import aiohttp
 
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
-from tests.acp.group import Group
-from tests.acp.site import VOTERS, Site, soon
+from tests.acp.cluster import Group
+from tests.acp.testbed import VOTERS, Site, soon
 
 _, _, READY = ports.HEALTH_PATHS[names.CONSENSUS]
 NOTICED_S = 8.0

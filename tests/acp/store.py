@@ -15,7 +15,7 @@ from typing import Any, Literal, Protocol
 import aiohttp
 
 from charts_py.contract.access import http_paths, ports
-from dwcp_runtime.consensus.api.key_text import PREFIX
+from dwcp_runtime.consensus.api.key_encoding import PREFIX
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import NoAnswerError, UnreachableError
 from dwcp_runtime.consensus.etcd.formats.messages import delete_op, mod_is, put_op

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from tests.acp.group import Group
-from tests.acp.site import VOTERS, Site, soon
+from tests.acp.cluster import Group
+from tests.acp.testbed import VOTERS, Site, soon
 
 LINE_S = 0.04
 ROUND_TRIP_MS = 160

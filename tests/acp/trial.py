@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.acp.group import Group
+from tests.acp.cluster import Group
 from tests.acp.history import now, violation
 from tests.acp.load import Load
 from tests.acp.store import Store

@@ -5,7 +5,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from dwcp_runtime.consensus.api import key_text
+from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus_client import (
     ABSENT,
@@ -20,8 +20,8 @@ from dwcp_runtime.consensus_client import (
     UnknownOutcomeError,
 )
 from dwcp_runtime.consensus_client import client as clients
+from tests.fakes.consensus_api import serving
 from tests.fakes.consensus_statuses import ALONE
-from tests.fakes.served_api import serving
 
 
 @asynccontextmanager
@@ -206,7 +206,7 @@ async def test_a_watch_goes_on_at_the_next_member_and_misses_nothing(etcd):
                 if number in (30, 60):
                     await served[number // 30 - 1].server.close()
                 expected.append((f"w/{number % 7}", b"%d" % number))
-                await writer.put(key_text.PREFIX + expected[-1][0].encode(), expected[-1][1])
+                await writer.put(key_encoding.PREFIX + expected[-1][0].encode(), expected[-1][1])
         while len(seen) < len(expected):
             await asyncio.sleep(0.01)
         following.cancel()

@@ -3,7 +3,7 @@ import asyncio
 import pytest
 from msgspec import structs
 
-from dwcp_runtime.consensus.api import key_text
+from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus_client import ConflictError, LeaseEndedError, Put, UnknownOutcomeError
 from dwcp_runtime.consensus_client import lease as leases
 from tests.consensus_client.client_test import group
@@ -110,7 +110,7 @@ async def test_a_group_that_was_made_anew_without_a_lock_takes_it_from_its_holde
         await lease.take("lost", b"")
         await kept.take("there", b"")
         member = served[0].agent.etcd
-        await member.delete(key_text.PREFIX + b"lost")
+        await member.delete(key_encoding.PREFIX + b"lost")
         keep = member.keep_lease
 
         async def of_another_group(each):

@@ -9,12 +9,12 @@ from contextlib import contextmanager
 
 import pytest
 
-from dwcp_runtime.machines.protect.protector_test import Machine, copy, protector
-from dwcp_runtime.machines.recovery_points import arrival
-from dwcp_runtime.machines.recovery_points.extents import storage_key
-from dwcp_runtime.machines.recovery_points.folder import points
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+from dwcp_runtime.vms.protect.protector_test import Machine, copy, protector
+from dwcp_runtime.vms.recovery_points import arrival
+from dwcp_runtime.vms.recovery_points.extents import storage_key
+from dwcp_runtime.vms.recovery_points.store_layout import points
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore
 from tests.fakes.scrubbing import scrub

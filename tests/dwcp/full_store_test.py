@@ -6,11 +6,11 @@ import subprocess
 
 import pytest
 
-from dwcp_runtime.machines.protect.protector_test import Machine, protector
-from dwcp_runtime.machines.recovery_points.folder import newest, points
-from dwcp_runtime.machines.recovery_points.machines import delete_point
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
+from dwcp_runtime.vms.protect.protector_test import Machine, protector
+from dwcp_runtime.vms.recovery_points.store_layout import newest, points
+from dwcp_runtime.vms.recovery_points.stored_vms import delete_point
 from tests.fakes.transfer_ends import receiving, until
 
 MIB = 1 << 20

@@ -7,7 +7,6 @@ import pytest
 import trustme
 
 from charts_py.contract.access.certificates import Holder, agent_name, vm_host_name
-from dwcp_runtime.machines.recovery_points.folder import handles, name_to_send
 from dwcp_runtime.node_agent.agent import Agent, AgentOptions
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.process.tls_context import load
@@ -16,6 +15,7 @@ from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+from dwcp_runtime.vms.recovery_points.store_layout import handles, name_to_send
 from tests.fakes.transfer_agent import LOOPBACK, alive, issue
 from tests.fakes.transfer_ends import image, until
 

@@ -17,10 +17,10 @@ from dwcp_runtime.node_agent.agent import Agent, AgentOptions
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.process import tls_files
 from dwcp_runtime.process.certificate_names import leaf, names_of
-from tests.fakes.mounted import publish
+from tests.fakes.mounted_volume import publish
 from tests.fakes.transfer_agent import LOOPBACK, alive
-from tests.operator import played_region
-from tests.operator.played_region import KINDS, until
+from tests.operator import fake_region
+from tests.operator.fake_region import KINDS, until
 from tests.repository import NOVACRON, ROOT, printed
 
 pytestmark = pytest.mark.long(seconds=15)
@@ -90,12 +90,12 @@ async def cluster(tmp_path):
     """What the operator has made of the fleet, and a kubeconfig that leads there."""
     fleet = Fleet(tmp_path)
     (tmp_path / "account").mkdir()
-    async with played_region.region(tmp_path / "account") as played:
+    async with fake_region.region(tmp_path / "account") as played:
         await played.deliver()
         for made in (*dwcp.manifests(fleet.region), novacron_region(fleet.region)):
             if made["kind"] in KINDS:
                 await played.server.put(KINDS[made["kind"]].path, made)
-        async with played_region.operator(played), played.server.served(tmp_path / "account") as where:
+        async with fake_region.operator(played), played.server.served(tmp_path / "account") as where:
             kubeconfig = {
                 "current-context": "lab",
                 "contexts": [{"name": "lab", "context": {"cluster": "lab"}}],

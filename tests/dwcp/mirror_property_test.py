@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from dwcp_runtime.transport.ask.server import AskServer
 from dwcp_runtime.transport.progress import State
+from dwcp_runtime.transport.query.server import AskServer
 from dwcp_runtime.transport.send import comparison, listing
 from dwcp_runtime.transport.send.changes import Change
 from dwcp_runtime.transport.send.filters import Filters, rules
-from dwcp_runtime.transport.send.many_sender import ManySender
+from dwcp_runtime.transport.send.multi_file_sender import ManySender
 from dwcp_runtime.transport.send.request import SendRequest
 from tests.fakes.transfer_ends import receiving
 

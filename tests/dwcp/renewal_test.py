@@ -10,10 +10,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from charts_py.contract import names
 from charts_py.contract.access.certificates import Holder, agent_name
-from dwcp_runtime.cli import protect_run
-from dwcp_runtime.machines.protect import renewal
-from dwcp_runtime.machines.protect.protector_test import Machine
-from dwcp_runtime.machines.recovery_points.folder import newest, points
+from dwcp_runtime.cli.vms import protect_run
 from dwcp_runtime.node_agent.agent import Agent, AgentOptions
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.process import tls_files
@@ -22,8 +19,11 @@ from dwcp_runtime.transport.connection.dial import dial
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+from dwcp_runtime.vms.protect import certificate_renewal
+from dwcp_runtime.vms.protect.protector_test import Machine
+from dwcp_runtime.vms.recovery_points.store_layout import newest, points
 from tests.dwcp.processes import receiving, until
-from tests.fakes.mounted import publish
+from tests.fakes.mounted_volume import publish
 from tests.fakes.transfer_agent import LOOPBACK, alive, issue
 
 ONE, TWO = "kvm-1.example", "kvm-2.example"
@@ -87,7 +87,9 @@ class Host:
         return connect
 
     async def look(self, port, **more):
-        await renewal.Renewal(self.folder, self.dial(port, **more), "the region", self.said.append).look()
+        await certificate_renewal.Renewal(
+            self.folder, self.dial(port, **more), "the region", self.said.append
+        ).look()
 
     @property
     def files(self):
@@ -103,7 +105,7 @@ def region(tmp_path):
 async def test_a_machine_stays_protected_beyond_the_life_of_the_certificate_it_began_with(
     region, tmp_path, monkeypatch, capfd
 ):
-    monkeypatch.setattr(renewal, "LOOK_SECONDS", 0.2)
+    monkeypatch.setattr(certificate_renewal, "LOOK_SECONDS", 0.2)
     short = region.issue(ONE, seconds=4)
     ends = datetime.now(UTC) + timedelta(seconds=4)
     host, other = Host(tmp_path, ONE, short), region.issue(TWO)
@@ -154,7 +156,7 @@ async def test_a_host_gets_its_own_key_and_nobody_elses(region, tmp_path):
 async def test_a_host_of_another_region_with_the_same_name_and_authority_gets_no_key(
     region, tmp_path, monkeypatch
 ):
-    monkeypatch.setattr(renewal, "LATE_PART", 1)
+    monkeypatch.setattr(certificate_renewal, "LATE_PART", 1)
     theirs = region.issue(ONE, Holder("lab", "lab-2", "host").name, seconds=10)
     region.issue(ONE)
     host = Host(tmp_path, ONE, theirs)
@@ -168,11 +170,13 @@ async def test_a_host_of_another_region_with_the_same_name_and_authority_gets_no
 async def test_a_receiver_without_certificates_is_asked_for_none_and_people_hear_of_it_once(
     region, tmp_path, monkeypatch
 ):
-    monkeypatch.setattr(renewal, "LATE_PART", 1)
+    monkeypatch.setattr(certificate_renewal, "LATE_PART", 1)
     host = Host(tmp_path, ONE, region.issue(ONE))
     there = issue(region.authority, tmp_path / "there", REGION)
     async with receiving(tmp_path / "received", tls=there, allow=ONE) as receiver:
-        own = renewal.Renewal(host.folder, host.dial(receiver.port), "the region", host.said.append)
+        own = certificate_renewal.Renewal(
+            host.folder, host.dial(receiver.port), "the region", host.said.append
+        )
         for _ in range(2):
             await own.look()
     assert len(host.said) == 1

@@ -6,11 +6,11 @@ from contextlib import asynccontextmanager
 import pytest
 
 from charts_py.contract.processes import metrics as contract
-from dwcp_runtime.machines.protect.protector_test import Machine, protector
-from dwcp_runtime.machines.recovery_points import scrub
 from dwcp_runtime.node_agent.agent import Agent, AgentOptions
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.transport.wire.errors import DwcpError
+from dwcp_runtime.vms.protect.protector_test import Machine, protector
+from dwcp_runtime.vms.recovery_points import scrub
 from tests.dwcp.full_store_test import MIB, volume
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore

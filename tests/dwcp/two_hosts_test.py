@@ -4,14 +4,14 @@ import hashlib
 
 import pytest
 
-from dwcp_runtime.machines.protect.protector import Protection, Protector
-from dwcp_runtime.machines.protect.protector_test import QUIET, Machine
-from dwcp_runtime.machines.recovery_points.folder import handles, machine, newest, points
 from dwcp_runtime.process.tls_context import load
 from dwcp_runtime.transport.connection.dial import dial
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+from dwcp_runtime.vms.protect.protector import Protection, Protector
+from dwcp_runtime.vms.protect.protector_test import QUIET, Machine
+from dwcp_runtime.vms.recovery_points.store_layout import handles, machine, newest, points
 from tests.dwcp.processes import THERE, receiving
 
 NAMES = ("kvm-1.example", "kvm-2.example")

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from tests.e2e.all_manifests_scenario import run_everything
 from tests.e2e.app_scenario import run_app
 from tests.e2e.argo_fleet import runnable_fleet
 from tests.e2e.argo_scenario import run_argo
@@ -18,21 +19,20 @@ from tests.e2e.control_plane import start_etcd
 from tests.e2e.crds import mirror_folder
 from tests.e2e.delivery_removal import run_removal
 from tests.e2e.delivery_scenario import run_delivery
-from tests.e2e.everything_scenario import run_everything
+from tests.e2e.existing_cluster import UnfitClusterError, UserCluster, run_on_user_cluster
+from tests.e2e.existing_cluster_scenario import run_as_user
 from tests.e2e.helm_scenario import run_helm
-from tests.e2e.machine import Machine, MissingToolError, look
 from tests.e2e.operator_scenario import run_operator
-from tests.e2e.processes import Supervisor
+from tests.e2e.region_rename_scenario import run_renamed
 from tests.e2e.region_scenario import Site, run_host_mode, run_regions, run_review
-from tests.e2e.rename_scenario import run_renamed
-from tests.e2e.report import Report
+from tests.e2e.region_tree import RegionTree, read_regions
 from tests.e2e.security_scenario import run_security
 from tests.e2e.strategy_scenario import run_strategies
-from tests.e2e.tree import RegionTree, read_regions
-from tests.e2e.user_cluster import UnfitClusterError, UserCluster, run_on_user_cluster
-from tests.e2e.user_scenario import run_as_user
 from tests.e2e.vms_scenario import run_vms
-from tests.e2e.whole_run import whole_run
+from tests.harness.processes import Supervisor
+from tests.harness.report import Report
+from tests.harness.runner import whole_run
+from tests.harness.toolchain import Machine, MissingToolError, look
 
 PARTS: Final = {
     "regions": (run_regions, run_host_mode, run_as_user),

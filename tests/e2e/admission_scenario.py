@@ -11,9 +11,9 @@ from charts_py.contract.names import CONSENSUS, NAMESPACE
 from charts_py.contract.schema.setting import rules_of
 from tests.e2e import apply
 from tests.e2e.kubectl import Kubectl, Object, as_list
-from tests.e2e.report import CheckError, Report, check_same, check_says
+from tests.e2e.region_tree import RegionTree
 from tests.e2e.rule_samples import SAMPLES, Sample, samples
-from tests.e2e.tree import RegionTree
+from tests.harness.report import CheckError, Report, check_same, check_says
 
 _REFUSAL = re.compile(
     r'^(?:Error from server \(Invalid\): error when creating "STDIN": |The )\S+ "([^"]+)" is invalid:',

@@ -12,11 +12,11 @@ from charts_py.contract import names
 from tests.e2e import argo
 from tests.e2e.git_repository import GitRepository
 from tests.e2e.kubectl import Kubectl
-from tests.e2e.machine import BINARIES
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import CheckError, Report, check_same
-from tests.e2e.tree import read_regions
-from tests.e2e.wait import until
+from tests.e2e.region_tree import read_regions
+from tests.harness.report import CheckError, Report, check_same
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import until
 from tests.repository import ROOT, Repository
 
 _SECONDS: Final = 300

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from charts_py.contract.names import API, CONSENSUS, DWCP, DWCP_STORE, NAMESPACE
 from tests.e2e.kubectl import CommandError, Kubectl, Object, condition
-from tests.e2e.report import CheckError, check_same
-from tests.e2e.tree import File, RegionTree
-from tests.e2e.wait import until
+from tests.e2e.region_tree import File, RegionTree
+from tests.harness.report import CheckError, check_same
+from tests.harness.wait import until
 
 WORKLOADS = (
     f"deployment/{API}",

@@ -13,9 +13,9 @@ from tests import worker
 from tests.e2e.apply import apply_definitions
 from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import Kubectl, Object, run
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Supervisor
-from tests.e2e.wait import answers, until
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import answers, until
 from tests.repository import write_program
 
 NAMESPACE = "argocd"

@@ -13,13 +13,13 @@ from charts_py.contract import names
 from tests.e2e import apply, argo
 from tests.e2e.argo_fleet import PARTS, ArgoFleet, all_applications, region_applications
 from tests.e2e.control_plane import ControlPlane
+from tests.e2e.fake_metrics_api import MetricsApi
 from tests.e2e.kubectl import Kubectl, Object, as_list
-from tests.e2e.metrics_api import MetricsApi
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import CheckError, Report, check_same, check_says
-from tests.e2e.tree import read_regions
-from tests.e2e.wait import until
-from tests.guide_table import example
+from tests.e2e.region_tree import read_regions
+from tests.guide_examples import example
+from tests.harness.report import CheckError, Report, check_same, check_says
+from tests.harness.wait import until
 
 ROUND_SECONDS = 900
 HEAL_SECONDS = 300

@@ -2,7 +2,7 @@ import pytest
 
 from tests.e2e.argo_scenario import Round
 from tests.e2e.kubectl import Object
-from tests.e2e.report import CheckError
+from tests.harness.report import CheckError
 
 OLD, NEW = "a" * 40, "b" * 40
 

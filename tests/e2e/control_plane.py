@@ -20,11 +20,11 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from charts_py.contract.access import ports
 from tests import worker
-from tests.e2e.granted import Use, audited
 from tests.e2e.kubectl import Kubectl, Object
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Supervisor
-from tests.e2e.wait import answers
+from tests.e2e.rbac import Use, audited
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import answers
 
 LOOPBACK = "127.0.0.1"
 API_SERVER_PORT = ports.KUBE_API_SECURE.number

@@ -14,19 +14,19 @@ from typing import Any
 import yaml
 
 from charts_py.contract import labels, names
-from dwcp_runtime.operator import kind
 from dwcp_runtime.operator.decisions.conditions import stamp
-from dwcp_runtime.operator.decisions.delivery.access import Access
+from dwcp_runtime.operator.decisions.delivery.cluster_access import Access
+from dwcp_runtime.operator.delivery.remote_cluster import RemoteServer
 from dwcp_runtime.operator.delivery.run import Delivery
-from dwcp_runtime.operator.delivery.site import RemoteServer
-from dwcp_runtime.operator.kind import Kind
-from dwcp_runtime.operator.kubernetes import Kube, KubeError
+from dwcp_runtime.operator.kube import kind
+from dwcp_runtime.operator.kube.client import Kube, KubeError
+from dwcp_runtime.operator.kube.kind import Kind
 from dwcp_runtime.operator.manager import ManagerOptions
 from dwcp_runtime.process.api_server import ApiServer
 from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import condition, run
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import CheckError
+from tests.harness.report import CheckError
 
 GUIDE = Path(__file__).with_name("guide_cluster.yaml")
 REGIONS = ("us-east-1", "eu-west-1", "ap-southeast-1")

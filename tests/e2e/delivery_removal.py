@@ -8,15 +8,15 @@ from functools import partial
 from typing import Any
 
 from charts_py.contract import names
-from dwcp_runtime.operator import kind
-from dwcp_runtime.operator.kind import Kind
+from dwcp_runtime.operator.kube import kind
+from dwcp_runtime.operator.kube.kind import Kind
 from tests import worker
 from tests.e2e import delivery_clusters
 from tests.e2e.control_plane import start_control_plane
 from tests.e2e.delivery_clusters import HUB, REGIONS, Clusters, People, delivery, eventually, platform
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import CheckError, Report
-from tests.operator.parties import hasty
+from tests.harness.report import CheckError, Report
+from tests.operator.hub_harness import hasty
 
 US = REGIONS[0]
 DEFINITION = Kind("apiextensions.k8s.io/v1", "CustomResourceDefinition", None).one(

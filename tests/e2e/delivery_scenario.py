@@ -22,11 +22,11 @@ from charts_py.contract.labels import DELIVERED_BY, HAND_OVER, PAUSED
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.read import read_fleet
 from charts_py.starter.from_cluster import fleet_text
-from dwcp_runtime.operator import kind
-from dwcp_runtime.operator.decisions.delivery import changes, losses, objects
+from dwcp_runtime.operator.decisions.delivery import changes, objects, removal_throttle
 from dwcp_runtime.operator.decisions.delivery.regions import as_possible, regions_of
-from dwcp_runtime.operator.kind import Kind
-from dwcp_runtime.operator.kubernetes import Kube, KubeError
+from dwcp_runtime.operator.kube import kind
+from dwcp_runtime.operator.kube.client import Kube, KubeError
+from dwcp_runtime.operator.kube.kind import Kind
 from tests import worker
 from tests.e2e import delivery_clusters
 from tests.e2e.delivery_clusters import (
@@ -41,11 +41,11 @@ from tests.e2e.delivery_clusters import (
     eventually,
     platform,
 )
-from tests.e2e.delivery_neighbours import same_names
-from tests.e2e.granted import unused
+from tests.e2e.delivery_conflict import same_names
+from tests.e2e.rbac import unused
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import CheckError, Report, check_same
-from tests.operator.parties import hasty
+from tests.harness.report import CheckError, Report, check_same
+from tests.operator.hub_harness import hasty
 
 US, EU, AP = REGIONS
 CLUSTER = "production"
@@ -348,7 +348,7 @@ def _deleted(policy: str) -> Work:
         await of.apply(platform(deletionPolicy=policy))
         await delete(of.apis[HUB], kind.CLUSTERS.one(CLUSTER))
         # With what they have stored, regions go one by one.
-        with patch.object(losses, "BETWEEN_SECONDS", 1.0):
+        with patch.object(removal_throttle, "BETWEEN_SECONDS", 1.0):
             await eventually(lambda: _gone(of))
         if left := {name: found for name in REGIONS if (found := await _marked(of, name))}:
             raise CheckError(f"orphaned: {left}")

@@ -8,9 +8,9 @@ from functools import partial
 
 from charts_py.contract.names import NAMESPACE
 from tests.e2e.kubectl import Kubectl
-from tests.e2e.report import CheckError, Report
-from tests.e2e.tree import RegionTree
-from tests.guide_table import example
+from tests.e2e.region_tree import RegionTree
+from tests.guide_examples import example
+from tests.harness.report import CheckError, Report
 
 SHOWN = {
     "kubectl rollout status deployment/novacron-api": [

@@ -8,10 +8,10 @@ from pathlib import Path
 from charts_py.contract import names
 from tests.e2e import apply
 from tests.e2e.kubectl import Kubectl, run
-from tests.e2e.machine import BINARIES, CHECKOUT
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import CheckError, Report, check_same
-from tests.e2e.tree import read_regions
+from tests.e2e.region_tree import read_regions
+from tests.harness.report import CheckError, Report, check_same
+from tests.harness.toolchain import BINARIES, CHECKOUT
 
 ENVIRONMENT, REGION = "example", "local"
 """It needs no definitions of others: without those Helm installs nothing."""

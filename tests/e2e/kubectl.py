@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from tests.e2e.machine import BINARIES
+from tests.harness.toolchain import BINARIES
 
 Object = dict[str, Any]
 

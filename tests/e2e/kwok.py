@@ -17,9 +17,9 @@ import yaml
 
 from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import Object, as_list, is_ready
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Process, Supervisor
-from tests.e2e.wait import until
+from tests.harness.processes import Process, Supervisor
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import until
 
 STAGES = Path(__file__).with_name("stages")
 

@@ -17,19 +17,19 @@ from copy import deepcopy
 from dataclasses import dataclass, replace
 
 from charts_py.contract import names
-from dwcp_runtime.operator.kind import CLAIMS, LEASES, OWN_CONFIG_MAPS, SECRETS, Kind
+from dwcp_runtime.operator.kube.kind import CLAIMS, LEASES, OWN_CONFIG_MAPS, SECRETS, Kind
 from tests import worker
 from tests.e2e import apply
-from tests.e2e.background import background
 from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import CommandError, Kubectl, Object, as_list
 from tests.e2e.kwok import nodes, start_nodes
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Process, Supervisor
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import CheckError, Report, check_same, check_says
-from tests.e2e.tree import RegionTree
-from tests.e2e.wait import until
+from tests.e2e.region_tree import RegionTree
+from tests.harness.background import background
+from tests.harness.processes import Process, Supervisor
+from tests.harness.report import CheckError, Report, check_same, check_says
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import until
 
 REGION = "example-local"
 NOVACRON = ("-n", names.NAMESPACE)

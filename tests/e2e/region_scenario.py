@@ -12,16 +12,16 @@ from tests.e2e import apply
 from tests.e2e.admission_scenario import check_host_network, check_refusals, check_scaling
 from tests.e2e.control_plane import ControlPlane, start_control_plane
 from tests.e2e.crds import Definitions, third_party
+from tests.e2e.diff_prediction_scenario import check_review
+from tests.e2e.fake_metrics_api import MetricsApi
 from tests.e2e.guide_scenario import check_guide
 from tests.e2e.kubectl import Kubectl
 from tests.e2e.kwok import PLAYED_KINDS, nodes, start_nodes
-from tests.e2e.machine import CHECKOUT, Machine
-from tests.e2e.metrics_api import MetricsApi
-from tests.e2e.processes import Supervisor
-from tests.e2e.report import CheckError, Report
-from tests.e2e.review_scenario import check_review
-from tests.e2e.tree import RegionTree, issued, read_regions
-from tests.guide_table import example
+from tests.e2e.region_tree import RegionTree, issued, read_regions
+from tests.guide_examples import example
+from tests.harness.processes import Supervisor
+from tests.harness.report import CheckError, Report
+from tests.harness.toolchain import CHECKOUT, Machine
 from tests.repository import Repository
 
 

@@ -14,11 +14,11 @@ from tests.e2e import apply
 from tests.e2e.admission_scenario import pod
 from tests.e2e.control_plane import start_control_plane
 from tests.e2e.kubectl import Kubectl, Object, as_list
-from tests.e2e.machine import CHECKOUT
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import CheckError, Report, check_same
-from tests.e2e.tree import read_regions
-from tests.e2e.wait import until
+from tests.e2e.region_tree import read_regions
+from tests.harness.report import CheckError, Report, check_same
+from tests.harness.toolchain import CHECKOUT
+from tests.harness.wait import until
 from tests.repository import Repository
 
 PAGE = CHECKOUT / "docs/concepts/security-model.md"

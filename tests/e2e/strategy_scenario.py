@@ -23,17 +23,17 @@ from charts_py.resources.api import api
 from charts_py.resources.api import rollout as api_rollout
 from charts_py.resources.mesh import traffic as mesh_traffic
 from tests import worker
+from tests.doc_examples import examples
 from tests.e2e import apply
 from tests.e2e.control_plane import ControlPlane
+from tests.e2e.fake_metrics_api import MetricsApi
 from tests.e2e.json_server import JsonServer
 from tests.e2e.kubectl import Kubectl, Object, as_list
 from tests.e2e.kwok import nodes, start_nodes
-from tests.e2e.machine import BINARIES
-from tests.e2e.metrics_api import MetricsApi
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import CheckError, Report, check_same
-from tests.e2e.wait import until
-from tests.page_example import examples
+from tests.harness.report import CheckError, Report, check_same
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import until
 
 PODS = 6
 SECONDS = 120

@@ -18,21 +18,21 @@ from charts_py.contract import labels, names
 from charts_py.contract.access.certificates import agent_name, of_vms
 from charts_py.contract.region import Region
 from charts_py.fleet.read import read_fleet
-from charts_py.resources import parts
+from charts_py.resources import region_layers
 from charts_py.resources.dwcp import dwcp
-from dwcp_runtime.machines.recovery_points import machines
-from dwcp_runtime.machines.recovery_points.folder import disk_file
-from dwcp_runtime.operator.kind import Kind
+from dwcp_runtime.operator.kube.kind import Kind
+from dwcp_runtime.vms.recovery_points import stored_vms
+from dwcp_runtime.vms.recovery_points.store_layout import disk_file
 from tests import worker
 from tests.e2e import apply
 from tests.e2e.control_plane import ControlPlane
-from tests.e2e.granted import Use, allows, unused
+from tests.e2e.fake_kubevirt import BACKUPS, CLASS, SNAPSHOTS, PlayedKubeVirt
 from tests.e2e.kubectl import Object
-from tests.e2e.played_kubevirt import BACKUPS, CLASS, SNAPSHOTS, PlayedKubeVirt
-from tests.e2e.processes import Process
+from tests.e2e.rbac import Use, allows, unused
 from tests.e2e.region_scenario import Site
-from tests.e2e.report import Report, check_same, check_says
-from tests.e2e.wait import answers, until
+from tests.harness.processes import Process
+from tests.harness.report import Report, check_same, check_says
+from tests.harness.wait import answers, until
 
 SHOP = "shop"
 GOLD = {"tier": "gold"}
@@ -87,7 +87,7 @@ class Stage:
         return [each for each in ours if each != THEIRS]
 
     def points(self, name: str = "db") -> int:
-        found = machines.find(self.store, name)
+        found = stored_vms.find(self.store, name)
         return len(found.points) if found else 0
 
     def order_copy(self, *machines: str) -> None:
@@ -149,7 +149,7 @@ def start(site: Site, stack: ExitStack) -> Stage:
     here, there = _regions(folder, f"127.0.0.1:{port}")
     cluster = site.start_cluster("vms")
     definitions = site.third_party({"kubevirt.io", "backup.kubevirt.io", "snapshot.storage.k8s.io"})
-    core = parts.manifests(here)["core"]
+    core = region_layers.manifests(here)["core"]
     made = [
         each for name in ("namespaces", "operator", "vms") for each in core[name] if each["kind"] in _KINDS
     ]
@@ -212,7 +212,7 @@ def _start_store(site: Site, folder: Path, authority: trustme.CA, there: Region,
 def _is_copied(stage: Stage) -> None:
     stage.wait("a copy", lambda: stage.status().get("newestCopy"))
     stage.wait("nothing is left of it", lambda: not stage.made())
-    found = machines.find(stage.store, "db")
+    found = stored_vms.find(stage.store, "db")
     assert found is not None
     assert found.newest is not None
     disks = {
@@ -336,7 +336,7 @@ def _is_noted(stage: Stage) -> None:
     kubevirt.disk("web-root", "Block").write_bytes(content)
     stage.order_copy("web")
     stage.wait("a second copy", lambda: stage.points("web") == 2 and not stage.made())
-    found = machines.find(stage.store, "web")
+    found = stored_vms.find(stage.store, "web")
     assert found is not None
     assert found.newest is not None
     check_same("disk", True, (found.newest.path / disk_file("root")).read_bytes() == content)

@@ -16,10 +16,10 @@ from typing import Any
 from aiohttp import web
 
 from charts_py.contract import names
-from dwcp_runtime.operator import kind
+from dwcp_runtime.operator.kube import kind
 from dwcp_runtime.process.api_server import ApiServer
-from tests.e2e.granted import Use, use_of
-from tests.fakes.served_app import served
+from tests.e2e.rbac import Use, use_of
+from tests.fakes.http_server import served
 
 KINDS = [each for each in vars(kind).values() if isinstance(each, kind.Kind)]
 LISTS = {path for each in KINDS for path in (each.path, replace(each, namespace=None).path)}

@@ -11,7 +11,7 @@ from urllib.parse import parse_qs, urlsplit
 
 import trustme
 
-from dwcp_runtime.machines.protect.nbd import Extent
+from dwcp_runtime.vms.protect.nbd import Extent
 
 
 class KubeVirtExport:

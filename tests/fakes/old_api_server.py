@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from dwcp_runtime.process.api_server import ApiServer
-from tests.fakes import served_app
+from tests.fakes import http_server
 
 
 def _certified(folder: Path) -> tuple[Path, Path]:
@@ -56,7 +56,7 @@ async def served(account: Path) -> AsyncIterator[ApiServer]:
     (account / "token").write_text("token\n")
     app = web.Application()
     app.router.add_route("*", "/{path:.*}", _nothing)
-    async with served_app.served(app, context=context) as port:
+    async with http_server.served(app, context=context) as port:
         yield ApiServer(url=f"https://127.0.0.1:{port}", account=account)
 
 

@@ -12,13 +12,13 @@ from typing import Any
 from charts_py.contract.settings.dwcp import History
 from dwcp_runtime.encoding.block_digest import root
 from dwcp_runtime.encoding.file_blocks import read_blocks
-from dwcp_runtime.machines.recovery_points.folder import NEXT, RECORD, disk_file, machine
-from dwcp_runtime.machines.recovery_points.history import tell
-from dwcp_runtime.machines.recovery_points.identity import Brought, Owner
-from dwcp_runtime.machines.recovery_points.marks import place
-from dwcp_runtime.machines.recovery_points.record import Disk, Record
-from dwcp_runtime.machines.recovery_points.seal import seal
-from dwcp_runtime.machines.recovery_points.state_files import described, written
+from dwcp_runtime.vms.recovery_points.identity import Brought, Owner
+from dwcp_runtime.vms.recovery_points.record import Disk, Record
+from dwcp_runtime.vms.recovery_points.retention import tell
+from dwcp_runtime.vms.recovery_points.seal import seal
+from dwcp_runtime.vms.recovery_points.state_files import described, written
+from dwcp_runtime.vms.recovery_points.store_layout import NEXT, RECORD, disk_file, machine
+from dwcp_runtime.vms.recovery_points.vm_metadata import place
 
 BLOCK = 4096
 FIRST = datetime(2026, 12, 22, 6, 25, 37, 123000, UTC)

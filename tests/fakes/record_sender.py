@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any
 
 from dwcp_runtime.encoding.block_digest import digest, root
-from dwcp_runtime.machines.recovery_points.folder import name_to_send
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+from dwcp_runtime.vms.recovery_points.store_layout import name_to_send
 from tests.fakes.transfer_ends import Ends, image
 
 

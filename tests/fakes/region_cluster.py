@@ -17,10 +17,10 @@ from typing import Any
 from aiohttp import web
 
 from charts_py.contract import names
-from dwcp_runtime.operator import issue
+from dwcp_runtime.operator import certificate_issuer
 from dwcp_runtime.operator.decisions.conditions import stamp
+from tests.fakes.http_server import served
 from tests.fakes.kubernetes import merged, refusal
-from tests.fakes.served_app import served
 
 GROUPS = (
     "apps",
@@ -74,8 +74,8 @@ class RegionCluster:
     @asynccontextmanager
     async def served(self, folder: Path) -> AsyncIterator[dict[str, str]]:
         """What a Secret says that leads here."""
-        authority = issue.authority("played", "played", time.time())
-        own = issue.certificate(authority, ["127.0.0.1"], time.time())
+        authority = certificate_issuer.authority("played", "played", time.time())
+        own = certificate_issuer.certificate(authority, ["127.0.0.1"], time.time())
         pair = folder / f"{id(self)}.pem"
         pair.write_bytes(own.certificate + own.key)
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)

@@ -11,8 +11,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from dwcp_runtime.machines.recovery_points.arrival import PointKeeper
-from dwcp_runtime.machines.recovery_points.identity import Owner
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import dial
 from dwcp_runtime.transport.connection.listen import Arrival, ConnectionLimits, listen
@@ -24,6 +22,8 @@ from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import Offer
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+from dwcp_runtime.vms.recovery_points.arrival import PointKeeper
+from dwcp_runtime.vms.recovery_points.identity import Owner
 
 LOOPBACK = "127.0.0.1"
 

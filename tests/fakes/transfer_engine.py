@@ -7,12 +7,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
 from charts_py.contract.settings.dwcp import AgentConfig
-from dwcp_runtime.machines.recovery_points.arrival import PointKeeper
-from dwcp_runtime.machines.recovery_points.identity import Owner
 from dwcp_runtime.node_agent.transfer_request import TransferRequest
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.wire.errors import DwcpError
+from dwcp_runtime.vms.recovery_points.arrival import PointKeeper
+from dwcp_runtime.vms.recovery_points.identity import Owner
 
 
 class FakeOutgoing:

@@ -8,6 +8,7 @@ from typing import TypeVar
 from dwcp_runtime.encoding.block_digest import digest, root
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, greet
 from dwcp_runtime.transport.wire.capabilities import Offer
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frame_codec import encode_block
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
@@ -21,7 +22,6 @@ from dwcp_runtime.transport.wire.frames import (
     Open,
     Opened,
 )
-from dwcp_runtime.transport.wire.lane import Lane
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import Ends
 

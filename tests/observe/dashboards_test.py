@@ -24,14 +24,14 @@ from dwcp_runtime.consensus.conftest import LAB_METRICS_PORT
 from tests import worker
 from tests.dwcp.proxy import Proxy, proxied
 from tests.fakes.certified_lab import CertifiedLab
-from tests.fakes.lab_keys import put
+from tests.fakes.key_client import put
 from tests.fakes.point_store import PointStore
-from tests.fakes.region_parts import answering, served
+from tests.fakes.region_services import answering, served
 from tests.lab import lab as small_region
 from tests.observe import cluster_metrics
 from tests.observe import region as real
 from tests.observe.prometheus import Prometheus, Targets, scraping
-from tests.operator.played_region import operator, region
+from tests.operator.fake_region import operator, region
 from tests.repository import ROOT, ran
 
 REGION = small_region(

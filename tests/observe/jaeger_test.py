@@ -7,7 +7,7 @@ from charts_py.contract.settings.platform import Traces
 from charts_py.resources.monitoring.traces import configuration
 from dwcp_runtime.process.traces_test import WORK, python
 from tests import worker
-from tests.e2e.processes import Supervisor
+from tests.harness.processes import Supervisor
 from tests.observe.region import ask, until
 from tests.repository import ROOT
 

@@ -15,7 +15,7 @@ import trustme
 import yaml
 
 from charts_py.contract.access.certificates import agent_name
-from dwcp_runtime.api.tokens import Role, make
+from dwcp_runtime.api.auth.tokens import Role, make
 from tests import worker
 from tests.fakes.transfer_agent import issue
 from tests.repository import ROOT

@@ -8,11 +8,11 @@ from charts_py.contract import names
 from charts_py.contract.processes import metrics
 from charts_py.contract.processes.backup_drill import BackupDrillResult, parse
 from dwcp_runtime.operator import backup_drill
-from dwcp_runtime.operator.kind import BACKUPS, DRILL_PODS, DRILL_RESULTS, RESTORES
-from dwcp_runtime.operator.kubernetes import Kube
+from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.kube.kind import BACKUPS, DRILL_PODS, DRILL_RESULTS, RESTORES
 from dwcp_runtime.process.metrics import AppCollector
 from tests.fakes.kubernetes import Kubernetes, refusal
-from tests.operator.played_region import operator, region, until
+from tests.operator.fake_region import operator, region, until
 
 BACKUP = {
     "metadata": {"name": "hourly-1", "labels": {"velero.io/schedule-name": names.HOURLY_BACKUP}},

@@ -1,6 +1,6 @@
 from dwcp_runtime.operator.events import tell
-from dwcp_runtime.operator.kind import EVENTS
-from dwcp_runtime.operator.kubernetes import Kube
+from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.kube.kind import EVENTS
 from tests.fakes.kubernetes import Kubernetes
 
 

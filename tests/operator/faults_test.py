@@ -7,9 +7,9 @@ from contextlib import suppress
 import pytest
 
 from charts_py.contract import names
-from dwcp_runtime.operator import kind
+from dwcp_runtime.operator.kube import kind
 from tests.fakes.kubernetes import refusal
-from tests.operator.played_region import operator, region, until
+from tests.operator.fake_region import operator, region, until
 
 TLS = [names.tls_secret(app) for app in (names.CONSENSUS, names.DWCP, names.API)]
 

@@ -3,8 +3,8 @@
 import pytest
 
 from charts_py.contract import names
-from dwcp_runtime.operator import kind
-from tests.operator.played_region import operator, region, until
+from dwcp_runtime.operator.kube import kind
+from tests.operator.fake_region import operator, region, until
 
 
 @pytest.mark.parametrize(

@@ -1,9 +1,9 @@
 """Hosts that bring copies get certificates of the operator, where no cert-manager is."""
 
 from charts_py.contract import labels, names
-from dwcp_runtime.operator import kind
+from dwcp_runtime.operator.kube import kind
 from dwcp_runtime.process.tls_check import why_refused
-from tests.operator.played_region import operated, operator, region, until
+from tests.operator.fake_region import operated, operator, region, until
 
 SECRET = names.DWCP_HOSTS
 

@@ -7,13 +7,13 @@ from aiohttp import web
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from charts_py.contract.settings.dwcp import AgentConfig, Peer
-from dwcp_runtime.node_agent.ledger import Ledger
 from dwcp_runtime.node_agent.links import Reach, links
 from dwcp_runtime.node_agent.peers import Peers
-from dwcp_runtime.operator import kind
+from dwcp_runtime.node_agent.transfer_stats import Ledger
 from dwcp_runtime.operator import links as asking
-from tests.fakes.served_app import served
-from tests.operator.played_region import operator, region, until
+from dwcp_runtime.operator.kube import kind
+from tests.fakes.http_server import served
+from tests.operator.fake_region import operator, region, until
 
 PEERS = Peers.of(
     AgentConfig(

@@ -6,14 +6,14 @@ from functools import partial
 
 import pytest
 
-from dwcp_runtime.operator import kind
-from dwcp_runtime.operator.decisions.delivery import losses
-from dwcp_runtime.operator.decisions.delivery.losses import spared
-from dwcp_runtime.operator.decisions.delivery.summary import Seen, not_registered
+from dwcp_runtime.operator.decisions.delivery import removal_throttle
+from dwcp_runtime.operator.decisions.delivery.platform_status import Seen, not_registered
+from dwcp_runtime.operator.decisions.delivery.removal_throttle import spared
 from dwcp_runtime.operator.delivery import platform
-from dwcp_runtime.operator.kubernetes import Kube
-from tests.operator.parties import PLATFORM, Party
-from tests.operator.played_region import until
+from dwcp_runtime.operator.kube import kind
+from dwcp_runtime.operator.kube.client import Kube
+from tests.operator.fake_region import until
+from tests.operator.hub_harness import PLATFORM, Party
 
 
 class Played:
@@ -88,7 +88,7 @@ async def hub(tmp_path, monkeypatch):
     hub = Hub()
     monkeypatch.setattr(platform, "RegionDelivery", partial(Played, hub))
     monkeypatch.setattr(platform, "REMOVE_SECONDS", 0.05)
-    monkeypatch.setattr(losses, "RECONSIDER_SECONDS", 0.0)
+    monkeypatch.setattr(removal_throttle, "RECONSIDER_SECONDS", 0.0)
     monkeypatch.setattr(Kube, "now", lambda _: hub.clock)
     async with hub.works(tmp_path):
         yield hub
@@ -109,7 +109,7 @@ async def test_one_region_goes_in_an_hour_the_first_by_name_and_is_forgotten_the
 async def test_a_region_whose_name_was_misspelled_stays_if_that_is_put_right_in_time(hub, monkeypatch):
     await hub.apply("us-east-1", "us-west-1")
     await until(lambda: len(hub.told()) == 2)
-    monkeypatch.setattr(losses, "RECONSIDER_SECONDS", 600.0)
+    monkeypatch.setattr(removal_throttle, "RECONSIDER_SECONDS", 600.0)
     hub.unreachable.add("us-eats-1")
     await hub.apply("us-eats-1", "us-west-1")
     await until(lambda: "Add it back to keep it" in hub.told().get("us-east-1", ""))
@@ -120,7 +120,7 @@ async def test_a_region_whose_name_was_misspelled_stays_if_that_is_put_right_in_
     assert set(hub.there) == {"us-east-1", "us-west-1"}
     await hub.apply("us-east-1")
     await until(lambda: "Add it back" in hub.told()["us-west-1"])
-    monkeypatch.setattr(losses, "RECONSIDER_SECONDS", 0.0)
+    monkeypatch.setattr(removal_throttle, "RECONSIDER_SECONDS", 0.0)
     await until(lambda: set(hub.told()) == set(hub.there) == {"us-east-1"})
 
 

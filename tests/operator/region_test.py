@@ -8,11 +8,12 @@ import pytest
 
 from charts_py.contract import labels, names
 from charts_py.contract.version import VERSION
-from dwcp_runtime.operator import certificates, consensus, informer, kind, kubernetes, pod_client
+from dwcp_runtime.operator import certificates, consensus, pod_client
 from dwcp_runtime.operator.decisions import certificate_plan
+from dwcp_runtime.operator.kube import client, informer, kind
 from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.tls_check import why_refused
-from tests.operator.played_region import operated, operator, region, until, waiting
+from tests.operator.fake_region import operated, operator, region, until, waiting
 
 TLS = names.tls_secret(names.CONSENSUS)
 
@@ -251,7 +252,7 @@ async def test_a_platform_that_another_operator_applies_is_left_to_that_one(tmp_
 async def test_no_certificate_is_made_by_a_clock_that_differs_from_the_api_servers(tmp_path, monkeypatch):
     ahead = [500 * 86400.0]
     own = partial(Clocks, own=lambda: time.time() + ahead[0])
-    monkeypatch.setattr(kubernetes, "Clocks", own)
+    monkeypatch.setattr(client, "Clocks", own)
     async with operated(tmp_path) as played:
 
         def told():

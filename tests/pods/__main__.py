@@ -13,23 +13,23 @@ from typing import Final
 
 from images.build import STATE
 from tests.e2e.crds import Definitions, mirror_folder, third_party
-from tests.e2e.machine import CHECKOUT, MissingToolError, look
-from tests.e2e.processes import Interrupted, Supervisor
-from tests.e2e.report import Report
-from tests.e2e.user_cluster import UnfitClusterError
-from tests.e2e.whole_run import whole_run
-from tests.pods import images, needs, site
+from tests.e2e.existing_cluster import UnfitClusterError
+from tests.harness.processes import Interrupted, Supervisor
+from tests.harness.report import Report
+from tests.harness.runner import whole_run
+from tests.harness.toolchain import CHECKOUT, MissingToolError, look
+from tests.pods import images, local_cluster, prerequisites
 from tests.pods.consensus import run_consensus, run_quorum
 from tests.pods.delivery import run_delivery
-from tests.pods.enclosure import enclosed
+from tests.pods.existing_cluster import LEFT_OUT, user_site
 from tests.pods.guide_scenario import run_guide
-from tests.pods.night_scenario import run_night
+from tests.pods.incident_scenario import run_night
 from tests.pods.policy_scenario import run_policies
 from tests.pods.release_scenario import run_release
+from tests.pods.sandbox import enclosed
 from tests.pods.transfer_scenario import run_transfers
+from tests.pods.tutorial_scenario import MONITORING, run_week
 from tests.pods.upgrade_scenario import run_upgrade
-from tests.pods.user_site import LEFT_OUT, user_site
-from tests.pods.week_scenario import MONITORING, run_week
 from tests.pods.without_git_scenario import run_without_git
 
 PARTS: Final = {
@@ -73,7 +73,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     kubeconfig = os.environ.get("KUBECONFIG")
     try:
         if not kubeconfig:
-            needs.check()
+            prerequisites.check()
         machine = look("delivery") if kubeconfig else look("pods", "kube-router")
         archives = [] if kubeconfig else images.find(options.images)
         previous = options.upgrade_from and options.upgrade_from.resolve()
@@ -113,11 +113,11 @@ def _run_here(
     previous: Path | None,
 ) -> None:
     """On nodes of the run's own. `name` is the run's."""
-    report.played.update(site.PLAYED)
+    report.played.update(local_cluster.PLAYED)
     with ExitStack() as stack:
-        up = f"a cluster with {site.NODES} real nodes is up"
+        up = f"a cluster with {local_cluster.NODES} real nodes is up"
         cluster = report.make(
-            up, lambda: site.start(supervisor, name, archives, stack, enforce_policies=True)
+            up, lambda: local_cluster.start(supervisor, name, archives, stack, enforce_policies=True)
         )
         if cluster and previous:
             run_upgrade(cluster, definitions, report, previous)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.e2e.wait import until
+from tests.harness.wait import until
 
 ROOT = Path("/sys/fs/cgroup")
 

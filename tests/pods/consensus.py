@@ -20,11 +20,11 @@ from charts_py.contract.access import http_paths, ports
 from tests.acp.load import Load
 from tests.acp.store import Api
 from tests.acp.trial import all_is_kept
-from tests.e2e.background import background
+from tests.doc_examples import examples
 from tests.e2e.kubectl import CommandError
-from tests.e2e.report import CheckError, Report
-from tests.e2e.wait import until
-from tests.page_example import examples
+from tests.harness.background import background
+from tests.harness.report import CheckError, Report
+from tests.harness.wait import until
 from tests.pods.delivery import Delivery
 
 VOTERS = 3

@@ -10,10 +10,10 @@ from charts_py.contract import names
 from tests.e2e.argo import Argo, start_argo
 from tests.e2e.crds import Definitions
 from tests.e2e.kubectl import Kubectl, Object, condition, is_ready
-from tests.e2e.report import Report, check_same
-from tests.e2e.wait import until
+from tests.harness.report import Report, check_same
+from tests.harness.wait import until
 from tests.pods.fleet import REGION, ExampleFleet
-from tests.pods.site import Site
+from tests.pods.local_cluster import Site
 
 SYNC_SECONDS = 180
 NAMESPACES = (names.NAMESPACE, names.SYSTEM_NAMESPACE)

@@ -9,11 +9,11 @@ import sys
 from functools import partial
 
 from charts_py.contract import names
-from charts_py.resources.prerequisites.policy_trial import NAMESPACE, OPTION
-from tests.e2e.machine import BINARIES
-from tests.e2e.report import CheckError, Report
-from tests.e2e.wait import answers, until
-from tests.guide_table import example
+from charts_py.resources.prerequisites.network_policy_probe import NAMESPACE, OPTION
+from tests.guide_examples import example
+from tests.harness.report import CheckError, Report
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import answers, until
 from tests.pods.delivery import Delivery
 
 WAIT = example("novacroncluster/production").replace("novacroncluster/production", "novacroncluster/example")

@@ -10,7 +10,7 @@ from pathlib import Path
 from images import archive, file_tree
 from images.architecture import own
 from images.build import ROLES, STATE, image_name
-from tests.e2e.machine import BINARIES, MissingToolError
+from tests.harness.toolchain import BINARIES, MissingToolError
 from tests.pods.node import PAUSE, Node
 
 

@@ -26,14 +26,14 @@ from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from images.build import STATE
 from tests.e2e.crds import Definitions, mirror_folder, third_party
-from tests.e2e.machine import BINARIES, CHECKOUT, MissingToolError, look
-from tests.e2e.processes import Interrupted, Supervisor
-from tests.e2e.report import Report
-from tests.pods import images, lab_machine, needs, site
+from tests.harness.processes import Interrupted, Supervisor
+from tests.harness.report import Report
+from tests.harness.toolchain import BINARIES, CHECKOUT, MissingToolError, look
+from tests.pods import images, lab_vm, local_cluster, prerequisites
 from tests.pods.delivery import Delivery, run_delivery
-from tests.pods.enclosure import enclosed
 from tests.pods.fleet import FILE
 from tests.pods.release_scenario import make_token
+from tests.pods.sandbox import enclosed
 from tests.vm.guest import Guest
 
 FOLDER: Final = Path(tempfile.gettempdir(), "novacron-lab")
@@ -56,12 +56,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--crds", metavar="DIR", help="directory of upstream CRD files (or NOVACRON_CRDS)")
     options = parser.parse_args(arguments)
     try:
-        needs.check()
+        prerequisites.check()
         machine = look("pods")
         archives = images.find(options.images)
         definitions = third_party({"argoproj.io"}, mirror=mirror_folder(options.crds), go=machine.go)
         doors = [_door(port) for port in (CLUSTER, ARGO, API)]
-        machine_parts = lab_machine.find()
+        machine_parts = lab_vm.find()
     except (MissingToolError, LookupError, OSError) as error:
         print(f"error: {error}", file=sys.stderr)
         return 2
@@ -87,8 +87,8 @@ def _run(
     report = Report(say=lambda line: print(line, flush=True))
     shutil.rmtree(FOLDER, ignore_errors=True)
     with Supervisor() as supervisor, ExitStack() as stack:
-        cluster = site.start(supervisor, name, archives, stack)
-        host = lab_machine.HOST if parts else ""
+        cluster = local_cluster.start(supervisor, name, archives, stack)
+        host = lab_vm.HOST if parts else ""
         delivery = run_delivery(cluster, definitions, report, folder=FOLDER, host=host)
         if delivery is None:
             print(report.summary())
@@ -96,7 +96,7 @@ def _run(
         if parts:
             report.step(
                 "a test VM is running and replicating to the region",
-                partial(lab_machine.start, delivery, parts),
+                partial(lab_vm.start, delivery, parts),
             )
         me = FOLDER / "me"
         _write_secret(me, f"Authorization: Bearer {make_token(delivery)}\n")

@@ -14,9 +14,9 @@ from charts_py.contract import names
 from charts_py.contract.access.certificates import CLUSTER_DOMAIN
 from tests.e2e.control_plane import SERVICES, ControlPlane
 from tests.e2e.kubectl import run
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Supervisor
-from tests.e2e.wait import listens
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import listens
 
 SITE = "10.77.0.1"
 """Where control planes, DNS and clients are."""

@@ -14,10 +14,10 @@ import yaml
 from charts_py.contract.access.certificates import CLUSTER_DOMAIN
 from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import CommandError, is_ready, run
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Process, Supervisor
+from tests.harness.processes import Process, Supervisor
+from tests.harness.toolchain import BINARIES
 from tests.pods import cgroups, network
-from tests.pods.needs import cni_folder
+from tests.pods.prerequisites import cni_folder
 
 DISK: Final = "100Gi"
 PAUSE: Final = "docker.io/novacron/pause:1"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from charts_py.contract.access import ports
 from tests.e2e.control_plane import SERVICES, ControlPlane
 from tests.e2e.kubectl import run
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Supervisor
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import BINARIES
 from tests.pods.network import SITE
 from tests.pods.node import Node
 

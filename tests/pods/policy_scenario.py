@@ -9,8 +9,8 @@ from charts_py.contract import names
 from charts_py.contract.access import ports
 from tests.e2e.control_plane import API_SERVER_PORT
 from tests.e2e.kubectl import Object
-from tests.e2e.report import Report, check_same
-from tests.e2e.wait import until
+from tests.harness.report import Report, check_same
+from tests.harness.wait import until
 from tests.pods.delivery import Delivery
 from tests.pods.fleet import ENVIRONMENT, REGION
 from tests.pods.network import SITE

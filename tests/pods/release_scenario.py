@@ -14,10 +14,10 @@ import aiohttp
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
 from charts_py.contract.version import VERSION
-from dwcp_runtime.api import tokens
-from tests.e2e.background import background
-from tests.e2e.report import CheckError, Report
-from tests.e2e.wait import answers, until
+from dwcp_runtime.api.auth import tokens
+from tests.harness.background import background
+from tests.harness.report import CheckError, Report
+from tests.harness.wait import answers, until
 from tests.pods import images
 from tests.pods.delivery import Delivery
 

@@ -3,7 +3,7 @@ import time
 import pytest
 
 from tests.e2e.json_server import JsonServer
-from tests.e2e.report import CheckError
+from tests.harness.report import CheckError
 from tests.pods.release_scenario import request_load
 
 

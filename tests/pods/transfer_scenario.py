@@ -27,11 +27,11 @@ from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from charts_py.contract.access.certificates import LIFETIME, RENEW_BEFORE, agent_name
 from charts_py.contract.processes import commands
-from dwcp_runtime.operator import issue
+from dwcp_runtime.operator import certificate_issuer
 from tests.e2e.kubectl import CommandError, Kubectl, Object
-from tests.e2e.processes import Process
-from tests.e2e.report import CheckError, Report, check_same
-from tests.e2e.wait import answers, until
+from tests.harness.processes import Process
+from tests.harness.report import CheckError, Report, check_same
+from tests.harness.wait import answers, until
 from tests.pods.delivery import Delivery
 from tests.pods.fleet import ENVIRONMENT, REGION
 from tests.pods.network import SITE
@@ -171,7 +171,7 @@ class FarAgent:
         )
         self._config.write_text(yaml.safe_load(made.read_text())["data"][names.DWCP_CONFIG_FILE])
         signs = authority(run.kubectl)
-        certificate = issue.certificate(signs, [agent_name(ENVIRONMENT, FAR)], time.time())
+        certificate = certificate_issuer.certificate(signs, [agent_name(ENVIRONMENT, FAR)], time.time())
         files = {"tls.crt": certificate.certificate, "tls.key": certificate.key, "ca.crt": signs.certificate}
         for file, content in files.items():
             (self._tls / file).write_bytes(content)
@@ -283,7 +283,9 @@ class Renewal:
         for name in SECRETS:
             now = x509.load_pem_x509_certificate(base64.b64decode(self._secret(name)["data"]["tls.crt"]))
             whom = now.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-            made = issue.certificate(signs, whom.get_values_for_type(x509.DNSName), issued.total_seconds())
+            made = certificate_issuer.certificate(
+                signs, whom.get_values_for_type(x509.DNSName), issued.total_seconds()
+            )
             parts = {"tls.crt": made.certificate, "tls.key": made.key}
             data = {key: base64.b64encode(part).decode() for key, part in parts.items()}
             words = ("secret", name, "-n", names.NAMESPACE, "--type=merge", "-p", json.dumps({"data": data}))
@@ -308,7 +310,9 @@ class Renewal:
         return self._run.kubectl(*words, "base64", "-w0", f"{commands.TLS_MOUNT}/tls.crt").strip()
 
 
-def authority(kubectl: Kubectl) -> issue.Pair:
+def authority(kubectl: Kubectl) -> certificate_issuer.Pair:
     """Read from the operator's own namespace, which only an administrator can."""
     data = kubectl.get("secret", names.OPERATOR_AUTHORITY, "-n", names.SYSTEM_NAMESPACE)["data"]
-    return issue.Pair(certificate=base64.b64decode(data["tls.crt"]), key=base64.b64decode(data["tls.key"]))
+    return certificate_issuer.Pair(
+        certificate=base64.b64decode(data["tls.crt"]), key=base64.b64decode(data["tls.key"])
+    )

@@ -14,18 +14,18 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.version import VERSION
-from dwcp_runtime.api.tokens import Role
+from dwcp_runtime.api.auth.tokens import Role
 from tests.e2e.argo import start_argo
 from tests.e2e.crds import Definitions
 from tests.e2e.kubectl import CommandError, run
-from tests.e2e.machine import CHECKOUT
-from tests.e2e.report import Report, check_same
-from tests.e2e.wait import until
+from tests.harness.report import Report, check_same
+from tests.harness.toolchain import CHECKOUT
+from tests.harness.wait import until
 from tests.pods import consensus
 from tests.pods.delivery import Delivery, deploy
 from tests.pods.fleet import FILE, GATEWAY, ExampleFleet
+from tests.pods.local_cluster import Site
 from tests.pods.release_scenario import make_token, wait_for_version
-from tests.pods.site import Site
 
 HOST, VM = "kvm-1", "web-1"
 DISK_BYTES: Final = 8 << 20

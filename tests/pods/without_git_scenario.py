@@ -6,11 +6,11 @@ from charts_py.contract import labels, names
 from charts_py.contract.version import VERSION
 from tests.e2e.delivery_clusters import installed
 from tests.e2e.kubectl import Object, condition
-from tests.e2e.report import CheckError, Report
-from tests.e2e.wait import until
+from tests.harness.report import CheckError, Report
+from tests.harness.wait import until
 from tests.pods import images
 from tests.pods.delivery import what_is_wrong
-from tests.pods.site import Site, volume
+from tests.pods.local_cluster import Site, volume
 
 PLATFORM, REGION = "small", "local"
 NEWER = "3.1.1"

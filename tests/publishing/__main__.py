@@ -3,8 +3,8 @@
 import shutil
 import sys
 
-from tests.e2e.machine import MissingToolError
-from tests.e2e.whole_run import main
+from tests.harness.runner import main
+from tests.harness.toolchain import MissingToolError
 from tests.publishing.scenario import run_publishing
 
 

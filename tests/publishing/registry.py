@@ -10,9 +10,9 @@ import trustme
 import yaml
 
 from tests import worker
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Supervisor
-from tests.e2e.wait import listens
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import listens
 
 USER, PASSWORD = "releaser", "rehearsal"
 _LINE = f"{USER}:$2b$05$abcdefghijklmnopqrstuuJJJe5RxCDT7k6nKby9oXQblnVsj3UvG\n"

@@ -16,9 +16,9 @@ from charts_py.fleet.release import IMAGES
 from images.architecture import own as architecture_of_this_machine
 from images.build import ROLES, STATE
 from tests.e2e.kubectl import run
-from tests.e2e.machine import BINARIES, CHECKOUT
-from tests.e2e.processes import Supervisor
-from tests.e2e.report import CheckError, Report
+from tests.harness.processes import Supervisor
+from tests.harness.report import CheckError, Report
+from tests.harness.toolchain import BINARIES, CHECKOUT
 from tests.publishing.registry import PASSWORD, USER, Registry
 from tests.publishing.workflow import Job
 from tests.repository import GIT, git, write_program

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from charts_py.contract.settings.images import Images
-from tests.e2e.report import CheckError
+from tests.harness.report import CheckError
 from tests.publishing.workflow import Job
 from tests.repository import GIT, ROOT, git, write_program
 

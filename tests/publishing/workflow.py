@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from tests.e2e.report import CheckError
+from tests.harness.report import CheckError
 
 _EXPRESSION = re.compile(r"\$\{\{\s*(.+?)\s*\}\}")
 

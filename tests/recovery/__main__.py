@@ -2,7 +2,7 @@
 
 import sys
 
-from tests.e2e.whole_run import main
+from tests.harness.runner import main
 from tests.recovery.scenario import run_recovery
 
 if __name__ == "__main__":

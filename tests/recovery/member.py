@@ -9,9 +9,9 @@ from pathlib import Path
 
 from tests import worker
 from tests.e2e.kubectl import run
-from tests.e2e.machine import BINARIES, CHECKOUT
-from tests.e2e.processes import Process, Supervisor
-from tests.fakes import lab_keys
+from tests.fakes import key_client
+from tests.harness.processes import Process, Supervisor
+from tests.harness.toolchain import BINARIES, CHECKOUT
 
 NAME = "lab-0"
 
@@ -39,7 +39,7 @@ class Member:
     def start(self) -> None:
         """With what its data folder holds, until it answers."""
         words = ("consensus", *self._words, "--unsafe-no-fsync")
-        self._process = self._supervisor.start_runtime("member", *words, module="tests.hasty_agent")
+        self._process = self._supervisor.start_runtime("member", *words, module="tests.fast_agent")
         self._supervisor.ready(self._process, self.status)
 
     def lose(self) -> None:
@@ -61,8 +61,8 @@ class Member:
         return done.stdout
 
     def put(self, key: str, value: bytes) -> None:
-        lab_keys.put(self, 0, key, value)
+        key_client.put(self, 0, key, value)
 
     def get(self, key: str) -> bytes:
-        found: bytes = lab_keys.get(self, 0, key)
+        found: bytes = key_client.get(self, 0, key)
         return found

@@ -14,16 +14,16 @@ from charts_py.contract import names
 from charts_py.contract.processes.backup_drill import parse
 from tests import worker
 from tests.e2e import apply
-from tests.e2e.background import background
 from tests.e2e.control_plane import ControlPlane, start_control_plane, start_etcd
 from tests.e2e.kubectl import Object, as_list, run
 from tests.e2e.kwok import LocalCommands, nodes, start_nodes
-from tests.e2e.machine import BINARIES, CHECKOUT
-from tests.e2e.processes import Supervisor
-from tests.e2e.report import CheckError, Report
-from tests.e2e.tree import RegionTree, issued, read_regions
-from tests.e2e.wait import until
-from tests.guide_table import example
+from tests.e2e.region_tree import RegionTree, issued, read_regions
+from tests.guide_examples import example
+from tests.harness.background import background
+from tests.harness.processes import Supervisor
+from tests.harness.report import CheckError, Report
+from tests.harness.toolchain import BINARIES, CHECKOUT
+from tests.harness.wait import until
 from tests.recovery.member import Member
 from tests.recovery.node_agent import DAEMON_SET, NodeAgent
 from tests.recovery.velero import BUCKET, DEPLOYMENT, FAR_BUCKET, start_store, start_velero, velero

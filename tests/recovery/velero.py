@@ -8,9 +8,9 @@ from charts_py.contract import names
 from tests import worker
 from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import Object, run
-from tests.e2e.machine import BINARIES
-from tests.e2e.processes import Supervisor
-from tests.e2e.wait import listens
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import BINARIES
+from tests.harness.wait import listens
 
 BUCKET = "backups"
 FAR_BUCKET = "far-backups"

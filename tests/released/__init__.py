@@ -1,0 +1,4 @@
+"""Compatibility tests: run the current programs against the data and programs of earlier releases.
+
+Start with `README.md`, which says what each archive contains and which release wrote it.
+"""

@@ -1,7 +1,7 @@
 from pathlib import Path
 
 from dwcp_runtime.encoding.block_digest import digest, zero_digest
-from dwcp_runtime.machines.protect.disk_source import Memory
+from dwcp_runtime.vms.protect.disk_source import Memory
 
 
 def test_state_file_in_format_2_is_readable_and_rewritten_without_its_holes(tmp_path):

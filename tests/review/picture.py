@@ -14,10 +14,10 @@ from typing import Final
 import cmarkgfm  # type: ignore[import-untyped]
 from cmarkgfm.cmark import Options  # type: ignore[import-untyped]
 
-from tests.page.site import browser
+from tests.in_process_cli import ended
 from tests.repository import ROOT
 from tests.review.pull_requests import PULL_REQUESTS, open_pull_request, production
-from tests.synth_inside import ended
+from tests.web_ui.harness import browser
 
 PICTURE: Final = ROOT / "docs/pictures/pull-request-comment.png"
 _URL: Final = "https://github.com/example/fleet/actions/runs/1"

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.version import VERSION
+from tests.in_process_cli import ended
 from tests.repository import ROOT, Repository, git
 from tests.review.mutations import SHOP
-from tests.synth_inside import ended
 
 FLEET: Final = "fleet/production.yaml"
 MANIFESTS: Final = "fleet/manifests/production"

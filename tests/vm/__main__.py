@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from importlib import import_module
 from pathlib import Path
 
-from tests.e2e.processes import Supervisor
-from tests.e2e.report import Report
-from tests.e2e.whole_run import whole_run
+from tests.harness.processes import Supervisor
+from tests.harness.report import Report
+from tests.harness.runner import whole_run
 from tests.vm.guest import guest, missing
 from tests.vm.site import SCENARIOS, Site
 

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from tests.e2e.machine import CHECKOUT
+from tests.harness.toolchain import CHECKOUT
 
 CACHE: Final = CHECKOUT / ".novacron" / "vm"
 OLDER: Final = 3

@@ -8,10 +8,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.machines.recovery_points import folder
+from dwcp_runtime.vms.recovery_points import store_layout
 from tests import worker
+from tests.doc_examples import examples, with_novacron
 from tests.fakes.bit_rot import flip_bit
-from tests.page_example import examples, with_novacron
 from tests.vm.libvirt import Libvirt
 from tests.vm.site import Region, Site, last_count, scenario
 
@@ -97,7 +97,7 @@ def failback(site: Site) -> None:
     assert good in _run(site, _block(FILES, "Accept: text/plain"), api)
     assert _restore_counter(site, _block(FILES, "qemu-img convert"), api) >= written
 
-    _damage_own_block(folder.machine(site.received, site.name), damaged, other=good)
+    _damage_own_block(store_layout.machine(site.received, site.name), damaged, other=good)
     new = site.libvirt("-recovery")
     site.bring_kernel(new)
     output = _run(site, f"dwcp recover {' '.join(recovery.options)} --source-is-off", {}, new)

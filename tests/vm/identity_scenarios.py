@@ -16,12 +16,12 @@ from pathlib import Path
 from typing import Any, Final
 from uuid import uuid4
 
-from dwcp_runtime.machines.recovery_points.folder import newest
-from tests.e2e.wait import until
+from dwcp_runtime.vms.recovery_points.store_layout import newest
+from tests.harness.wait import until
 from tests.released.data import released_dwcp
 from tests.vm.other_tool import Line
 from tests.vm.proxmox import ProxmoxHost
-from tests.vm.running import Running
+from tests.vm.qemu_vm import Running
 from tests.vm.site import COMMAND, Site, scenario, told
 
 SIZE: Final = 4 << 20

@@ -8,15 +8,15 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.machines.recovery_points import folder
+from dwcp_runtime.vms.recovery_points import store_layout
 from tests.e2e import region_scenario, vms_scenario
 from tests.e2e.control_plane import start_etcd
-from tests.e2e.machine import MissingToolError, look
-from tests.e2e.report import NotRunError
+from tests.harness.report import NotRunError
+from tests.harness.toolchain import MissingToolError, look
 from tests.vm import recover_scenarios
 from tests.vm.guest import counts
 from tests.vm.other_tool import Line
-from tests.vm.running import start
+from tests.vm.qemu_vm import start
 from tests.vm.site import Site, scenario, told
 
 SAYS: Final = "boots by itself"
@@ -56,7 +56,7 @@ def boots_from_its_copy(site: Site) -> None:
         stage.look()
         stage.wait("a copy", lambda: stage.status(site.name).get("newestCopy"), seconds=180)
         running.counts_on()
-        found = folder.newest(stage.store, site.name)
+        found = store_layout.newest(stage.store, site.name)
         assert found is not None
         assert found.record.frozen
         copied = site.supervisor.folder / "copied.raw"

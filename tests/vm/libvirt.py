@@ -10,10 +10,10 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.e2e.processes import Process, Supervisor
-from tests.e2e.report import NotRunError
+from tests.harness.processes import Process, Supervisor
+from tests.harness.report import NotRunError
 from tests.vm.guest import AGENT, Guest
-from tests.vm.running import Console
+from tests.vm.qemu_vm import Console
 
 SCRIPT = """\
 set -e

@@ -13,9 +13,9 @@ from dataclasses import replace
 from pathlib import Path
 from uuid import uuid4
 
-from dwcp_runtime.machines.recovery_points.folder import points
+from dwcp_runtime.vms.recovery_points.store_layout import points
 from tests import worker
-from tests.e2e.wait import until
+from tests.harness.wait import until
 from tests.vm.identity_scenarios import DOMAIN, SIZE, Domain, Images, Qemu
 from tests.vm.site import HERE, Site, scenario, told
 

@@ -15,8 +15,8 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from tests.e2e.wait import until
-from tests.vm.running import Running
+from tests.harness.wait import until
+from tests.vm.qemu_vm import Running
 
 SLOW = 2 << 20
 """Bytes per second: a job goes on until it is told to end."""

@@ -12,16 +12,16 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.machines.protect.nbd import NbdError
-from dwcp_runtime.machines.protect.qemu import QemuMachine
-from dwcp_runtime.machines.recovery_points.definition import left_out
-from dwcp_runtime.machines.recovery_points.folder import points
-from tests.e2e.machine import CHECKOUT
-from tests.e2e.processes import Process
-from tests.e2e.report import NotRunError
-from tests.e2e.wait import until
+from dwcp_runtime.vms.protect.nbd import NbdError
+from dwcp_runtime.vms.protect.qemu import QemuMachine
+from dwcp_runtime.vms.recovery_points.store_layout import points
+from dwcp_runtime.vms.recovery_points.vm_config import left_out
+from tests.harness.processes import Process
+from tests.harness.report import NotRunError
+from tests.harness.toolchain import CHECKOUT
+from tests.harness.wait import until
 from tests.vm.guest import counts
-from tests.vm.running import Console
+from tests.vm.qemu_vm import Console
 from tests.vm.site import HERE, Site, scenario
 
 PAGE: Final = CHECKOUT / "docs/guides/vm-replication.md"

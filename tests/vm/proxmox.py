@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import Any, Final
 from uuid import uuid4
 
-from tests.e2e.processes import Supervisor
-from tests.e2e.wait import until
+from tests.harness.processes import Supervisor
+from tests.harness.wait import until
 from tests.vm.guest import AGENT, Guest
 from tests.vm.other_tool import Line
-from tests.vm.running import Running
+from tests.vm.qemu_vm import Running
 from tests.vm.site import COMMAND, HERE, Site, told
 
 LOCK_SECONDS: Final = 10

@@ -6,9 +6,9 @@ import re
 import subprocess
 from typing import Any
 
-from dwcp_runtime.machines.recovery_points.folder import handles, points
-from tests.e2e.report import NotRunError
-from tests.e2e.wait import until
+from dwcp_runtime.vms.recovery_points.store_layout import handles, points
+from tests.harness.report import NotRunError
+from tests.harness.wait import until
 from tests.vm.proxmox import ProxmoxHost
 from tests.vm.site import HERE, Site, scenario
 

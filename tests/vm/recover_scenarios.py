@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from tests.e2e.wait import until
+from tests.harness.wait import until
 from tests.vm.libvirt import Libvirt
 from tests.vm.site import COMMAND, HERE, Region, Site, scenario, told
 

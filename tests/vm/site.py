@@ -14,15 +14,15 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from dwcp_runtime.machines.recovery_points import folder
-from dwcp_runtime.machines.recovery_points.folder import Point
+from dwcp_runtime.vms.recovery_points import store_layout
+from dwcp_runtime.vms.recovery_points.store_layout import Point
 from tests import worker
-from tests.e2e.machine import CHECKOUT
-from tests.e2e.processes import DWCP, RUNTIME, Process, Supervisor
-from tests.e2e.wait import answers, until
+from tests.harness.processes import DWCP, RUNTIME, Process, Supervisor
+from tests.harness.toolchain import CHECKOUT
+from tests.harness.wait import answers, until
 from tests.vm.guest import Guest, make_disk
 from tests.vm.libvirt import STATE, Libvirt
-from tests.vm.running import Console, Running, start
+from tests.vm.qemu_vm import Console, Running, start
 
 COMMAND = (sys.executable, "-m", DWCP)
 HERE = {"PYTHONPATH": str(CHECKOUT)}
@@ -229,7 +229,7 @@ class Site:
         )
 
     def newest(self) -> Point:
-        found = folder.newest(self.received, self.name)
+        found = store_layout.newest(self.received, self.name)
         assert found, "the receiver has no complete copy"
         return found
 

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Final
 
 from tests import worker
-from tests.e2e.machine import CHECKOUT
-from tests.e2e.processes import Supervisor
-from tests.e2e.wait import listens
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import CHECKOUT
+from tests.harness.wait import listens
 from tests.vm.libvirt import Libvirt
 
 CACHE: Final = CHECKOUT / ".novacron" / "sshd"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from charts_py.resources.parts import PARTS
+from charts_py.resources.region_layers import PARTS
 from tools.docgen.markdown import table
 
 _ARGO_CD: Final = 'argocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}'

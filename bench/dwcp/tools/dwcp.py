@@ -6,12 +6,12 @@ import json
 from dataclasses import replace
 from typing import Any, Final
 
-from bench.dwcp.place import RECEIVER, SENDER
 from bench.dwcp.transfer import Task, Tool, copy_old, start_server
-from bench.machine import environment
+from bench.dwcp.workspace import RECEIVER, SENDER
 from bench.measure import measure
+from bench.system_info import environment
 from dwcp_runtime.transport.target_name import RECEIVER_FOLDER
-from tests.e2e.wait import until
+from tests.harness.wait import until
 
 _FIRST_VERSION_LIMIT_S: Final = 120.0
 _KNOWN_LIMIT_S: Final = 60.0

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from bench.dwcp.line import Line
 from bench.dwcp.transfer import start_server
+from bench.dwcp.wan_link import Line
 from bench.measure import EXPECTED, MeasureError, measure, say
 from tests import worker
 

@@ -17,11 +17,11 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.transport.connection.pass_on import pass_on
+from dwcp_runtime.transport.connection.proxy import pass_on
 from dwcp_runtime.transport.wire.errors import DwcpError
 from tests import worker
-from tests.e2e.processes import Interrupted, Process, Supervisor
-from tests.e2e.wait import answers
+from tests.harness.processes import Interrupted, Process, Supervisor
+from tests.harness.wait import answers
 
 _CONFIG: Final = "environment: bench\nregion: receiver\npeers: [{region: sender, endpoint: 'sender:8888'}]\n"
 

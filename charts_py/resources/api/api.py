@@ -9,7 +9,7 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.processes import commands, lifetimes
+from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import canonical
 from charts_py.contract.schema.setting import plain
@@ -109,7 +109,7 @@ def _pod(region: Region) -> dict[str, Any]:
         _container(region),
         account=names.API,
         priority=names.PRIORITY_SERVING,
-        grace=lifetimes.API_GRACE_SECONDS,
+        grace=shutdown_timing.API_GRACE_SECONDS,
         affinity=spot.preference(region.cloud) if on_spot else None,
         tolerations=[*(spot.tolerations(region.cloud) if on_spot else []), *lost_node.tolerations()],
         topologySpreadConstraints=[_spread(labels.ZONE), _spread(labels.HOSTNAME)],
@@ -149,7 +149,7 @@ def _container(region: Region) -> dict[str, Any]:
         ports=pods.container_ports(names.API),
         resources=region.api.resources.manifest(),
         **pods.probes(names.API, startup_seconds=60),
-        lifecycle=pods.pre_stop_sleep(lifetimes.API_PRE_STOP_SECONDS),
+        lifecycle=pods.pre_stop_sleep(shutdown_timing.API_PRE_STOP_SECONDS),
         mounts=[
             {"name": TOKENS_VOLUME, "mountPath": commands.TOKENS_MOUNT, "readOnly": True},
             *([agent_pod.token_mount()] if region.dwcp.enabled else []),

@@ -12,7 +12,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Prices
 from charts_py.contract.waves import Wave
-from charts_py.resources.dashboards import boards, cost
+from charts_py.resources.dashboards import cost, region_dashboards
 from charts_py.resources.dashboards.grafana import Board, dashboard
 from charts_py.resources.objects import manifest
 
@@ -54,11 +54,11 @@ def _texts(*, agents: bool, prices: Prices | None) -> tuple[tuple[Board, str], .
 
 def shown(*, agents: bool, prices: Prices | None) -> Iterator[Board]:
     """agents: whether the region has some."""
-    yield boards.overview(agents=agents)
-    yield boards.API
-    yield boards.CONSENSUS
+    yield region_dashboards.overview(agents=agents)
+    yield region_dashboards.API
+    yield region_dashboards.CONSENSUS
     if agents:
-        yield boards.DWCP
-    yield boards.OPERATOR
+        yield region_dashboards.DWCP
+    yield region_dashboards.OPERATOR
     if prices is not None:
         yield cost.board(prices)

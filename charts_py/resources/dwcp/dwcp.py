@@ -15,7 +15,7 @@ import yaml
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.processes import commands, lifetimes
+from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import canonical
 from charts_py.contract.schema.setting import plain
@@ -142,13 +142,13 @@ def _pod(region: Region) -> dict[str, Any]:
             {"name": commands.STORE_VARIABLE, "value": STORE},
             *traces.environment(region, names.DWCP),
         ),
-        lifecycle=pods.pre_stop_sleep(lifetimes.agent_pre_stop_seconds(region.cloud)),
+        lifecycle=pods.pre_stop_sleep(shutdown_timing.agent_pre_stop_seconds(region.cloud)),
     )
     return pods.spec(
         container,
         account=names.DWCP,
         priority=names.PRIORITY_CRITICAL,
-        grace=lifetimes.agent_grace_seconds(region.cloud),
+        grace=shutdown_timing.agent_grace_seconds(region.cloud),
         security={**host_network.pod_fields(region), **agent_pod.security(region)},
         tolerations=[{"operator": "Exists"}],
         volumes=agent_pod.volumes(_data_volume(region.agent.volume)),

@@ -12,7 +12,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.access import ports
 from charts_py.contract.access.certificates import of_hosts
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.processes import commands, lifetimes
+from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.resources import certificates, pods, volumes
 from charts_py.resources.dwcp import agent_pod
@@ -29,7 +29,7 @@ ARGUMENTS: Final = (
     "--token-file",
     f"{commands.AGENT_TOKEN_MOUNT}/{names.DWCP_TOKEN_KEY}",
     "--grace",
-    str(lifetimes.STORE_DRAIN_SECONDS),
+    str(shutdown_timing.STORE_DRAIN_SECONDS),
 )
 
 
@@ -86,7 +86,7 @@ def _pod(region: Region) -> dict[str, Any]:
         container,
         account=names.DWCP_STORE,
         priority=names.PRIORITY_CRITICAL,
-        grace=lifetimes.STORE_GRACE_SECONDS,
+        grace=shutdown_timing.STORE_GRACE_SECONDS,
         security=agent_pod.security(region),
         affinity=spot.avoidance(region.cloud) or None,
         volumes=agent_pod.volumes(agent_pod.token_volume(optional=False), *hosts),

@@ -6,7 +6,7 @@ import pytest
 from charts_py.contract import names
 from charts_py.contract.clouds import CLOUDS
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.processes import lifetimes
+from charts_py.contract.processes import shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.contract.settings.dwcp import Dwcp, Host, Networking
 from charts_py.contract.settings.platform import Issuer, Network, Security
@@ -81,7 +81,9 @@ def test_the_store_has_time_to_close_its_files():
     (container,) = pod()["containers"]
     grace = int(container["args"][container["args"].index("--grace") + 1])
     assert (
-        grace + 5 <= pod()["terminationGracePeriodSeconds"] <= lifetimes.agent_grace_seconds(CLOUDS["none"])
+        grace + 5
+        <= pod()["terminationGracePeriodSeconds"]
+        <= shutdown_timing.agent_grace_seconds(CLOUDS["none"])
     )
 
 

@@ -8,7 +8,7 @@ from typing import Any, Literal
 
 from charts_py.contract import names
 from charts_py.contract.region import Region
-from charts_py.resources.monitoring import first_look
+from charts_py.resources.monitoring import triage_command
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -27,7 +27,7 @@ class Alert:
 
     @property
     def command(self) -> str:
-        return f"{first_look.KUBECTL} {self.first_look}"
+        return f"{triage_command.KUBECTL} {self.first_look}"
 
     @property
     def runbook(self) -> str:
@@ -36,7 +36,7 @@ class Alert:
 
     def manifest(self, region: Region) -> dict[str, Any]:
         # Templates see no labels that the rule itself adds, so the region's cluster is written out.
-        command = first_look.to_paste(self.command, region.cluster)
+        command = triage_command.to_paste(self.command, region.cluster)
         return {
             "alert": self.name,
             "expr": self.expression,

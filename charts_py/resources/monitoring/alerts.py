@@ -12,7 +12,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
 from charts_py.contract.processes import metrics
-from charts_py.resources.monitoring import first_look, service_levels
+from charts_py.resources.monitoring import service_levels, triage_command
 from charts_py.resources.monitoring.alert import Alert
 from charts_py.resources.monitoring.promql import OURS, of, quantile, rate, select
 
@@ -120,7 +120,7 @@ ALERTS: Final = (
         lasting="5m",
         summary="The regional API is down",
         description="Prometheus cannot reach any API pod. Client requests are probably failing.",
-        first_look=first_look.objects("pods", names.API),
+        first_look=triage_command.objects("pods", names.API),
     ),
     Alert(
         name="NovaCronDwcpDown",
@@ -131,7 +131,7 @@ ALERTS: Final = (
         summary="All DWCP agents are down",
         description="Prometheus cannot reach any DWCP agent. The region probably cannot receive files or VM "
         "recovery points, and its nodes cannot send data.",
-        first_look=first_look.objects("pods", names.DWCP),
+        first_look=triage_command.objects("pods", names.DWCP),
     ),
     Alert(
         name="NovaCronOperatorDown",
@@ -141,7 +141,7 @@ ALERTS: Final = (
         summary="The NovaCron operator is down",
         description="Prometheus cannot reach any operator pod. While the operator is down, it does not "
         "renew certificates, add etcd members or expand volumes.",
-        first_look=first_look.objects("pods", names.OPERATOR, names.SYSTEM_NAMESPACE),
+        first_look=triage_command.objects("pods", names.OPERATOR, names.SYSTEM_NAMESPACE),
     ),
     Alert(
         name="NovaCronNodeLost",
@@ -152,7 +152,7 @@ ALERTS: Final = (
         summary="A node is not ready",
         description="Node {{ $labels.node }} is not ready. Any etcd member or replica store on it stays "
         "down until the node returns or you mark it out of service.",
-        first_look=f"get pods {first_look.HERE} -o wide --field-selector spec.nodeName=$NODE",
+        first_look=f"get pods {triage_command.HERE} -o wide --field-selector spec.nodeName=$NODE",
     ),
     Alert(
         name="NovaCronRegionNotReady",
@@ -164,7 +164,7 @@ ALERTS: Final = (
         summary="The region is not ready and is not making progress",
         description="A component has failed, a rollout has stalled, or the operator is not reporting. The "
         "NovaCronRegion status shows the cause.",
-        first_look=first_look.REGION,
+        first_look=triage_command.REGION,
     ),
     Alert(
         name="NovaCronPodNotStarting",
@@ -180,7 +180,7 @@ ALERTS: Final = (
         summary="A pod cannot start",
         description="Pod {{ $labels.namespace }}/{{ $labels.pod }} is waiting for a container image, a "
         "Secret, a volume or a node.",
-        first_look=first_look.POD,
+        first_look=triage_command.POD,
     ),
     Alert(
         name="NovaCronApiErrorRate",
@@ -191,7 +191,7 @@ ALERTS: Final = (
         lasting="5m",
         summary=f"More than {service_levels.MOST_ERRORS:.0%} of API requests are failing",
         description=f"{_PERCENT} of API requests in the last 5 minutes failed with a 5xx status.",
-        first_look=first_look.REGION,
+        first_look=triage_command.REGION,
     ),
     Alert(
         name="NovaCronApiLatency",
@@ -200,7 +200,7 @@ ALERTS: Final = (
         lasting="10m",
         summary="API latency is high",
         description=f"The 95th percentile latency of API requests is {_DURATION}.",
-        first_look=f"top pods {first_look.HERE} -l 'app in ({names.API},{names.CONSENSUS})'",
+        first_look=f"top pods {triage_command.HERE} -l 'app in ({names.API},{names.CONSENSUS})'",
     ),
     Alert(
         name="NovaCronCrashLoop",
@@ -222,7 +222,7 @@ ALERTS: Final = (
         summary="etcd has lost its quorum, and the region rejects all writes",
         description="No etcd member has a leader, or Prometheus cannot reach any member. Do not delete any "
         "volumes.",
-        first_look=first_look.objects("pods,pvc", names.CONSENSUS),
+        first_look=triage_command.objects("pods,pvc", names.CONSENSUS),
     ),
     Alert(
         name="NovaCronConsensusFoundedAnew",
@@ -243,7 +243,7 @@ ALERTS: Final = (
         summary="An etcd member is unreachable",
         description="A voting etcd member is unreachable. The region now tolerates fewer failures before "
         "it loses its quorum and rejects writes.",
-        first_look=first_look.REGION,
+        first_look=triage_command.REGION,
     ),
     Alert(
         name="NovaCronConsensusCommitLatency",
@@ -252,7 +252,7 @@ ALERTS: Final = (
         lasting="10m",
         summary="etcd commit latency is high",
         description=f"The 99th percentile latency of etcd commits is {_DURATION}. Writes are slow.",
-        first_look=first_look.log(
+        first_look=triage_command.log(
             names.CONSENSUS_CONTAINER, "fdatasync|too long", names.CONSENSUS, since="15m"
         ),
     ),
@@ -264,7 +264,7 @@ ALERTS: Final = (
         summary="etcd leader elections are frequent",
         description="The etcd leader changed {{ $value | humanize }} times in the last hour. Each election "
         "briefly pauses writes.",
-        first_look=first_look.objects("pods", names.CONSENSUS),
+        first_look=triage_command.objects("pods", names.CONSENSUS),
     ),
     Alert(
         name="NovaCronConsensusSnapshotLate",
@@ -277,7 +277,7 @@ ALERTS: Final = (
         summary="An etcd member is not taking snapshots",
         description="etcd member {{ $labels.pod }} has no recent local snapshot to use in a recovery from "
         "quorum loss.",
-        first_look=f"exec $POD {first_look.HERE} -c {names.CONSENSUS_CONTAINER} "
+        first_look=f"exec $POD {triage_command.HERE} -c {names.CONSENSUS_CONTAINER} "
         "-- dwcp-runtime consensus snapshot",
     ),
     Alert(
@@ -290,7 +290,7 @@ ALERTS: Final = (
         description="The etcd database on {{ $labels.pod }} is at "
         + _PERCENT
         + " of its size limit. At the limit, etcd rejects all writes except deletions.",
-        first_look=f"exec $POD {first_look.HERE} -c {names.CONSENSUS_CONTAINER} "
+        first_look=f"exec $POD {triage_command.HERE} -c {names.CONSENSUS_CONTAINER} "
         "-- dwcp-runtime consensus status",
     ),
     Alert(
@@ -301,7 +301,7 @@ ALERTS: Final = (
         summary="An API token expires soon or has expired",
         description="API token {{ $labels.name }} expires in {{ $value | humanizeDuration }}. Clients that "
         "use an expired token get HTTP 401.",
-        first_look=first_look.log(names.API_CONTAINER, "caller-end|ended-token", names.API),
+        first_look=triage_command.log(names.API_CONTAINER, "caller-end|ended-token", names.API),
     ),
     Alert(
         name="NovaCronCopiesFail",
@@ -312,7 +312,7 @@ ALERTS: Final = (
         summary="Disk image replication is failing",
         description="{{ $value }} replication job(s) have failed or keep being retried. The target regions "
         "do not have the current disk images.",
-        first_look=first_look.store(http_paths.DWCP_TRANSFERS),
+        first_look=triage_command.store(http_paths.DWCP_TRANSFERS),
     ),
     Alert(
         name="NovaCronConsensusCertificateExpiry",
@@ -323,7 +323,7 @@ ALERTS: Final = (
         summary="An etcd certificate expires soon",
         description="An etcd member's certificate or its CA expires in {{ $value | humanizeDuration }}. "
         "The members will then be unable to connect to each other.",
-        first_look=first_look.CERTIFICATES,
+        first_look=triage_command.CERTIFICATES,
     ),
     Alert(
         name="NovaCronVmCopyLate",
@@ -333,7 +333,7 @@ ALERTS: Final = (
         summary="A VM is missing its recovery point objective (RPO)",
         description="The next recovery point of VM {{ $labels.vm }} is overdue by {{ $value | "
         "humanizeDuration }}. A failover would lose all changes since its latest one.",
-        first_look=first_look.store(http_paths.DWCP_POINTS),
+        first_look=triage_command.store(http_paths.DWCP_POINTS),
     ),
     Alert(
         name="NovaCronVmCopyMissing",
@@ -344,7 +344,7 @@ ALERTS: Final = (
         summary="A VM has no recovery point in this region",
         description="VM {{ $labels.vm }} has had no complete recovery point for a day. It cannot be failed "
         "over to this region.",
-        first_look=first_look.store(http_paths.DWCP_POINTS),
+        first_look=triage_command.store(http_paths.DWCP_POINTS),
     ),
     Alert(
         name="NovaCronVmCopyDamaged",
@@ -355,7 +355,7 @@ ALERTS: Final = (
         summary="Recovery points of a VM are damaged",
         description="Verification found {{ $value }} damaged recovery points of VM {{ $labels.vm }}. They "
         "cannot be used for a failover, and the replica store's volume may be failing.",
-        first_look=first_look.store(http_paths.DWCP_POINTS),
+        first_look=triage_command.store(http_paths.DWCP_POINTS),
     ),
     Alert(
         name="NovaCronVmVerificationLate",
@@ -365,7 +365,7 @@ ALERTS: Final = (
         summary="Recovery points of a VM have not been verified in time",
         description="The verification of VM {{ $labels.vm }} is overdue by {{ $value | humanizeDuration }}. "
         "Damage to its recovery points could go unnoticed until a failover.",
-        first_look=first_look.store(http_paths.DWCP_POINTS),
+        first_look=triage_command.store(http_paths.DWCP_POINTS),
     ),
     Alert(
         name="NovaCronVmDrillLate",
@@ -376,7 +376,7 @@ ALERTS: Final = (
         description="The last test failover of all VMs failed, or none has passed within "
         "store.recovery.drillDays. The VMs replicated to this region might not boot in a real "
         "failover.",
-        first_look=first_look.store(http_paths.DWCP_POINTS),
+        first_look=triage_command.store(http_paths.DWCP_POINTS),
     ),
     Alert(
         name="NovaCronDwcpCertificateExpiry",
@@ -386,7 +386,7 @@ ALERTS: Final = (
         summary="A DWCP agent certificate expires soon",
         description="A DWCP agent's certificate or its CA expires in {{ $value | humanizeDuration }}. "
         "Transfers between this region and other regions will then fail.",
-        first_look=first_look.CERTIFICATES,
+        first_look=triage_command.CERTIFICATES,
     ),
     Alert(
         name="NovaCronDwcpPacketLoss",
@@ -396,7 +396,7 @@ ALERTS: Final = (
         summary="Packet loss to another region is high",
         description=f"{_PERCENT} of the packets sent to {{{{ $labels.peer }}}} are lost. Transfers to that "
         "region are slow.",
-        first_look=first_look.LINKS,
+        first_look=triage_command.LINKS,
     ),
     Alert(
         name="NovaCronDwcpCompressionFailures",
@@ -406,7 +406,7 @@ ALERTS: Final = (
         summary="DWCP blocks are arriving corrupted",
         description=f"{_PERCENT} of blocks fail decoding or checksum verification and are resent. Files "
         "arrive intact, but transfers use more bandwidth.",
-        first_look=first_look.log(names.DWCP_CONTAINER, "corrupt", names.DWCP, names.DWCP_STORE),
+        first_look=triage_command.log(names.DWCP_CONTAINER, "corrupt", names.DWCP, names.DWCP_STORE),
     ),
     Alert(
         name="NovaCronDwcpConnectionsDegraded",
@@ -418,7 +418,7 @@ ALERTS: Final = (
         summary="Connections to another region are degraded",
         description=f"{_PERCENT} of the connections to {{{{ $labels.peer }}}} are losing packets or cannot "
         "be established. Transfers to that region are slow or stalled.",
-        first_look=first_look.LINKS,
+        first_look=triage_command.LINKS,
     ),
     Alert(
         name="NovaCronDwcpStoreAway",
@@ -429,7 +429,7 @@ ALERTS: Final = (
         summary="The replica store is down",
         description="The replica store has no ready pod. The region cannot receive files or VM recovery "
         "points until the pod is back.",
-        first_look=first_look.objects("pods,pvc", names.DWCP_STORE),
+        first_look=triage_command.objects("pods,pvc", names.DWCP_STORE),
     ),
     Alert(
         name="NovaCronMemoryHigh",
@@ -456,7 +456,7 @@ ALERTS: Final = (
         summary="A container ran out of memory",
         description=f"{_WHERE} exceeded its memory limit in the last hour, and the kernel killed one of "
         "its processes.",
-        first_look=first_look.POD,
+        first_look=triage_command.POD,
     ),
     Alert(
         name="NovaCronCpuHigh",
@@ -483,7 +483,7 @@ ALERTS: Final = (
         description="PostgreSQL has no primary, or no replica is connected to the primary. Without a "
         "primary, all writes fail. Without a replica, writes are blocked or no longer replicated, depending "
         "on postgresql.replicas.",
-        first_look=first_look.objects("cluster.postgresql.cnpg.io,pods,pvc", names.POSTGRESQL),
+        first_look=triage_command.objects("cluster.postgresql.cnpg.io,pods,pvc", names.POSTGRESQL),
     ),
     Alert(
         name="NovaCronPostgresqlReplicaLag",
@@ -498,7 +498,7 @@ ALERTS: Final = (
         summary="A PostgreSQL replica is lagging",
         description="Replica {{ $labels.pod }} is more than 5 minutes behind the primary or is not "
         "receiving changes. Clients that read from it see stale data.",
-        first_look=f"logs $POD {first_look.HERE} -c postgres --tail=50",
+        first_look=f"logs $POD {triage_command.HERE} -c postgres --tail=50",
     ),
     Alert(
         name="NovaCronPostgresqlArchiveLate",
@@ -511,7 +511,7 @@ ALERTS: Final = (
         summary="PostgreSQL archiving is behind",
         description="More than 10 WAL files are waiting to be archived, or the last base backup is more "
         "than 30 hours old. A restore would lose any changes that are not archived.",
-        first_look=f"logs {first_look.HERE} -l app={names.POSTGRESQL} -c plugin-barman-cloud "
+        first_look=f"logs {triage_command.HERE} -l app={names.POSTGRESQL} -c plugin-barman-cloud "
         "--tail=20 --prefix --ignore-errors",
     ),
     Alert(
@@ -524,7 +524,7 @@ ALERTS: Final = (
         summary="Some or all Redis keys are unavailable",
         description="A Redis master is down and no replica has taken over, or no server is responding. "
         "Requests for the affected keys fail.",
-        first_look=first_look.objects("rediscluster,pods", names.REDIS),
+        first_look=triage_command.objects("rediscluster,pods", names.REDIS),
     ),
     Alert(
         name="NovaCronVolumeSpace",
@@ -548,7 +548,7 @@ ALERTS: Final = (
         summary="The latest backup failed or partially failed",
         description="The latest backup of Velero schedule {{ $labels.schedule }} is incomplete. A restore "
         "might have to use an older backup.",
-        first_look=first_look.velero(
+        first_look=triage_command.velero(
             "backups.velero.io -l velero.io/schedule-name=$SCHEDULE",
             STATUS="phase",
             ERRORS="errors",
@@ -579,7 +579,7 @@ ALERTS: Final = (
         summary="A backup could not upload volume data",
         description="Velero uploads to object storage failed or were canceled in the last hour. The "
         "affected backups cannot restore those volumes.",
-        first_look=first_look.velero("datauploads", STATUS="phase", NODE="node", WHY="message"),
+        first_look=triage_command.velero("datauploads", STATUS="phase", NODE="node", WHY="message"),
     ),
     Alert(
         name="NovaCronBackupWithoutConsensus",
@@ -590,7 +590,7 @@ ALERTS: Final = (
         summary="New backups contain no etcd snapshot",
         description="The pod that takes the etcd snapshot for each backup is not running. Velero still "
         "marks backups as completed, but they cannot restore etcd.",
-        first_look=f"describe pods {first_look.HERE} -l app={names.CONSENSUS_BACKUP}",
+        first_look=f"describe pods {triage_command.HERE} -l app={names.CONSENSUS_BACKUP}",
     ),
     Alert(
         name="NovaCronDrillFailed",

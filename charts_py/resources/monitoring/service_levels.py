@@ -12,7 +12,7 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.processes import metrics
-from charts_py.resources.monitoring import first_look
+from charts_py.resources.monitoring import triage_command
 from charts_py.resources.monitoring.alert import Alert
 
 BUDGET: Final = 0.001
@@ -68,13 +68,13 @@ ALERTS: Final = (
         names.API,
         failed_requests,
         "The regional API",
-        first_look.log(names.API_CONTAINER, "request-fault", names.API, since="6h"),
+        triage_command.log(names.API_CONTAINER, "request-fault", names.API, since="6h"),
     ),
     _alert(
         "NovaCronConsensusErrorBudget",
         names.CONSENSUS,
         _without_quorum,
         "The etcd cluster",
-        first_look.objects("pods", names.CONSENSUS),
+        triage_command.objects("pods", names.CONSENSUS),
     ),
 )

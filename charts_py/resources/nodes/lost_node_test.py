@@ -3,7 +3,7 @@ from typing import Any
 import pytest
 
 from charts_py.fleet.read import read_fleet
-from charts_py.resources import parts
+from charts_py.resources import region_layers
 from charts_py.resources.nodes import lost_node
 from tests.repository import ROOT
 
@@ -25,7 +25,7 @@ def test_pods_that_may_run_twice_leave_a_lost_node_within_seconds_and_those_with
     (environment,) = read_fleet([ROOT / "fleet/production.yaml"])
     objects = [
         each
-        for components in parts.manifests(environment.regions[0]).values()
+        for components in region_layers.manifests(environment.regions[0]).values()
         for held in components.values()
         for each in held
     ]

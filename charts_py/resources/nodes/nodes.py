@@ -9,7 +9,7 @@ from charts_py.contract.external import External
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.nodes import NodeGroup, Nodes
-from charts_py.resources.nodes import cluster_autoscaler, spare_room
+from charts_py.resources.nodes import cluster_autoscaler, spare_capacity
 from charts_py.resources.objects import add_on
 
 
@@ -18,7 +18,7 @@ def manifests(region: Region) -> list[Manifest]:
     return [
         *cluster_autoscaler.manifests(region),
         *pools(region),
-        *spare_room.manifests(region),
+        *spare_capacity.manifests(region),
     ]
 
 

@@ -9,8 +9,8 @@ from typing import Any, Final
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.fields import at, items, mapping, texts
+from charts_py.review.model import POSTGRESQL, REDIS, Reviewed, Risk
 from charts_py.review.redact import is_encrypted
-from charts_py.review.reviewed import POSTGRESQL, REDIS, Reviewed, Risk
 
 _RBAC: Final = "rbac.authorization.k8s.io"
 _ESCALATING: Final = frozenset({"bind", "escalate", "impersonate"})

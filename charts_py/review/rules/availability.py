@@ -9,8 +9,8 @@ from typing import Any, Final
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.fields import amount, at, is_smaller, mapping, number
+from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, Reviewed, Risk, kind_of
 from charts_py.review.restart import pods
-from charts_py.review.reviewed import POSTGRESQL, REDIS, WORKLOADS, Reviewed, Risk, kind_of
 
 _AUTOSCALERS: Final = ("HorizontalPodAutoscaler.autoscaling", "FederatedHPA.autoscaling.karmada.io")
 _REPLICAS: Final = {

@@ -9,7 +9,7 @@ from typing import Final
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.fields import at, items, texts
-from charts_py.review.reviewed import POSTGRESQL, Reviewed, Risk, kind_of
+from charts_py.review.model import POSTGRESQL, Reviewed, Risk, kind_of
 
 _SCHEDULE: Final = "Schedule.velero.io"
 _LOCATION: Final = "BackupStorageLocation.velero.io"

@@ -8,7 +8,7 @@ from typing import Any, Final
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review import argo
 from charts_py.review.fields import at, is_smaller, items, labelled, mapping
-from charts_py.review.reviewed import REDIS, Reviewed, Risk, kind_of
+from charts_py.review.model import REDIS, Reviewed, Risk, kind_of
 
 _RECLAIM: Final = {
     "StorageClass.storage.k8s.io": (("reclaimPolicy",), "Delete"),

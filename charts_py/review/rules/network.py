@@ -8,7 +8,7 @@ from typing import Any, Final
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.fields import at, items, labelled, mapping, number, texts
-from charts_py.review.reviewed import REDIS, Reviewed, Risk
+from charts_py.review.model import REDIS, Reviewed, Risk
 
 _ANYWHERE: Final = frozenset({"0.0.0.0/0", "::/0"})
 _EXTERNAL: Final = ("LoadBalancer", "NodePort")

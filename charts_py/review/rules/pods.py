@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.fields import at, items, labelled, mapping, texts
-from charts_py.review.reviewed import Reviewed, Risk
+from charts_py.review.model import Reviewed, Risk
 
 _SWITCHES: Final = (
     "privileged",

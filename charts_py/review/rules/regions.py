@@ -8,7 +8,7 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.risks import RiskRule
 from charts_py.review.fields import at, items, mapping, number
-from charts_py.review.reviewed import Reviewed, Risk
+from charts_py.review.model import Reviewed, Risk
 
 _REGION: Final = "NovaCronRegion.novacron.io"
 _HALF: Final = 50

@@ -9,7 +9,7 @@ from typing import Final
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review import argo
 from charts_py.review.fields import at, mapping, texts
-from charts_py.review.reviewed import POSTGRESQL, REDIS, WORKLOADS, Reviewed, Risk, kind_of
+from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, Reviewed, Risk, kind_of
 
 _KEEP: Final = (
     "back up the data first, or keep the object by merging the sync option Prune=false before you remove it"

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.images import Image, image_changes
-from charts_py.review.reviewed import POSTGRESQL, Reviewed, Risk
+from charts_py.review.model import POSTGRESQL, Reviewed, Risk
 
 
 def images(review: Reviewed) -> Iterator[Risk]:

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
-from charts_py.tree.checks.shape import at, entries, identify, mapping, mappings, string_map, text, texts
+from charts_py.tree.checks.accessors import at, entries, identify, mapping, mappings, string_map, text, texts
 
 ARGO: Final = "argoproj.io"
 

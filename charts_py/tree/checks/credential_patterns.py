@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from charts_py.tree.checks.shape import text, walk
+from charts_py.tree.checks.accessors import text, walk
 
 WORDS: Final = (
     r"(?:password|passwd|passphrase|secret|token|credentials?|api[_-]?key|access[_-]?key(?:[_-]?id)?|"

@@ -7,8 +7,8 @@ from typing import Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.additions import ANY_NAMESPACE, PATCHES, patch_keys
+from charts_py.tree.checks.cluster_view import spelt_kind
 from charts_py.tree.checks.severity import PATCH_AMBIGUOUS
-from charts_py.tree.checks.view import spelt_kind
 from charts_py.tree.finding import Finding
 
 UNMATCHED: Final = "patch-without-object"

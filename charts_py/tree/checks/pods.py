@@ -8,8 +8,8 @@ from functools import cached_property
 from typing import Any, Final, Literal
 
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.tree.checks.accessors import entries, mapping, mappings, number, string_map, text
 from charts_py.tree.checks.rule import nearest
-from charts_py.tree.checks.shape import entries, mapping, mappings, number, string_map, text
 
 TEMPLATE_FIELDS: Final[dict[tuple[str, str], tuple[str, ...]]] = {
     ("", "Pod"): (),

@@ -14,31 +14,31 @@ from charts_py.contract.repository import ARGOCD
 from charts_py.resources.argocd import rollout
 from charts_py.resources.prerequisites.externals import externals
 from charts_py.tree.checks import patches, severity, waivers
+from charts_py.tree.checks.accessors import identify, text
 from charts_py.tree.checks.argocd_view import ArgoView, Files
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.rule import Problem, Rule, rule
 from charts_py.tree.checks.rules import (
-    access,
+    api_server,
     argocd,
     backup,
     config,
     consensus,
     credentials,
-    definitions,
     health,
     images,
     mesh,
     monitoring,
     network,
     nodes,
-    objects,
     pod_security,
+    rbac,
     references,
     rollouts,
     scaling,
+    uniqueness,
     workloads,
 )
-from charts_py.tree.checks.shape import identify, text
-from charts_py.tree.checks.view import ClusterView
 from charts_py.tree.finding import Finding
 from charts_py.tree.schemas.check import RULE, RULE_MISSING
 
@@ -62,7 +62,7 @@ def external_unused(view: ClusterView) -> Iterator[Problem]:
 
 
 RULES: Final = (
-    *_rules(objects, config, workloads, scaling, network, mesh, monitoring, access, definitions, backup),
+    *_rules(uniqueness, config, workloads, scaling, network, mesh, monitoring, rbac, api_server, backup),
     *references.RULES,
     *_rules(rollouts, consensus, nodes, health, pod_security, credentials, images),
     # Only now is it known which externals were needed.

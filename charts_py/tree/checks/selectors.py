@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from charts_py.tree.checks.shape import mappings, string_map, text, texts
+from charts_py.tree.checks.accessors import mappings, string_map, text, texts
 
 Selector = Mapping[str, Any]
 """`{"matchLabels": ..., "matchExpressions": ...}`; a plain label map is wrapped by `of_labels`."""

@@ -16,8 +16,8 @@ import zstandard
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.tree.schemas import bundled
+from charts_py.tree.schemas.kubernetes_constraints import validated
 from charts_py.tree.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_of_crd
-from charts_py.tree.schemas.validation import validated
 
 
 class Catalog:

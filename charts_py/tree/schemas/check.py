@@ -16,12 +16,12 @@ from msgspec.json import encode
 from charts_py.contract.kinds import is_built_in, is_sops_ciphertext, is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.crd_files import read_crds
-from charts_py.fleet.user_manifest import cluster_scoped_kinds
+from charts_py.fleet.normalize import cluster_scoped_kinds
 from charts_py.tree.finding import Finding
 from charts_py.tree.schemas import catalog, nulls
 from charts_py.tree.schemas.catalog import Catalog
+from charts_py.tree.schemas.kubernetes_constraints import GROUPS, ONE_SOURCE
 from charts_py.tree.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_of_crd
-from charts_py.tree.schemas.validation import GROUPS, ONE_SOURCE
 
 RULE: Final = "schema"
 RULE_MISSING: Final = "schema-missing"

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.tree.publish_plan import INDEX_NAME, format_index, parse_index
+from charts_py.tree.atomic_write import replace_file
 from charts_py.tree.schemas.releases import LOCK_FILE, Upstream, definitions, fetch, read_lock
 from charts_py.tree.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_of_crd
-from charts_py.tree.whole_file import replace_file
+from charts_py.tree.write_plan import INDEX_NAME, format_index, parse_index
 
 
 @dataclass(frozen=True, kw_only=True)

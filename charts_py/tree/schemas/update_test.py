@@ -8,9 +8,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.tree.publish_plan import INDEX_NAME
 from charts_py.tree.schemas.structural_test import crd_with_spec
 from charts_py.tree.schemas.update import compact_json, share, update
+from charts_py.tree.write_plan import INDEX_NAME
 
 
 class Upstreams:

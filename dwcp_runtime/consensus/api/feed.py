@@ -15,7 +15,7 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from typing import Any, Final
 
-from dwcp_runtime.consensus.api import key_text
+from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.formats.messages import Event
 
@@ -138,7 +138,10 @@ class Feed:
 
 
 def _as_json(event: Event) -> bytes:
-    fields: dict[str, Any] = {"type": "delete", "key": key_text.encode(key_text.from_stored(event.kv.key))}
+    fields: dict[str, Any] = {
+        "type": "delete",
+        "key": key_encoding.encode(key_encoding.from_stored(event.kv.key)),
+    }
     if event.kind == "PUT":
         value = b64encode(event.kv.value).decode()
         fields |= {"type": "put", "value": value, "created": event.kv.create_revision}
@@ -160,7 +163,7 @@ class Feeds:
         feed = next((each for each in fitting if (each.start, each.end) == (start, end)), None)
         if feed is None and len(self._open) >= MOST_NARROW_FEEDS:
             feed = max(fitting, key=lambda each: each.base, default=None)
-            start, end = key_text.below(b"")
+            start, end = key_encoding.below(b"")
         if feed is None:
             if len(self._open) >= MOST_FEEDS:
                 raise BusyError

@@ -6,7 +6,7 @@ from contextlib import aclosing
 
 import pytest
 
-from dwcp_runtime.consensus.api import feed, key_text
+from dwcp_runtime.consensus.api import feed, key_encoding
 from dwcp_runtime.consensus.api.feed import Feeds
 from dwcp_runtime.consensus.api.watch_test import follow, lines
 from dwcp_runtime.consensus.etcd.client import EtcdClient
@@ -33,7 +33,7 @@ async def test_whoever_follows_whatever_from_wherever_misses_nothing_and_few_wat
     async with Counted(etcd.client_url) as client:
         feeds = Feeds(client)
         names = [b"vm/%02d" % number for number in range(20)]
-        old = {name: await client.put(key_text.stored(name), b"old") for name in names}
+        old = {name: await client.put(key_encoding.stored(name), b"old") for name in names}
         first = old[names[0]]
         following = [
             asyncio.ensure_future(lines(follow(client, name, start, feeds), 2, changes=True))
@@ -41,7 +41,7 @@ async def test_whoever_follows_whatever_from_wherever_misses_nothing_and_few_wat
             for start in (first, old[name])
         ]
         await asyncio.sleep(0.5)
-        new = {name: await client.put(key_text.stored(name), b"new") for name in names}
+        new = {name: await client.put(key_encoding.stored(name), b"new") for name in names}
         told = await asyncio.gather(*following)
         assert [[line["revision"] for line in each] for each in told] == [
             [old[name], new[name]] for name in names for _ in range(2)
@@ -61,7 +61,7 @@ async def test_the_rest_of_a_line_is_read_again_when_others_are_far_ahead(etcd, 
         assert json.loads(await anext(slow)) == {"revision": first - 1, "events": []}
         ahead = asyncio.ensure_future(lines(follow(client, b"", first, feeds), 5, changes=True))
         for number in range(5):
-            await client.put(key_text.stored(b"%d" % number), bytes([number]) * 300_000)
+            await client.put(key_encoding.stored(b"%d" % number), bytes([number]) * 300_000)
             if not number:
                 begun = await anext(slow)
         seen = await ahead
@@ -75,8 +75,8 @@ async def test_the_rest_of_a_line_is_read_again_when_others_are_far_ahead(etcd, 
 async def test_who_cannot_be_served_is_told_where_to_go_on(client, monkeypatch):
     monkeypatch.setattr(feed, "MOST_FEEDS", 1)
     feeds = Feeds(client)
-    first = await client.put(key_text.stored(b"a"), b"1")
-    last = await client.put(key_text.stored(b"a"), b"2")
+    first = await client.put(key_encoding.stored(b"a"), b"1")
+    last = await client.put(key_encoding.stored(b"a"), b"2")
     newest = follow(client, b"", last, feeds)
     await anext(newest)
     (said,) = await lines(follow(client, b"", first, feeds), 1, changes=True)

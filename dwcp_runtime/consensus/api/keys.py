@@ -18,10 +18,10 @@ from typing import Final
 from aiohttp import web
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.consensus.api import answers, key_text, request_text, transactions
-from dwcp_runtime.consensus.api.answers import answer, revised, revision_headers
+from dwcp_runtime.consensus.api import key_encoding, request_parsing, responses, transactions
 from dwcp_runtime.consensus.api.listing import MOST_LISTED, MOST_LISTED_WITH_VALUES, Listing
-from dwcp_runtime.consensus.api.requests import Requests
+from dwcp_runtime.consensus.api.request_context import Requests
+from dwcp_runtime.consensus.api.responses import answer, revised, revision_headers
 from dwcp_runtime.consensus.api.transactions import (
     MOST_BODY_BYTES,
     MOST_VALUE_BYTES,
@@ -89,11 +89,11 @@ class KeyHandlers:
 
     async def get(self, request: web.Request) -> web.Response:
         """Returns the raw value of the key."""
-        key = request_text.path_key(request.raw_path)
-        revision = request_text.revision(request_text.query(request.raw_path, "revision"))
+        key = request_parsing.path_key(request.raw_path)
+        revision = request_parsing.revision(request_parsing.query(request.raw_path, "revision"))
         self._requests.caller(request).check_reads(key)
         with self._requests.asking():
-            found = await self._etcd.range(key_text.stored(key), revision=revision)
+            found = await self._etcd.range(key_encoding.stored(key), revision=revision)
         read_at = revision or found.revision
         if not found.kvs:
             raise not_found(
@@ -102,13 +102,13 @@ class KeyHandlers:
                 headers=revision_headers(read_at),
                 revision=read_at,
             )
-        return answers.value(found.kvs[0].value, revision_headers(read_at, found.kvs[0].mod_revision))
+        return responses.value(found.kvs[0].value, revision_headers(read_at, found.kvs[0].mod_revision))
 
     async def put(self, request: web.Request) -> web.Response:
         """Stores the request body as the value of the key."""
         key, expected = _key_and_condition(request)
-        query = request_text.query(request.raw_path, "lease")
-        lease = request_text.lease(query["lease"]) if "lease" in query else 0
+        query = request_parsing.query(request.raw_path, "lease")
+        lease = request_parsing.lease(query["lease"]) if "lease" in query else 0
         self._requests.caller(request).check_writes(key)
         with self._requests.writing(request, MOST_VALUE_BYTES):
             value = await self._requests.body(request, MOST_VALUE_BYTES)
@@ -118,36 +118,36 @@ class KeyHandlers:
     async def delete(self, request: web.Request) -> web.Response:
         """Deletes the key. `deleted` is false if the key did not exist."""
         key, expected = _key_and_condition(request)
-        request_text.query(request.raw_path)
+        request_parsing.query(request.raw_path)
         self._requests.caller(request).check_writes(key)
         done = await self._write(Delete(key=key), expected)
         return revised({"revision": done.revision, "deleted": done.deleted > 0}, done.revision)
 
     async def list(self, request: web.Request) -> web.Response:
         """Lists the keys that start with `?prefix=`, in key order."""
-        query = request_text.query(request.raw_path, "prefix", "after", "limit", "revision", "values")
-        prefix = key_text.decode(query.get("prefix", ""), "prefix")
+        query = request_parsing.query(request.raw_path, "prefix", "after", "limit", "revision", "values")
+        prefix = key_encoding.decode(query.get("prefix", ""), "prefix")
         self._requests.caller(request).check_reads(prefix)
-        after = key_text.from_cursor(query["after"]) if "after" in query else None
-        values = request_text.number(query, "values", default=0, most=1) == 1
+        after = key_encoding.from_cursor(query["after"]) if "after" in query else None
+        values = request_parsing.number(query, "values", default=0, most=1) == 1
         most = MOST_LISTED_WITH_VALUES if values else MOST_LISTED
         default = most if values else DEFAULT_PAGE_KEYS
-        limit = request_text.number(query, "limit", default=default, most=most, least=1)
-        revision = request_text.revision(query)
+        limit = request_parsing.number(query, "limit", default=default, most=most, least=1)
+        revision = request_parsing.revision(query)
         with self._requests.asking():
             page = await self._listing.page(
                 prefix, after=after, limit=limit, revision=revision, values=values
             )
         more = page.more and page.entries
-        following = {"after": key_text.cursor(page.last), "revision": page.revision} if more else None
+        following = {"after": key_encoding.cursor(page.last), "revision": page.revision} if more else None
         fields = {"revision": page.revision, "keys": page.entries, "count": page.count, "next": following}
         return revised(fields, page.revision)
 
     async def delete_prefix(self, request: web.Request) -> web.Response:
         """Atomically deletes up to 20000 keys that start with `?prefix=`."""
-        query = request_text.query(request.raw_path, "prefix")
+        query = request_parsing.query(request.raw_path, "prefix")
         # Never all keys: the prefix may come from a script's empty variable.
-        prefix = request_text.key(query.get("prefix", ""))
+        prefix = request_parsing.key(query.get("prefix", ""))
         self._requests.caller(request).check_writes(prefix)
         return await self._write_all(Transaction(writes=(Delete(key=prefix, prefix=True),)))
 
@@ -187,7 +187,9 @@ class KeyHandlers:
             "retry with the revisions listed in conflicts; revision 0 means that the key does not exist",
             headers=revision_headers(result.revision),
             revision=result.revision,
-            conflicts=[{"key": key_text.encode(each.key), "revision": each.revision} for each in conflicts],
+            conflicts=[
+                {"key": key_encoding.encode(each.key), "revision": each.revision} for each in conflicts
+            ],
         )
 
     async def _commit(self, transaction: Transaction) -> TxnResult:
@@ -198,7 +200,7 @@ class KeyHandlers:
                     "not written: the etcd database is full",
                     "only reads and deletions are accepted until space is freed",
                     retry_after=1,
-                    outcome=answers.NOT_DONE,
+                    outcome=responses.NOT_DONE,
                 )
             for each in transaction.deletions:
                 if each.prefix:
@@ -214,24 +216,24 @@ class KeyHandlers:
 
     async def _check_few(self, prefix: bytes) -> None:
         """Raises HttpError if more keys begin with `prefix` than are deleted at once."""
-        start, end = key_text.below(prefix)
+        start, end = key_encoding.below(prefix)
         request = {"key": start, "range_end": end, "count_only": True}
         count = (await self._etcd.call("/v3/kv/range", request, RangeResult)).count
         if count > transactions.MOST_DELETED:
             raise HttpError(
                 HTTPStatus.UNPROCESSABLE_ENTITY,
-                f"nothing was deleted: {count} keys begin with {key_text.encode(prefix)}",
+                f"nothing was deleted: {count} keys begin with {key_encoding.encode(prefix)}",
                 f"at most {transactions.MOST_DELETED} keys per request; use longer prefixes",
-                outcome=answers.NOT_DONE,
+                outcome=responses.NOT_DONE,
             )
 
 
-_not_as_expected: Final = partial(HttpError, HTTPStatus.PRECONDITION_FAILED, outcome=answers.NOT_DONE)
+_not_as_expected: Final = partial(HttpError, HTTPStatus.PRECONDITION_FAILED, outcome=responses.NOT_DONE)
 
 
 def _key_and_condition(request: web.Request) -> tuple[bytes, int | None]:
     headers = request.headers
     return (
-        request_text.path_key(request.raw_path),
-        request_text.expected_revision(headers.get("If-Match"), headers.get("If-None-Match")),
+        request_parsing.path_key(request.raw_path),
+        request_parsing.expected_revision(headers.get("If-Match"), headers.get("If-None-Match")),
     )

@@ -13,9 +13,9 @@ from typing import Annotated, Any, Final
 from aiohttp import web
 from msgspec import Meta, Struct
 
-from dwcp_runtime.consensus.api import key_text, request_text
-from dwcp_runtime.consensus.api.answers import answer
-from dwcp_runtime.consensus.api.requests import Requests
+from dwcp_runtime.consensus.api import key_encoding, request_parsing
+from dwcp_runtime.consensus.api.request_context import Requests
+from dwcp_runtime.consensus.api.responses import answer
 from dwcp_runtime.consensus.etcd import lease_ids
 from dwcp_runtime.consensus.etcd.errors import LeaseEndedError
 from dwcp_runtime.consensus.etcd.formats.messages import LeaseEntry
@@ -40,7 +40,7 @@ class LeaseHandlers:
         times etcd's election timeout. If you request less, the lease gets the minimum."""
         caller = self._requests.caller(request)
         caller.check_writes_some()
-        asked = request_text.body(
+        asked = request_parsing.body(
             await self._requests.body(request, MOST_BODY_BYTES),
             _Asked,
             "the request body does not specify a valid lease TTL",
@@ -62,8 +62,8 @@ class LeaseHandlers:
         lease = self._named(request)
         with self._requests.asking():
             found = await self._etcd.lease_keys(lease)
-        keys = sorted(key_text.from_stored(key) for key in found.keys)
-        return answer(_fields(found, keys=[key_text.encode(key) for key in keys]))
+        keys = sorted(key_encoding.from_stored(key) for key in found.keys)
+        return answer(_fields(found, keys=[key_encoding.encode(key) for key in keys]))
 
     async def end(self, request: web.Request) -> web.Response:
         """Revokes the lease and immediately deletes its keys."""
@@ -77,7 +77,7 @@ class LeaseHandlers:
 
     def _named(self, request: web.Request) -> int:
         """Raises HttpError where it is none, or another's."""
-        lease = request_text.lease(request.match_info["lease"])
+        lease = request_parsing.lease(request.match_info["lease"])
         self._requests.caller(request).check_lease(lease)
         return lease
 

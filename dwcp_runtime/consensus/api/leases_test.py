@@ -4,10 +4,10 @@ import time
 
 import pytest
 
-from dwcp_runtime.consensus.api import key_text
-from dwcp_runtime.consensus.etcd.formats.group_keys import JOINING
+from dwcp_runtime.consensus.api import key_encoding
+from dwcp_runtime.consensus.etcd.formats.cluster_keys import JOINING
+from tests.fakes.consensus_api import serving
 from tests.fakes.consensus_statuses import ALONE
-from tests.fakes.served_api import serving
 
 
 @pytest.fixture
@@ -88,4 +88,4 @@ async def test_a_put_without_a_lease_makes_a_key_stay(client):
     await client.ask("PUT", "/v1/keys/a", b"2")
     await client.ask("DELETE", f"/v1/leases/{lease}")
     assert (await client.ask("GET", "/v1/keys/a"))[2] == b"2"
-    assert (await client.agent.etcd.range(key_text.stored(b"a"))).kvs[0].lease == 0
+    assert (await client.agent.etcd.range(key_encoding.stored(b"a"))).kvs[0].lease == 0

@@ -15,7 +15,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from dwcp_runtime.consensus.api import key_text
+from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.formats.messages import prefix_end
 
@@ -63,9 +63,9 @@ class Listing:
     ) -> Page:
         """Keys that begin with `prefix`; with `after`, only those that follow it. `revision` 0: as they are
         now."""
-        start, end = key_text.below(prefix)
+        start, end = key_encoding.below(prefix)
         if after is not None:
-            start = max(start, key_text.stored(after) + b"\0")
+            start = max(start, key_encoding.stored(after) + b"\0")
         if start >= end:
             start = end
         size = self._store_bytes()
@@ -98,7 +98,7 @@ class Listing:
                     return Page(
                         revision=revision,
                         entries=entries,
-                        last=key_text.from_stored(last),
+                        last=key_encoding.from_stored(last),
                         count=count,
                         more=len(entries) < count,
                     )
@@ -123,7 +123,7 @@ def _end_of_alike(alike: bytes, start: bytes) -> bytes:
 
 
 def _entries(kvs: Sequence[Any], *, values: bool) -> list[Mapping[str, Any]]:
-    keys = key_text.encode_all([key_text.from_stored(kv.key) for kv in kvs])
+    keys = key_encoding.encode_all([key_encoding.from_stored(kv.key) for kv in kvs])
     if values:
         return [
             {

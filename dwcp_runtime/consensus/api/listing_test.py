@@ -3,7 +3,7 @@ from urllib.parse import unquote_to_bytes
 
 import pytest
 
-from dwcp_runtime.consensus.api import key_text, listing
+from dwcp_runtime.consensus.api import key_encoding, listing
 from dwcp_runtime.consensus.api.listing import FEW_KEYS, Listing
 from dwcp_runtime.consensus.etcd import grpc_call
 from dwcp_runtime.consensus.etcd.formats.messages import put_op
@@ -26,7 +26,7 @@ async def every_page(listed, **options):
 
 async def test_small_values_come_in_one_page_however_large_the_store_is(client, monkeypatch):
     for begin in range(0, 400, 100):
-        keys = [key_text.stored(b"p/%04d" % number) for number in range(begin, begin + 100)]
+        keys = [key_encoding.stored(b"p/%04d" % number) for number in range(begin, begin + 100)]
         await client.txn([], [put_op(key, key) for key in keys])
     asked = []
     call = GrpcConnection.call
@@ -48,7 +48,7 @@ async def test_small_values_come_in_one_page_however_large_the_store_is(client, 
 
 async def test_reads_of_a_large_store_are_no_dearer_for_keys_that_come_later(client, monkeypatch):
     for begin in range(0, 3000, 100):
-        keys = [key_text.stored(b"p/%04d" % number) for number in range(begin, begin + 100)]
+        keys = [key_encoding.stored(b"p/%04d" % number) for number in range(begin, begin + 100)]
         await client.txn([], [put_op(key, b"") for key in keys])
     counted = []
     call = GrpcConnection.call
@@ -75,7 +75,7 @@ async def test_a_large_store_lists_keys_of_any_bytes_each_once(client, seed):
     }
     for first in range(0, len(keys), 100):
         some = sorted(keys)[first : first + 100]
-        await client.txn([], [put_op(key_text.stored(key), b"") for key in some])
+        await client.txn([], [put_op(key_encoding.stored(key), b"") for key in some])
     for limit in (5000, 7):
         _, entries = await every_page(Listing(client, lambda: 1 << 30), limit=limit)
         assert [unquote_to_bytes(each["key"]) for each in entries] == sorted(keys)
@@ -84,11 +84,11 @@ async def test_a_large_store_lists_keys_of_any_bytes_each_once(client, seed):
 async def test_a_page_with_large_values_ends_early_and_shows_the_same_moment(client, monkeypatch):
     monkeypatch.setattr(listing, "PAGE_BYTES", 1 << 20)
     for number in range(40):
-        await client.put(key_text.stored(b"p/%02d" % number), bytes(100_000))
+        await client.put(key_encoding.stored(b"p/%02d" % number), bytes(100_000))
     listed = Listing(client, lambda: 1 << 30)
     first = await listed.page(b"p/", after=None, limit=5000, revision=0, values=True)
     assert (len(first.entries), first.more, first.count) == (FEW_KEYS, True, 40)
-    await client.delete(key_text.stored(b"p/39"))
+    await client.delete(key_encoding.stored(b"p/39"))
     sizes, entries = await every_page(listed)
     assert (sizes, len(entries)) == ([16, 16, 7], 39)
     rest = await listed.page(b"p/", after=b"p/38", limit=5000, revision=first.revision, values=True)

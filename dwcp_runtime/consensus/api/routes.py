@@ -22,12 +22,12 @@ from msgspec import Struct
 
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
-from dwcp_runtime.consensus.api import answers, metrics, request_text, watch
-from dwcp_runtime.consensus.api.answers import answer
-from dwcp_runtime.consensus.api.guard import Guard
+from dwcp_runtime.consensus.api import metrics, request_parsing, responses, watch
+from dwcp_runtime.consensus.api.access_control import Guard
 from dwcp_runtime.consensus.api.keys import KeyHandlers
 from dwcp_runtime.consensus.api.leases import LeaseHandlers
-from dwcp_runtime.consensus.api.requests import RefusedError, Requests, ServedAgent
+from dwcp_runtime.consensus.api.request_context import RefusedError, Requests, ServedAgent
+from dwcp_runtime.consensus.api.responses import answer
 from dwcp_runtime.consensus.api.transactions import MOST_BODY_BYTES, MOST_VALUE_BYTES
 from dwcp_runtime.consensus.api.watch import WatchHandler
 from dwcp_runtime.consensus.etcd.errors import EtcdError
@@ -220,7 +220,7 @@ class HttpApi:
         """Sets the desired number of voters, such as `{"voters": 5}`. Returns 202, or 422 with the reason if
         the number is invalid."""
         self._requests.caller(request).check_everything()
-        wanted = request_text.body(
+        wanted = request_parsing.body(
             await self._requests.body(request, 1024),
             _Wanted,
             "the request body does not specify a valid number of voters",
@@ -296,5 +296,5 @@ async def _refusals_as_json(request: web.Request, handler: _Handler) -> web.Stre
         # The client has gone: nobody reads this answer.
         return web.Response(status=HTTPStatus.BAD_REQUEST)
     except Exception as error:
-        refusal = answers.fault(error, request.method, request.path)
+        refusal = responses.fault(error, request.method, request.path)
     return answer(refusal.fields, status=refusal.status, headers=refusal.headers)

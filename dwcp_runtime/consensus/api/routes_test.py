@@ -9,15 +9,15 @@ from dataclasses import replace
 import pytest
 
 from charts_py.contract.processes import metrics as contract
-from dwcp_runtime.consensus.api.guard import OPEN, Caller
-from dwcp_runtime.consensus.api.key_text import MOST_KEY_BYTES
-from dwcp_runtime.consensus.api.requests import RefusedError, Requests
+from dwcp_runtime.consensus.api.access_control import OPEN, Caller
+from dwcp_runtime.consensus.api.key_encoding import MOST_KEY_BYTES
+from dwcp_runtime.consensus.api.request_context import RefusedError, Requests
 from dwcp_runtime.consensus.api.transactions import MOST_VALUE_BYTES
 from dwcp_runtime.consensus_client.status import read_status
 from dwcp_runtime.consensus_client.wire import REVISION
+from tests.fakes.consensus_agent import SNAPSHOT
+from tests.fakes.consensus_api import routes, serving
 from tests.fakes.consensus_statuses import ALONE, STEADY
-from tests.fakes.served_agent import SNAPSHOT
-from tests.fakes.served_api import routes, serving
 
 FOR_EVERY_CERTIFICATE = {
     *(("GET", path) for path in (*OPEN, "/v1/members", "/v1/snapshots")),
@@ -67,7 +67,7 @@ async def test_only_one_of_many_who_compare_and_swap_at_once_wins(client):
 
 
 async def test_what_is_held_of_writes_under_way_is_bounded(client, monkeypatch):
-    monkeypatch.setattr("dwcp_runtime.consensus.api.requests.MOST_BYTES", 3 << 20)
+    monkeypatch.setattr("dwcp_runtime.consensus.api.request_context.MOST_BYTES", 3 << 20)
     value = bytes(MOST_VALUE_BYTES)
     done = await asyncio.gather(*(client.ask("PUT", f"/v1/keys/{n}", value) for n in range(20)))
     refused = [told for status, _, told in done if status == 503]

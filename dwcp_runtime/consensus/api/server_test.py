@@ -7,12 +7,12 @@ import trustme
 from yarl import URL
 
 from dwcp_runtime.consensus.api import routes
-from dwcp_runtime.consensus.api.guard import Guard
+from dwcp_runtime.consensus.api.access_control import Guard
 from dwcp_runtime.consensus.api.routes import HttpApi
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.process import http_port, tls_context
-from tests.fakes.served_agent import Agent
-from tests.fakes.served_api import serving
+from tests.fakes.consensus_agent import Agent
+from tests.fakes.consensus_api import serving
 
 NOBODY = "http://127.0.0.1:1"
 

@@ -17,8 +17,8 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct, field
 
 from charts_py.contract.processes.consensus_memory import ENTRY_BYTES
-from dwcp_runtime.consensus.api import key_text, request_text
-from dwcp_runtime.consensus.api.answers import NOT_DONE
+from dwcp_runtime.consensus.api import key_encoding, request_parsing
+from dwcp_runtime.consensus.api.responses import NOT_DONE
 from dwcp_runtime.consensus.etcd.formats.messages import Json, TxnResult, delete_op, mod_is, put_op
 from dwcp_runtime.process.http_error import HttpError
 
@@ -49,7 +49,7 @@ ALLOWED: Final = (
 
 class _Condition(Struct, forbid_unknown_fields=True):
     key: str
-    revision: Annotated[int, Meta(ge=0, le=request_text.MOST_REVISION)]
+    revision: Annotated[int, Meta(ge=0, le=request_parsing.MOST_REVISION)]
 
 
 class _Body(Struct, forbid_unknown_fields=True):
@@ -103,7 +103,7 @@ class Transaction:
     def request(self) -> tuple[list[Json], list[Json], list[Json]]:
         """For etcd: the comparisons, the writes, and the reads that tell how the keys are if they don't
         hold."""
-        keys = [key_text.stored(each.key) for each in self.conditions]
+        keys = [key_encoding.stored(each.key) for each in self.conditions]
         return (
             [mod_is(key, each.revision) for key, each in zip(keys, self.conditions, strict=True)],
             [_operation(write) for write in self.writes],
@@ -123,11 +123,11 @@ class Transaction:
 
 def read(body: bytes) -> Transaction:
     """The transaction in the body of a request. Raises HttpError."""
-    asked = request_text.body(
+    asked = request_parsing.body(
         body, _Body, "the request body is not a valid transaction", allowed=ALLOWED, outcome=NOT_DONE
     )
     conditions = tuple(
-        Condition(key=request_text.key(each.key), revision=each.revision) for each in asked.conditions
+        Condition(key=request_parsing.key(each.key), revision=each.revision) for each in asked.conditions
     )
     if len({each.key for each in conditions}) < len(conditions):
         raise _wrong("the transaction has two conditions for the same key", "one condition per key")
@@ -148,10 +148,10 @@ def read(body: bytes) -> Transaction:
 
 def _operation(write: Put | Delete) -> Json:
     if isinstance(write, Put):
-        return put_op(key_text.stored(write.key), write.value, lease=write.lease)
+        return put_op(key_encoding.stored(write.key), write.value, lease=write.lease)
     if write.prefix:
-        return delete_op(*key_text.below(write.key))
-    return delete_op(key_text.stored(write.key))
+        return delete_op(*key_encoding.below(write.key))
+    return delete_op(key_encoding.stored(write.key))
 
 
 def _write(fields: Mapping[str, str]) -> Put | Delete:
@@ -164,17 +164,17 @@ def _write(fields: Mapping[str, str]) -> Put | Delete:
         case {"put": key, "text": text, **more} if more.keys() <= {"lease"}:
             return _put(key, text.encode(), more)
         case {"delete": key, **more} if not more:
-            return Delete(key=request_text.key(key))
+            return Delete(key=request_parsing.key(key))
         case {"delete_prefix": key, **more} if not more:
-            return Delete(key=request_text.key(key), prefix=True)
+            return Delete(key=request_parsing.key(key), prefix=True)
     raise _wrong(f"invalid write operation: {fields!r:.80}", ALLOWED)
 
 
 def _put(key: str, value: bytes, more: Mapping[str, str]) -> Put:
     if len(value) > MOST_VALUE_BYTES:
         raise _too_large(f"the value is too large: {len(value)} bytes", f"at most {MOST_VALUE_BYTES} bytes")
-    lease = request_text.lease(more["lease"]) if "lease" in more else 0
-    return Put(key=request_text.key(key), value=value, lease=lease)
+    lease = request_parsing.lease(more["lease"]) if "lease" in more else 0
+    return Put(key=request_parsing.key(key), value=value, lease=lease)
 
 
 def _wrong(error: str, allowed: str) -> HttpError:

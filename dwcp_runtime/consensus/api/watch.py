@@ -19,10 +19,10 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from dwcp_runtime.consensus.api import key_text, request_text
-from dwcp_runtime.consensus.api.answers import unavailable
+from dwcp_runtime.consensus.api import key_encoding, request_parsing
 from dwcp_runtime.consensus.api.feed import BusyError, Feed, Feeds
-from dwcp_runtime.consensus.api.requests import Requests
+from dwcp_runtime.consensus.api.request_context import Requests
+from dwcp_runtime.consensus.api.responses import unavailable
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import CompactedError, EtcdError
 from dwcp_runtime.consensus_client.status import Condition
@@ -63,18 +63,18 @@ class WatchHandler:
 
     async def watch(self, request: web.Request) -> web.StreamResponse:
         """Streams changes to the keys under `?prefix=`, or to a single `?key=`."""
-        query = request_text.query(request.raw_path, "prefix", "key", "revision")
+        query = request_parsing.query(request.raw_path, "prefix", "key", "revision")
         if "prefix" in query and "key" in query:
             raise bad_request("key and prefix cannot be combined", "either key or prefix")
         if "key" in query:
-            followed = request_text.key(query["key"])
-            start = key_text.stored(followed)
+            followed = request_parsing.key(query["key"])
+            start = key_encoding.stored(followed)
             end = start + b"\0"
         else:
-            followed = key_text.decode(query.get("prefix", ""), "prefix")
-            start, end = key_text.below(followed)
+            followed = key_encoding.decode(query.get("prefix", ""), "prefix")
+            start, end = key_encoding.below(followed)
         self._requests.caller(request).check_reads(followed)
-        revision = request_text.revision(query)
+        revision = request_parsing.revision(query)
         with self._requests.asking():
             if self._open >= MOST_WATCHES:
                 allowed = f"at most {MOST_WATCHES} watches per member; try another member"
@@ -139,7 +139,7 @@ async def pieces(
         # etcd's answer that a watch stands doesn't say where the watch begins: it names the revision of a
         # moment later, and changes up to that one may still follow. So the watch is told where to begin.
         # No key of the API lies at the prefix itself: this reads the revision alone, as a quorum knows it.
-        reached = (await etcd.range(key_text.PREFIX)).revision
+        reached = (await etcd.range(key_encoding.PREFIX)).revision
     except EtcdError as error:
         yield _cut(str(error), "broken", revision - 1 if revision else None)
         return

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.fakes.lab_keys import put
+from tests.fakes.key_client import put
 
 WATCHES = 64
 VALUES = 10

@@ -7,7 +7,7 @@ from contextlib import aclosing
 import pytest
 from msgspec import structs
 
-from dwcp_runtime.consensus.api import key_text, watch
+from dwcp_runtime.consensus.api import key_encoding, watch
 from dwcp_runtime.consensus.api.feed import Feeds
 from dwcp_runtime.consensus.conftest import SOON
 from dwcp_runtime.consensus.etcd.client import EtcdClient
@@ -19,7 +19,7 @@ LOST = Condition(type=QUORUM, status=Truth.FALSE, reason="MajorityLost", message
 
 
 def follow(client, prefix, revision, feeds=None, **options):
-    start, end = key_text.below(prefix)
+    start, end = key_encoding.below(prefix)
     defaults = {"trouble": lambda: None, "ending": asyncio.Event()}
     return watch.pieces(client, feeds or Feeds(client), start, end, revision, **{**defaults, **options})
 
@@ -43,7 +43,7 @@ async def followed(client, prefix, revision, count, **options):
 
 
 async def test_all_changes_of_one_revision_come_in_one_line_and_the_next_watch_goes_on_behind_it(client):
-    keys = [key_text.stored(name) for name in (b"a", b"b\xff")]
+    keys = [key_encoding.stored(name) for name in (b"a", b"b\xff")]
     first = (await client.txn([], [put_op(keys[0], b"1"), put_op(keys[1], b"\x00")])).revision
     second = (await client.txn([], [delete_op(keys[0])])).revision
     seen = await followed(client, b"", first, 3)
@@ -59,7 +59,7 @@ class Overtaken(EtcdClient):
     """Somebody writes while etcd is being asked for a watch."""
 
     async def watch(self, key, end=b"", revision=0):
-        await self.put(key_text.stored(b"a"), b"1")
+        await self.put(key_encoding.stored(b"a"), b"1")
         async with aclosing(super().watch(key, end, revision)) as batches:
             async for batch in batches:
                 yield batch
@@ -75,8 +75,8 @@ async def test_a_change_that_overtakes_the_begin_of_a_watch_is_told(etcd):
 
 async def test_a_watch_shows_nothing_of_other_prefixes_nor_of_what_is_reserved(client):
     first = await client.put(b"/novacron/acp/voters", b"3")
-    await client.put(key_text.stored(b"other"), b"1")
-    mine = await client.put(key_text.stored(b"mine/1"), b"1")
+    await client.put(key_encoding.stored(b"other"), b"1")
+    mine = await client.put(key_encoding.stored(b"mine/1"), b"1")
     seen = await followed(client, b"mine/", first, 2)
     assert [each["revision"] for each in seen] == [first - 1, mine]
     everything = await followed(client, b"", first, 3)
@@ -88,7 +88,7 @@ async def test_a_watch_shows_nothing_of_other_prefixes_nor_of_what_is_reserved(c
     ("count", "changes", "size"), [(8, 1, 1 << 20), (100, 125, 1)], ids=["large", "many"]
 )
 async def test_a_watch_from_far_back_leaves_the_event_loop_to_others(client, count, changes, size):
-    keys = [key_text.stored(b"%d" % number) for number in range(changes)]
+    keys = [key_encoding.stored(b"%d" % number) for number in range(changes)]
     operations = [put_op(key, bytes(size)) for key in keys]
     revisions = [(await client.txn([], operations)).revision for _ in range(count)]
     steps = []
@@ -124,7 +124,7 @@ async def test_a_quiet_watch_says_that_it_stands_until_its_member_is_cut_off(etc
 
 
 async def test_a_place_that_only_a_former_state_of_the_group_had_is_lost(client):
-    last = await client.put(key_text.stored(b"a"), b"1")
+    last = await client.put(key_encoding.stored(b"a"), b"1")
     (said,) = await followed(client, b"", last + 2, 9)
     assert said["reason"] == "compacted"
     assert said["error"] == f"revision {last + 2} does not exist; the cluster is at revision {last}"
@@ -146,7 +146,7 @@ async def test_a_watch_that_goes_on_at_a_member_that_lags_behind_never_names_an_
     async with LaggingBehind(behind.client_url) as client:
 
         async def write():
-            return await client.put(key_text.stored(b"a"), b"1")
+            return await client.put(key_encoding.stored(b"a"), b"1")
 
         first = await write()
         begun = time.monotonic()
@@ -162,7 +162,7 @@ async def test_a_watch_that_goes_on_at_a_member_that_lags_behind_never_names_an_
 
 
 async def test_a_watch_whose_member_dies_says_where_to_go_on(etcd, client):
-    first = await client.put(key_text.stored(b"a"), b"1")
+    first = await client.put(key_encoding.stored(b"a"), b"1")
 
     async def kill():
         await asyncio.sleep(0.3)

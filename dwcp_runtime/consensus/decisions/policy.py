@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from dwcp_runtime.consensus.decisions import maintenance, membership, placement, timing
+from dwcp_runtime.consensus.decisions import leader_placement, maintenance, membership, timing
 from dwcp_runtime.consensus.decisions.quorum import Strength
 from dwcp_runtime.consensus.decisions.view import Decision, Memory, View
 
@@ -51,6 +51,6 @@ def _leading(view: View, memory: Memory) -> Iterator[Decision]:
     yield timing.next_restart(view, step.memory, under_way=step.under_way)
     yield (last := timing.next_timings(view, step.memory))
     if not step.under_way and view.restarting is None:
-        yield (last := placement.place(view, last.memory))
+        yield (last := leader_placement.place(view, last.memory))
     yield maintenance.snapshot(view, last.memory)
     yield maintenance.defragment(view, last.memory, under_way=step.under_way)

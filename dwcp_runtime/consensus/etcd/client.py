@@ -26,7 +26,7 @@ from dwcp_runtime.consensus.etcd.errors import (
     RejectedError,
     UnreachableError,
 )
-from dwcp_runtime.consensus.etcd.formats import group_keys, messages
+from dwcp_runtime.consensus.etcd.formats import cluster_keys, messages
 from dwcp_runtime.consensus.etcd.formats.messages import (
     AddedMember,
     Alarms,
@@ -47,7 +47,7 @@ from dwcp_runtime.consensus.etcd.formats.messages import (
     WatchMessage,
 )
 from dwcp_runtime.consensus.etcd.lease_ids import agents_lease
-from dwcp_runtime.process.lines import Lines
+from dwcp_runtime.process.line_splitter import Lines
 
 DIAL_SECONDS: Final = 2.0
 """How long a connection may take to open."""
@@ -126,10 +126,10 @@ class EtcdClient:
 
     async def shared(self, *, serializable: bool = False, timeout: float | None = None) -> SharedState:
         """What the agents of the group share."""
-        start = group_keys.PREFIX
+        start = cluster_keys.PREFIX
         end = messages.prefix_end(start)
         found = await self.range(start, end, serializable=serializable, timeout=timeout)
-        return group_keys.shared_state(found.kvs, found.header.cluster_id)
+        return cluster_keys.shared_state(found.kvs, found.header.cluster_id)
 
     @asynccontextmanager
     async def reading(self) -> AsyncIterator[Callable[..., Awaitable[Any]]]:

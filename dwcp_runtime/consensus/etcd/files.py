@@ -11,7 +11,7 @@ from typing import Final
 
 from dwcp_runtime.consensus.etcd.errors import DamagedError
 from dwcp_runtime.consensus.etcd.formats import bolt, write_ahead_log
-from dwcp_runtime.consensus.etcd.formats.store import Store, store_of
+from dwcp_runtime.consensus.etcd.formats.database import Store, store_of
 from dwcp_runtime.consensus.etcd.formats.write_ahead_log import LogEnd, LogOwner
 
 _SEGMENTS: Final = 3

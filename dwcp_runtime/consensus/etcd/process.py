@@ -1,5 +1,5 @@
 """One etcd process: started as the agent's child, its log relayed, stopped in good order. The kernel kills
-it when the agent dies (`process.tied_child`)."""
+it when the agent dies (`process.parent_death`)."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from typing import Any, Final
 
 from dwcp_runtime.consensus.etcd.tools import environment
 from dwcp_runtime.process import logs
+from dwcp_runtime.process.parent_death import tied_to
 from dwcp_runtime.process.synced_file import write_synced
-from dwcp_runtime.process.tied_child import tied_to
 
 STOP_SECONDS: Final = 15.0
 """How long an etcd may take to close its store before it is killed."""

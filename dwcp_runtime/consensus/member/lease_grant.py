@@ -13,7 +13,7 @@ import aiohttp
 
 from charts_py.contract import names
 from dwcp_runtime.consensus.decisions.bootstrap import Grant, GrantState
-from dwcp_runtime.consensus.member.founding_grant import GrantError, refusal
+from dwcp_runtime.consensus.member.bootstrap_lock import GrantError, refusal
 from dwcp_runtime.process.api_server import ApiServer
 
 EPOCH: Final = f"{names.API_GROUP}/epoch"

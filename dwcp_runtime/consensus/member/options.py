@@ -12,9 +12,9 @@ from charts_py.contract.processes import commands
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema import quantity
 from dwcp_runtime.consensus.decisions import peer_map
-from dwcp_runtime.consensus.decisions.key_rights import Right
+from dwcp_runtime.consensus.decisions.key_permissions import Right
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap
-from dwcp_runtime.consensus.member.founding_grant import FileGrant, GrantStore, NoGrant
+from dwcp_runtime.consensus.member.bootstrap_lock import FileGrant, GrantStore, NoGrant
 from dwcp_runtime.consensus.member.lease_grant import LeaseGrant
 from dwcp_runtime.process.api_server import ApiServer
 from dwcp_runtime.process.options import check_insecure

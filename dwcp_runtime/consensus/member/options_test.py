@@ -6,7 +6,7 @@ import pytest
 from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions.peer_map import parse
-from dwcp_runtime.consensus.member.founding_grant import FileGrant, NoGrant
+from dwcp_runtime.consensus.member.bootstrap_lock import FileGrant, NoGrant
 from dwcp_runtime.consensus.member.lease_grant import LeaseGrant
 from dwcp_runtime.consensus.member.options import MemberOptions, check_insecure_member, grant_store_of, placed
 from dwcp_runtime.process.api_server import ApiServer

@@ -10,7 +10,7 @@ from typing import Final, Literal, assert_never
 
 from charts_py.contract import names
 from charts_py.contract.processes import consensus_memory
-from dwcp_runtime.consensus.decisions import bootstrap, kinship, timing
+from dwcp_runtime.consensus.decisions import bootstrap, cluster_identity, timing
 from dwcp_runtime.consensus.decisions.bootstrap import Group
 from dwcp_runtime.consensus.decisions.peer_map import MOST_MEMBERS
 from dwcp_runtime.consensus.decisions.view import Joiner, Timings
@@ -18,10 +18,10 @@ from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats.write_ahead_log import LogOwner
 from dwcp_runtime.consensus.etcd.process import EtcdProcess, start_etcd
 from dwcp_runtime.consensus.etcd.tools import EtcdTools
+from dwcp_runtime.consensus.member.bootstrap_lock import GrantError
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.consensus.member.founding_grant import GrantError
+from dwcp_runtime.consensus.member.local_member import OwnMember
 from dwcp_runtime.consensus.member.options import MemberOptions
-from dwcp_runtime.consensus.member.own_member import OwnMember
 from dwcp_runtime.process import logs, memory
 from dwcp_runtime.process.tls_context import AUTHORITIES, CERTIFICATE, KEY
 
@@ -249,5 +249,5 @@ def cluster_token(epoch: int, mark: str | None) -> str:
 
 def founding_ids(peer_url: str, token: str) -> LogOwner:
     """Of the group that a member with this peer URL founds with this `--initial-cluster-token`."""
-    member_id = kinship.hashed(peer_url.encode() + token.encode())
-    return LogOwner(cluster_id=kinship.founded_by(member_id), member_id=member_id)
+    member_id = cluster_identity.hashed(peer_url.encode() + token.encode())
+    return LogOwner(cluster_id=cluster_identity.founded_by(member_id), member_id=member_id)

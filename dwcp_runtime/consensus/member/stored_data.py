@@ -16,7 +16,7 @@ from typing import Final
 from dwcp_runtime.consensus.decisions import bootstrap
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState
 from dwcp_runtime.consensus.etcd import files
-from dwcp_runtime.consensus.etcd.formats.store import Store
+from dwcp_runtime.consensus.etcd.formats.database import Store
 from dwcp_runtime.consensus.etcd.formats.write_ahead_log import LogEnd
 from dwcp_runtime.consensus.member.data_dir import DataDir, DataDirError, disk_of
 from dwcp_runtime.consensus_client.status import LogEndStatus

@@ -23,14 +23,14 @@ from dwcp_runtime.consensus.decisions.bootstrap import DiskState, GrantState
 from dwcp_runtime.consensus.decisions.recovery_plan import RecoveryPlan
 from dwcp_runtime.consensus.etcd import files
 from dwcp_runtime.consensus.etcd.errors import DamagedError, EtcdError
-from dwcp_runtime.consensus.etcd.formats import group_keys, write_ahead_log
+from dwcp_runtime.consensus.etcd.formats import cluster_keys, write_ahead_log
 from dwcp_runtime.consensus.etcd.tools import EtcdutlError, run_etcdutl, store_revision
+from dwcp_runtime.consensus.member.bootstrap_lock import GrantError, NoGrant
 from dwcp_runtime.consensus.member.data_dir import DataDir, DataDirError
-from dwcp_runtime.consensus.member.founding_grant import GrantError, NoGrant
-from dwcp_runtime.consensus.member.own_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import OwnMember
 from dwcp_runtime.consensus.member.startup import cluster_token
-from dwcp_runtime.consensus.recovery import lone_etcd, wanted
-from dwcp_runtime.consensus.recovery.wanted import RECOVERED, RecoveryError, WantedRecovery
+from dwcp_runtime.consensus.recovery import pending_recovery, standalone_etcd
+from dwcp_runtime.consensus.recovery.pending_recovery import RECOVERED, RecoveryError, WantedRecovery
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.synced_file import sync_folder, write_synced
 
@@ -56,29 +56,29 @@ class Recovery:
     async def due(self) -> bool:
         """Whether etcd is to be stopped for it. An answer of the own member shows a quorum."""
         try:
-            if wanted.read(self._data) is None:
+            if pending_recovery.read(self._data) is None:
                 return False
         except RecoveryError:
             return False
         try:
-            await self._own.etcd.range(group_keys.EPOCH)
+            await self._own.etcd.range(cluster_keys.EPOCH)
         except EtcdError:
             return True
         try:
             self._refuse(QUORUM_STANDS)
         except OSError as error:
-            path = str(self._data.root / wanted.FILE)
+            path = str(self._data.root / pending_recovery.FILE)
             logs.event(_log, "recovery-plan-not-removed", level=logging.ERROR, path=path, error=str(error))
         return False
 
     async def carry_out(self) -> None:
         """Do it, if there is something to do; etcd must be stopped. Raises RecoveryError, which says what to
         do. Then etcd must not be started."""
-        found = wanted.read(self._data)
+        found = pending_recovery.read(self._data)
         try:
             if found is None:
                 # One that was given up may have left some.
-                wanted.delete_copies(self._data)
+                pending_recovery.delete_copies(self._data)
             elif (why := await self._why_refused(found)) is not None:
                 self._refuse(why)
             else:
@@ -86,17 +86,17 @@ class Recovery:
                 logs.event(
                     _log, "recovering", level=logging.WARNING, epoch=plan.epoch, source=plan.source.path
                 )
-                await self.make_anew(plan, holder=wanted.begun(self._data, found))
+                await self.make_anew(plan, holder=pending_recovery.begun(self._data, found))
                 logs.event(_log, "recovered", level=logging.WARNING, epoch=plan.epoch)
         except (RecoveryError, DataDirError, OSError) as error:
-            raise RecoveryError(f"{error}. {wanted.how_to_give_up(self._data.root)}") from error
+            raise RecoveryError(f"{error}. {pending_recovery.how_to_give_up(self._data.root)}") from error
 
     async def _why_refused(self, found: WantedRecovery) -> str | None:
         plan = found.plan
         disk, grant = await self._own.known()
         if grant.state is GrantState.UNKNOWN:
             raise RecoveryError(f"{grant.problem}; nothing was changed")
-        if (other := wanted.why_of_another_group(plan, grant.mark or disk.mark)) is not None:
+        if (other := pending_recovery.why_of_another_group(plan, grant.mark or disk.mark)) is not None:
             return other
         if grant.epoch == plan.epoch and grant.holder is not None and grant.holder == found.name:
             return None
@@ -110,8 +110,8 @@ class Recovery:
         return QUORUM_STANDS if answering.own is not None or answering.unclear is not None else None
 
     def _refuse(self, why: str) -> None:
-        wanted.refuse(self._data)
-        logs.event(_log, "recovery-refused", level=logging.ERROR, why=why, kept=wanted.REFUSED)
+        pending_recovery.refuse(self._data)
+        logs.event(_log, "recovery-refused", level=logging.ERROR, why=why, kept=pending_recovery.REFUSED)
 
     async def make_anew(self, plan: RecoveryPlan, *, holder: str) -> None:
         """Make the own disk the first member of the new group. `holder` is the recovery's name, which
@@ -163,8 +163,8 @@ class Recovery:
         self._finish()
 
     def _finish(self) -> None:
-        wanted.delete_copies(self._data)
-        (self._data.root / wanted.FILE).unlink(missing_ok=True)
+        pending_recovery.delete_copies(self._data)
+        (self._data.root / pending_recovery.FILE).unlink(missing_ok=True)
         sync_folder(self._data.root)
 
     async def _snapshot_of(self, folder: Path) -> Path:
@@ -172,7 +172,7 @@ class Recovery:
         So an etcd must read the log: it is started alone, with a copy, and the data itself stays as it is."""
         copy, path = DataDir(self._data.root / "etcd.copy"), self._data.root / RECOVERED
         shutil.rmtree(copy.root, ignore_errors=True)
-        if not wanted.has_data(folder):
+        if not pending_recovery.has_data(folder):
             if path.is_file():
                 # An earlier attempt has taken the snapshot, and has moved the old data away since.
                 return path
@@ -197,7 +197,7 @@ class Recovery:
             _unchanged("cannot take a snapshot of the old data: ", EtcdError, OSError),
             _unchanged("cannot start a standalone etcd from the old data: ", RecoveryError),
         ):
-            async with lone_etcd.started(
+            async with standalone_etcd.started(
                 copy,
                 name=own.name,
                 tools=own.tools,

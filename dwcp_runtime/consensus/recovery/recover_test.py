@@ -14,16 +14,16 @@ from dwcp_runtime.consensus.decisions.bootstrap import DiskState
 from dwcp_runtime.consensus.etcd import files
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.tools import find_tools
+from dwcp_runtime.consensus.member.bootstrap_lock import FileGrant
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.consensus.member.founding_grant import FileGrant
-from dwcp_runtime.consensus.member.own_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import OwnMember
 from dwcp_runtime.consensus.member.snapshot_files_test import snapshot
-from dwcp_runtime.consensus.recovery import lone_etcd, wanted
+from dwcp_runtime.consensus.recovery import pending_recovery, standalone_etcd
+from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
+from dwcp_runtime.consensus.recovery.pending_recovery_test import plan_of
 from dwcp_runtime.consensus.recovery.recover import Recovery
 from dwcp_runtime.consensus.recovery.survivors import find_survivors
-from dwcp_runtime.consensus.recovery.wanted import RecoveryError
-from dwcp_runtime.consensus.recovery.wanted_test import plan_of
-from tests.fakes.started_member import options_of
+from tests.fakes.local_member import options_of
 
 HOLDER = "recovery-of-the-test"
 
@@ -102,7 +102,7 @@ def recovered(data, tools, run):
 
     async def read():
         found = find_tools(tools)
-        async with lone_etcd.started(data, name="lab-0", tools=found, synced=False) as etcd:
+        async with standalone_etcd.started(data, name="lab-0", tools=found, synced=False) as etcd:
             return await etcd.range(b"\0", b"\0")
 
     found = run(read())
@@ -140,7 +140,7 @@ def cut(monkeypatch, owner, name, when=lambda *_: True, *, after=False):
         (Path, "rename", lambda path, _: path.name == "etcd.restored"),
         (DataDir, "write", lambda _, state: state.epoch == 2),
         (Recovery, "_finish"),
-        (Path, "unlink", lambda path, **_: path.name == wanted.FILE),
+        (Path, "unlink", lambda path, **_: path.name == pending_recovery.FILE),
     ],
     ids=["begin", "snapshot", "grant", "set-aside", "put-in-place", "write-down", "tidy-up", "remove-plan"],
 )
@@ -149,7 +149,7 @@ def test_a_recovery_that_is_cut_short_goes_on_where_it_was(
 ):
     data, _ = old
     begun = time.time()
-    wanted.ask(data, plan_of(data))
+    pending_recovery.ask(data, plan_of(data))
     with monkeypatch.context() as patched:
         cut(patched, *words, after=words[0] is FileGrant)
         with pytest.raises(CutError):
@@ -159,8 +159,8 @@ def test_a_recovery_that_is_cut_short_goes_on_where_it_was(
     assert keys == WRITTEN
     assert begun * 1e6 <= revision <= time.time() * 1e6, "a revision of the old group may come twice"
     assert data.state().epoch == 2
-    assert wanted.read(data) is None
-    assert not (data.root / wanted.REFUSED).exists()
+    assert pending_recovery.read(data) is None
+    assert not (data.root / pending_recovery.REFUSED).exists()
     assert json.loads((tmp_path / "grant").read_text())["epoch"] == 2
     assert not any((data.root / name).exists() for name in ("etcd.copy", "etcd.restored", "recovered.db"))
 

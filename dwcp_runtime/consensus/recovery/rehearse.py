@@ -16,8 +16,8 @@ from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.tools import EtcdTools, EtcdutlError, run_etcdutl
 from dwcp_runtime.consensus.member import snapshot_files
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.consensus.recovery import lone_etcd
-from dwcp_runtime.consensus.recovery.wanted import RecoveryError
+from dwcp_runtime.consensus.recovery import standalone_etcd
+from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
 
 SCRATCH: Final = ".rehearsal"
 """The folder beside the snapshot in which the group lives for a moment."""
@@ -53,7 +53,7 @@ async def rehearse(folder: Path, tools: EtcdTools) -> Rehearsal:
         await run_etcdutl(
             tools.etcdutl, *restored, alone, "--initial-advertise-peer-urls=http://127.0.0.1:2380"
         )
-        async with lone_etcd.started(data, name=_NAME, tools=tools, synced=False) as etcd:
+        async with standalone_etcd.started(data, name=_NAME, tools=tools, synced=False) as etcd:
             read = await etcd.range(*_EVERY_KEY, limit=1)
     except (EtcdutlError, RecoveryError, EtcdError, OSError) as error:
         raise RecoveryError(f"cannot start a cluster from {newest.path.name}: {error}") from error

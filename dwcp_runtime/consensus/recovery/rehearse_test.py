@@ -5,8 +5,8 @@ import pytest
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.tools import find_tools
 from dwcp_runtime.consensus.member.snapshots import Snapshots
+from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
 from dwcp_runtime.consensus.recovery.rehearse import rehearse
-from dwcp_runtime.consensus.recovery.wanted import RecoveryError
 
 
 @pytest.fixture

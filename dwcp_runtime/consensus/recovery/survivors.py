@@ -17,9 +17,9 @@ from typing import Any, Final
 
 import aiohttp
 
-from dwcp_runtime.consensus.decisions import kinship
+from dwcp_runtime.consensus.decisions import cluster_identity
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState, Group
-from dwcp_runtime.consensus.decisions.kinship import Kin
+from dwcp_runtime.consensus.decisions.cluster_identity import Kin
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress
 from dwcp_runtime.consensus.decisions.recovery_plan import Remains, Survivor
 from dwcp_runtime.consensus.etcd import files
@@ -28,9 +28,9 @@ from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats.write_ahead_log import LogEnd
 from dwcp_runtime.consensus.etcd.tools import EtcdutlError, store_revision
 from dwcp_runtime.consensus.member import snapshot_files, stored_data
+from dwcp_runtime.consensus.member.cluster_discovery import listed
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.consensus.member.find_group import listed
-from dwcp_runtime.consensus.member.own_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import OwnMember
 from dwcp_runtime.consensus.member.stored_data import StoredData
 from dwcp_runtime.consensus.observe import agent_report
 from dwcp_runtime.consensus_client.status import GroupStatus
@@ -91,7 +91,7 @@ async def find_survivors(own: OwnMember, snapshots: Iterable[Path] = ()) -> Rema
     for answer in asked:
         if answer is None:
             continue
-        if answer.group is None or kinship.kin_of(answer.group, disk, grant) is not Kin.OTHER:
+        if answer.group is None or cluster_identity.kin_of(answer.group, disk, grant) is not Kin.OTHER:
             answers.append(answer)
         else:
             problems.append(

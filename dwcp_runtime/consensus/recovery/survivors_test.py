@@ -10,10 +10,10 @@ from dwcp_runtime.consensus.decisions.bootstrap import DiskState
 from dwcp_runtime.consensus.decisions.peer_map import PeerMap
 from dwcp_runtime.consensus.decisions.recovery_plan import Survivor
 from dwcp_runtime.consensus.etcd import files
-from dwcp_runtime.consensus.member.own_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import OwnMember
 from dwcp_runtime.consensus.recovery.survivors import MemberAnswer, find_survivors, remains_of
 from dwcp_runtime.consensus_client.status import GroupStatus, Id, LogEndStatus, MemberStatus, Phase, as_json
-from tests.fakes.started_member import address, options_of, own_member
+from tests.fakes.local_member import address, options_of, own_member
 
 THREE = ("c-0", "c-1", "c-2")
 

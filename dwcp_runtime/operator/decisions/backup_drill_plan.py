@@ -10,7 +10,7 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands, snapshot_restore
-from dwcp_runtime.operator.kind import RESTORES
+from dwcp_runtime.operator.kube.kind import RESTORES
 
 SCHEDULE: Final = "velero.io/schedule-name"
 """The label by which Velero says which schedule made a backup."""

@@ -4,7 +4,7 @@ import pytest
 from cryptography import x509
 
 from charts_py.contract.access.certificates import LIFETIME, RENEW_BEFORE
-from dwcp_runtime.operator import issue
+from dwcp_runtime.operator import certificate_issuer
 from dwcp_runtime.operator.decisions.certificate_plan import (
     AUTHORITY_LIFETIME,
     OVERLAP_SECONDS,
@@ -22,12 +22,12 @@ NOW = 1_800_000_000.0
 DAY = 86400.0
 NAMES = ("a.example", "b.example")
 
-OLD, NEW = (issue.authority("lab", "lab-1", NOW) for _ in range(2))
+OLD, NEW = (certificate_issuer.authority("lab", "lab-1", NOW) for _ in range(2))
 OLDS, NEWS = OLD.certificate, NEW.certificate
 
 
 def files(*, by=OLD, trusted=OLDS, issued=NOW):
-    pair = issue.certificate(by, NAMES, issued)
+    pair = certificate_issuer.certificate(by, NAMES, issued)
     return Files(certificate=pair.certificate, key=pair.key, authorities=trusted, changed=NOW)
 
 
@@ -100,6 +100,6 @@ def test_an_authority_is_replaced_without_its_key_and_long_before_a_certificate_
 
 
 def test_no_two_authorities_have_the_same_name_however_long_that_is():
-    made = [issue.authority("e" * 63, "r" * 31, NOW) for _ in range(2)]
+    made = [certificate_issuer.authority("e" * 63, "r" * 31, NOW) for _ in range(2)]
 
     assert len({x509.load_pem_x509_certificate(pair.certificate).subject for pair in made}) == 2

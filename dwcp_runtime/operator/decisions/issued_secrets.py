@@ -10,7 +10,7 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from dwcp_runtime.operator.decisions.conditions import moment
-from dwcp_runtime.operator.kind import SECRETS, Kind
+from dwcp_runtime.operator.kube.kind import SECRETS, Kind
 
 _CERTIFICATE: Final = "cert-manager.io/certificate-name"
 

@@ -14,8 +14,8 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.quantity import parse
-from dwcp_runtime.machines.recovery_points.snapshot_copy import Served, SnapshotCopy
-from dwcp_runtime.operator.decisions.vm_parts import belongs, name_of, owned, part
+from dwcp_runtime.operator.decisions.vm_objects import belongs, name_of, owned, part
+from dwcp_runtime.vms.recovery_points.snapshot_job import Served, SnapshotCopy
 
 GROUP: Final = "backup.kubevirt.io"
 VERSION: Final = f"{GROUP}/v1alpha1"

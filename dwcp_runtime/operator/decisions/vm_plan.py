@@ -23,11 +23,11 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.schema.quantity import parse
 from charts_py.contract.settings.vms import ProtectedVms, chosen
-from dwcp_runtime.machines.recovery_points import snapshot_copy
-from dwcp_runtime.machines.recovery_points.snapshot_copy import STATE, SnapshotCopy
 from dwcp_runtime.operator.decisions import vm_backup
 from dwcp_runtime.operator.decisions.conditions import HinderedError, moment, stamp
-from dwcp_runtime.operator.decisions.vm_parts import belongs, is_block, mark, name_of, owned, part, path_of
+from dwcp_runtime.operator.decisions.vm_objects import belongs, is_block, mark, name_of, owned, part, path_of
+from dwcp_runtime.vms.recovery_points import snapshot_job
+from dwcp_runtime.vms.recovery_points.snapshot_job import STATE, SnapshotCopy
 
 MOST_AT_ONCE: Final = 4
 """Copies of one namespace. Those wait the least whose last copy is the oldest."""
@@ -354,7 +354,7 @@ def problem(snapshot: Manifest) -> str | None:
 def copy_of(about: Manifest) -> SnapshotCopy | None:
     """The one that is on its way."""
     text = (about.get("status") or {}).get("copy")
-    return snapshot_copy.read(text) if text else None
+    return snapshot_job.read(text) if text else None
 
 
 def tell(about: Manifest, **status: str | None) -> list[Step]:
@@ -390,7 +390,7 @@ def _readied(
         return {each["metadata"]["name"]: each for each in found if belongs(each, about)}
 
     if (pod := own(seen.pods).get(name_of(about, copy.instant))) is not None:
-        return _told_by(pod, about, snapshot_copy.read(pod["metadata"]["annotations"][labels.VM_COPY]))
+        return _told_by(pod, about, snapshot_job.read(pod["metadata"]["annotations"][labels.VM_COPY]))
     steps: list[Step] = []
     waits: list[str] = []
     cut, made = own(seen.snapshots), own(seen.claims)

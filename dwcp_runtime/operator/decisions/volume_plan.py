@@ -12,7 +12,7 @@ from typing import Any
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.quantity import parse
-from dwcp_runtime.operator.decisions.region_plan import has_store
+from dwcp_runtime.operator.decisions.region_status import has_store
 
 
 @dataclass(frozen=True, kw_only=True)

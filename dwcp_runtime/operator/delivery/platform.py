@@ -11,7 +11,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from dwcp_runtime.operator.decisions.conditions import Part, State, judged, moment, patience_ends
-from dwcp_runtime.operator.decisions.delivery import link_status, losses, summary
+from dwcp_runtime.operator.decisions.delivery import link_status, platform_status, removal_throttle
 from dwcp_runtime.operator.decisions.delivery.federation import (
     Federation,
     federated,
@@ -19,15 +19,15 @@ from dwcp_runtime.operator.decisions.delivery.federation import (
     needed_by,
 )
 from dwcp_runtime.operator.decisions.delivery.ownership import Owner
+from dwcp_runtime.operator.decisions.delivery.platform_status import Seen
 from dwcp_runtime.operator.decisions.delivery.regions import regions_of
-from dwcp_runtime.operator.decisions.delivery.summary import Seen
-from dwcp_runtime.operator.decisions.delivery.versions import Running, targets
-from dwcp_runtime.operator.delivery.region import Desired, RegionDelivery
-from dwcp_runtime.operator.delivery.site import Limits
+from dwcp_runtime.operator.decisions.delivery.upgrade_order import Running, targets
+from dwcp_runtime.operator.delivery.region_delivery import Desired, RegionDelivery
+from dwcp_runtime.operator.delivery.remote_cluster import Limits
 from dwcp_runtime.operator.events import tell, write_status
-from dwcp_runtime.operator.informer import Informer
-from dwcp_runtime.operator.kind import CLUSTERS
-from dwcp_runtime.operator.kubernetes import Kube
+from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.kube.informer import Informer
+from dwcp_runtime.operator.kube.kind import CLUSTERS
 
 GIVE_UP_SECONDS: Final = 600.0
 TOGETHER_SECONDS: Final = 0.2
@@ -164,7 +164,7 @@ class Platform:
         await self._take_back(cluster, never_ran)
         free = [each for each in unnamed if each not in needed and each not in never_ran]
         losing = [each.name for each in regions if self._loses(each.name)]
-        going = losses.removal(self._last_turn(before.get("removal"), free), [*free, *losing], now)
+        going = removal_throttle.removal(self._last_turn(before.get("removal"), free), [*free, *losing], now)
         versions = targets(
             cluster["spec"]["version"], [self._running(cluster, each.name) for each in regions]
         )
@@ -200,7 +200,7 @@ class Platform:
         if yet_to_look and before.get("observedGeneration") == cluster["metadata"]["generation"]:
             # What the process before this one said still holds.
             return again
-        status = summary.status(cluster, seen, now, paused=paused, removal=going)
+        status = platform_status.status(cluster, seen, now, paused=paused, removal=going)
         await self._write(cluster, status)
         return again or patience_ends(status, now)
 
@@ -257,13 +257,13 @@ class Platform:
     ) -> Seen | None:
         """Have a region removed when it is its turn; None if it is given up."""
         if going is None or not _is_turn(cluster, region, going) or _is_paused(cluster):
-            why = losses.why_not(region, going) or "the region is being removed"
+            why = removal_throttle.why_not(region, going) or "the region is being removed"
             version = _entry(cluster, region).get("version")
             return Seen(name=region, problem=Part(State.CHANGING, "Removing", why), version=version)
-        stays = losses.RECONSIDER_SECONDS if region in self._left_out else 0.0
+        stays = removal_throttle.RECONSIDER_SECONDS if region in self._left_out else 0.0
         if stays and asyncio.get_running_loop().time() - self._left_out[region] < stays:
             version = _entry(cluster, region).get("version")
-            return Seen(name=region, problem=losses.LEFT_OUT, version=version)
+            return Seen(name=region, problem=removal_throttle.LEFT_OUT, version=version)
         self._give(cluster, region, Desired(region=None, with_data=_with_data(cluster)))
         seen = self.regions[region].seen
         broken = seen.problem is not None and seen.problem.state is State.BROKEN
@@ -311,7 +311,7 @@ class Platform:
         """What is known of the region's version; where its cluster is away, what the status says."""
         known = self.regions.get(region)
         if known is not None and known.seen.region is not None:
-            return summary.running(known.seen)
+            return platform_status.running(known.seen)
         told = _entry(cluster, region).get("version")
         return Running(name=region, asked=told, settled=told, ready=False)
 
@@ -332,7 +332,7 @@ class Platform:
         if left and not over:
             if not desired.release:
                 seen = [each.seen for each in self.regions.values()]
-                await self._write(cluster, summary.status(cluster, seen, now))
+                await self._write(cluster, platform_status.status(cluster, seen, now))
             return REMOVE_SECONDS
         if left:
             await self._give_up(cluster, left)
@@ -347,10 +347,10 @@ class Platform:
             # Nobody has looked since it is to go.
             there += [each["name"] for each in cluster["spec"]["regions"] if each["name"] not in there]
         left = [each for each in there if each not in self._removed]
-        going = losses.removal(before.get("removal"), left, now)
+        going = removal_throttle.removal(before.get("removal"), left, now)
         seen = [found for each in left if (found := await self._unnamed(cluster, each, going, now))]
         if seen:
-            await self._write(cluster, summary.status(cluster, seen, now, removal=going))
+            await self._write(cluster, platform_status.status(cluster, seen, now, removal=going))
             return REMOVE_SECONDS
         await self._hold(cluster, [])
         return None

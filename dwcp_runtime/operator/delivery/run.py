@@ -9,16 +9,16 @@ from collections import Counter
 from typing import Final
 
 from charts_py.contract import labels, names
-from dwcp_runtime.operator.decisions.delivery.access import region_of
+from dwcp_runtime.operator.decisions.delivery.cluster_access import region_of
 from dwcp_runtime.operator.decisions.delivery.federation import cluster_of
-from dwcp_runtime.operator.delivery.elsewhere import Elsewhere
+from dwcp_runtime.operator.delivery.ignored_namespaces import Elsewhere
 from dwcp_runtime.operator.delivery.platform import Hub, Platform
-from dwcp_runtime.operator.delivery.site import Limits
-from dwcp_runtime.operator.informer import Informer, without_managers
-from dwcp_runtime.operator.kind import CLUSTERS, FEDERATIONS, NAMESPACES, OWN_SECRETS
-from dwcp_runtime.operator.kubernetes import Kube, KubeError
+from dwcp_runtime.operator.delivery.remote_cluster import Limits
+from dwcp_runtime.operator.kube.client import Kube, KubeError
+from dwcp_runtime.operator.kube.informer import Informer, without_managers
+from dwcp_runtime.operator.kube.kind import CLUSTERS, FEDERATIONS, NAMESPACES, OWN_SECRETS
+from dwcp_runtime.operator.kube.workqueue import FailureLog, WorkQueue
 from dwcp_runtime.operator.manager import Manager, ManagerOptions
-from dwcp_runtime.operator.workqueue import FailureLog, WorkQueue
 
 GIVE_BACK_SECONDS: Final = 10.0
 LOOK_SECONDS: Final = 2.0

@@ -12,12 +12,12 @@ from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.in_thread import drop_failure
 from dwcp_runtime.transport.connection.socket_options import SocketPlan
 from dwcp_runtime.transport.wire.capabilities import Agreement, Offer
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frame_decoder import Event, FrameArrived, FrameDecoder
 from dwcp_runtime.transport.wire.frames import Error, Frame, Ping, Pong
 from dwcp_runtime.transport.wire.handshake import Handshake
-from dwcp_runtime.transport.wire.lane import Lane
 
 Kind = TypeVar("Kind", bound=Frame)
 T = TypeVar("T")

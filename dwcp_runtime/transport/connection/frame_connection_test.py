@@ -7,10 +7,10 @@ from dwcp_runtime.transport.connection import frame_connection
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, greet
 from dwcp_runtime.transport.wire import preamble
 from dwcp_runtime.transport.wire.capabilities import ALL, Agreement, Offer
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frames import Cancel, Have, Hello, Ping
-from dwcp_runtime.transport.wire.lane import Lane
 from dwcp_runtime.transport.wire.limits import MAX_BLOCK
 
 

@@ -13,12 +13,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from dwcp_runtime.process.connection_room import ConnectionRoom, accepted
+from dwcp_runtime.process.pending_connections import ConnectionRoom, accepted
 from dwcp_runtime.process.tls_context import TlsContexts
 from dwcp_runtime.transport.connection import socket_options
 from dwcp_runtime.transport.connection.channel import Channel, PlainChannel, reason, timed_out
 from dwcp_runtime.transport.connection.connection_reports import ConnectionReports, Report
-from dwcp_runtime.transport.connection.pass_on import has_spoken, pass_on
+from dwcp_runtime.transport.connection.proxy import has_spoken, pass_on
 from dwcp_runtime.transport.connection.resolve import Resolved, resolve
 from dwcp_runtime.transport.connection.socket_options import SocketPlan
 from dwcp_runtime.transport.connection.tls_channel import TlsChannel

@@ -9,7 +9,7 @@ import pytest
 
 from dwcp_runtime.conftest import HERE, THERE
 from dwcp_runtime.process.tls_context import load
-from dwcp_runtime.transport.connection import pass_on
+from dwcp_runtime.transport.connection import proxy
 from dwcp_runtime.transport.connection.connection_reports import Repeats
 from dwcp_runtime.transport.connection.dial import dial
 from dwcp_runtime.transport.connection.listen import ConnectionLimits, listen
@@ -183,7 +183,7 @@ async def test_an_agent_that_passes_connections_on_passes_none_on_that_says_noth
 async def test_who_was_refused_where_its_connection_is_passed_on_to_takes_no_place_for_long(
     place, monkeypatch
 ):
-    monkeypatch.setattr(pass_on, "LEAVE_SECONDS", 0.1)
+    monkeypatch.setattr(proxy, "LEAVE_SECONDS", 0.1)
     store = await place()
     way = await place(tls=False, elsewhere=f"{LOOP}:{store.port}", limits=ConnectionLimits(total=20))
     for _ in range(20):

@@ -17,7 +17,7 @@ from typing import Final, cast
 from dwcp_runtime.encoding.block_digest import Bytes
 from dwcp_runtime.encoding.page_buffer import page_buffer
 from dwcp_runtime.transport.connection.channel import Channel, closed, flat
-from dwcp_runtime.transport.connection.tls_failure import tls_failure
+from dwcp_runtime.transport.connection.tls_errors import tls_failure
 from dwcp_runtime.transport.connection.tls_identity import dns_names
 from dwcp_runtime.transport.wire.limits import PREAMBLE
 

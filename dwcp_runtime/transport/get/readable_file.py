@@ -5,8 +5,8 @@ from __future__ import annotations
 import stat
 from pathlib import Path
 
-from dwcp_runtime.transport import reach
-from dwcp_runtime.transport.reach import RefusedError
+from dwcp_runtime.transport import path_confinement
+from dwcp_runtime.transport.path_confinement import RefusedError
 from dwcp_runtime.transport.target_name import components
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
@@ -44,7 +44,7 @@ def _readable(folder: Path, name: str) -> tuple[Path, int]:
     except OSError:
         raise _refused(name, "the file does not exist or cannot be read") from None
     try:
-        return root.joinpath(*reach.lead(root, parts)), kind
+        return root.joinpath(*path_confinement.lead(root, parts)), kind
     except RefusedError as error:
         raise _refused(name, str(error)) from None
 

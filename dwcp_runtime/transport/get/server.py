@@ -12,8 +12,6 @@ from itertools import chain
 from pathlib import Path
 from typing import Any, Final
 
-from dwcp_runtime.transport.ask import holdings
-from dwcp_runtime.transport.ask.holdings import packed
 from dwcp_runtime.transport.connection import socket_options
 from dwcp_runtime.transport.connection.channel import Channel, timed_out
 from dwcp_runtime.transport.connection.dial import DIAL_SECONDS
@@ -21,8 +19,10 @@ from dwcp_runtime.transport.connection.frame_connection import FrameConnection
 from dwcp_runtime.transport.connection.socket_options import SocketPlan
 from dwcp_runtime.transport.get.readable_file import readable_file, readable_folder
 from dwcp_runtime.transport.progress import Progress
+from dwcp_runtime.transport.query import remote_listing
+from dwcp_runtime.transport.query.remote_listing import packed
 from dwcp_runtime.transport.send.filters import Filters, rules
-from dwcp_runtime.transport.send.many_sender import ManySender
+from dwcp_runtime.transport.send.multi_file_sender import ManySender
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -129,7 +129,7 @@ class GetServer:
                 "left_behind": sender.left_behind,
                 "wire": progress.wire,
                 "size": progress.size,
-                "itself": holdings.entry(folder, name, folder.stat()),
+                "itself": remote_listing.entry(folder, name, folder.stat()),
             }
             changes = ((its_name, change.value) for its_name, change in sender.changes)
             refused = [(left.path.removeprefix(f"{folder}/"), left.reason) for left in sender.left]

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import cache
 from typing import Final, NamedTuple
 
-from dwcp_runtime.transport import extended_attributes, folder_digest, owners
+from dwcp_runtime.transport import directory_digest, extended_attributes, owners
 from dwcp_runtime.transport.bundle import Entry
 from dwcp_runtime.transport.receive.file_system import set_mode
 
@@ -49,7 +49,7 @@ class Attributes:
             )
         return ""
 
-    def label(self, entry: Entry) -> folder_digest.Label:
+    def label(self, entry: Entry) -> directory_digest.Label:
         """What owners are called in a folder: where they can't be set, any is as that of the folder."""
         wanted_user, wanted_group = self._owner(entry)
 
@@ -61,7 +61,7 @@ class Attributes:
                 its_user = entry.user, entry.user_name
             if wanted_group == -1:
                 its_group = entry.group, entry.group_name
-            return folder_digest.label(*its_user, *its_group)
+            return directory_digest.label(*its_user, *its_group)
 
         return called
 

@@ -24,9 +24,9 @@ from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.progress import BlockTally, Progress, State
 from dwcp_runtime.transport.receive.block_sink import BlockSink, Stored
 from dwcp_runtime.transport.receive.budgets import BufferQuota, DiskSpace
-from dwcp_runtime.transport.receive.keeper import Keeper, keeper_of
-from dwcp_runtime.transport.receive.known_images import KnownImages
+from dwcp_runtime.transport.receive.image_indexer import KnownImages
 from dwcp_runtime.transport.receive.known_pages import KnownPages
+from dwcp_runtime.transport.receive.point_handler import Keeper, keeper_of
 from dwcp_runtime.transport.receive.stage_work import StageWork
 from dwcp_runtime.transport.receive.staging import Since, Staging
 from dwcp_runtime.transport.receive.streams import BlockIntake, BlockReader, ReceiveStreams

@@ -9,9 +9,9 @@ from dwcp_runtime.encoding.baseline import BaselineFile
 from dwcp_runtime.encoding.inventory import Inventory
 from dwcp_runtime.transport.receive import known_pages
 from dwcp_runtime.transport.receive.staging import Staging
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frames import Cancel, Durable, Finish, Finished, Ping, Pong, Zeros
-from dwcp_runtime.transport.wire.lane import Lane
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import image, random_bytes, until
 from tests.fakes.transfer_peer import connect, control, data, finished, heard, opening, send, whole_of

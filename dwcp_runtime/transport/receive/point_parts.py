@@ -8,10 +8,10 @@ from dwcp_runtime.transport.connection.frame_connection import GREETING_SECONDS,
 from dwcp_runtime.transport.receive.staging import Since
 from dwcp_runtime.transport.target_name import POINTS
 from dwcp_runtime.transport.wire.capabilities import Capability
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.frames import Changes, Open, Ping, Pong
-from dwcp_runtime.transport.wire.lane import Lane
 
 
 def is_part(connection: FrameConnection, opening: Open) -> bool:

@@ -7,10 +7,10 @@ from dwcp_runtime.transport.connection.channel import PlainChannel
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
 from dwcp_runtime.transport.receive.point_parts import following
 from dwcp_runtime.transport.wire.capabilities import ALL, Agreement
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frames import Changes, Finish, Finished, Open, Opened, Ping
-from dwcp_runtime.transport.wire.lane import Lane
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import random_bytes
 from tests.fakes.transfer_peer import TRANSFER, connect, heard, send

@@ -17,26 +17,26 @@ from typing import Final
 from dwcp_runtime.encoding.inventory import DEFAULT_MAX_PAGES, Inventory
 from dwcp_runtime.process import processors
 from dwcp_runtime.transport import spans
-from dwcp_runtime.transport.ask import renewal
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.frame_connection import GREETING_SECONDS, FrameConnection, greet
 from dwcp_runtime.transport.first_error import as_dwcp_error
 from dwcp_runtime.transport.progress import Progress
+from dwcp_runtime.transport.query import renewal
 from dwcp_runtime.transport.receive import point_parts
 from dwcp_runtime.transport.receive.budgets import DiskSpace, MemoryBudget
-from dwcp_runtime.transport.receive.earlier_run import remove_stale
 from dwcp_runtime.transport.receive.file_system import disk_error
+from dwcp_runtime.transport.receive.image_indexer import KnownImages
 from dwcp_runtime.transport.receive.incoming import IncomingTransfer, Shared
-from dwcp_runtime.transport.receive.keeper import Keeper, keeper_of
-from dwcp_runtime.transport.receive.known_images import KnownImages
+from dwcp_runtime.transport.receive.point_handler import Keeper, keeper_of
+from dwcp_runtime.transport.receive.resume import remove_stale
 from dwcp_runtime.transport.receive.staging import INCOMING, Since
 from dwcp_runtime.transport.receive.streams import WORKING_BUFFERS
 from dwcp_runtime.transport.target_name import POINTS, components
 from dwcp_runtime.transport.wire.capabilities import Capability, Offer
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.frames import Ask, Attach, Call, Drain, Frame, Get, Open, Unpack
-from dwcp_runtime.transport.wire.lane import Lane
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
 
 MOST_TRANSFERS: Final = 64

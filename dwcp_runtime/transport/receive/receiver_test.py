@@ -19,11 +19,11 @@ from dwcp_runtime.transport.receive.staging import INCOMING, Staging
 from dwcp_runtime.transport.wire import preamble
 from dwcp_runtime.transport.wire.capabilities import Offer
 from dwcp_runtime.transport.wire.conftest import feed
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frame_decoder import FrameDecoder
 from dwcp_runtime.transport.wire.frames import Drain, Error, Finish, Hello, Opened, Ping
-from dwcp_runtime.transport.wire.lane import Lane
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import image, random_bytes, receiving, until
 from tests.fakes.transfer_peer import (

@@ -10,10 +10,10 @@ from collections.abc import Container, Iterator
 from typing import Final
 
 from dwcp_runtime.transport import removal
-from dwcp_runtime.transport.reach import Place, RefusedError
+from dwcp_runtime.transport.path_confinement import Place, RefusedError
+from dwcp_runtime.transport.receive.bundle_paths import Places
 from dwcp_runtime.transport.receive.file_system import mount_id
-from dwcp_runtime.transport.receive.guarded_place import PLACING
-from dwcp_runtime.transport.receive.places import Places
+from dwcp_runtime.transport.receive.replace_guard import PLACING
 
 _FOLDER: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 

@@ -4,10 +4,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from dwcp_runtime.transport import removal
-from dwcp_runtime.transport.reach import RefusedError
+from dwcp_runtime.transport.path_confinement import RefusedError
 from dwcp_runtime.transport.receive import remover
-from dwcp_runtime.transport.receive.guarded_place import PLACING
-from dwcp_runtime.transport.receive.places import Places
+from dwcp_runtime.transport.receive.bundle_paths import Places
+from dwcp_runtime.transport.receive.replace_guard import PLACING
 
 
 @pytest.fixture

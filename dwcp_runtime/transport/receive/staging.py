@@ -28,7 +28,6 @@ from dwcp_runtime.encoding.page_buffer import page_buffer
 from dwcp_runtime.encoding.pages import PAGE, fingerprints
 from dwcp_runtime.transport.file_version import Origin
 from dwcp_runtime.transport.receive import journal
-from dwcp_runtime.transport.receive.earlier_run import OpenedStage, StageFiles
 from dwcp_runtime.transport.receive.file_system import (
     disk_error,
     punch_hole,
@@ -38,7 +37,8 @@ from dwcp_runtime.transport.receive.file_system import (
 )
 from dwcp_runtime.transport.receive.fragmentation import Fragmentation
 from dwcp_runtime.transport.receive.journal import Journal, StageIdentity
-from dwcp_runtime.transport.receive.keeper import Keeper, keeper_of
+from dwcp_runtime.transport.receive.point_handler import Keeper, keeper_of
+from dwcp_runtime.transport.receive.resume import OpenedStage, StageFiles
 from dwcp_runtime.transport.receive.target_file import TargetFile
 from dwcp_runtime.transport.receive.unpack import BundleTarget
 from dwcp_runtime.transport.target_name import RECEIVER_FOLDER, check_size, components

@@ -8,11 +8,11 @@ from dwcp_runtime.encoding.page_buffer import page_buffer
 from dwcp_runtime.transport.receive import streams
 from dwcp_runtime.transport.receive.block_sink import BlockSink
 from dwcp_runtime.transport.receive.streams import BlockReader, StoreError
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frame_codec import encode, encode_block
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived, FrameDecoder
 from dwcp_runtime.transport.wire.frames import BlockHeader, Codec, Ping, Zeros
-from dwcp_runtime.transport.wire.lane import Lane
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 
 BLOCKS = [os.urandom(MIN_BLOCK) for _ in range(3)]

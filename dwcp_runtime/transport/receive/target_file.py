@@ -14,9 +14,13 @@ from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.encoding.digest_table import DigestTable
-from dwcp_runtime.transport import reach
+from dwcp_runtime.transport import path_confinement
 from dwcp_runtime.transport.file_version import Origin
-from dwcp_runtime.transport.receive.earlier_run import (
+from dwcp_runtime.transport.receive.file_system import give_access, mount_id, open_folder, process_umask
+from dwcp_runtime.transport.receive.journal import Journal
+from dwcp_runtime.transport.receive.remover import give_name
+from dwcp_runtime.transport.receive.replace_guard import PLACING, GuardedPlace
+from dwcp_runtime.transport.receive.resume import (
     OpenedStage,
     StageFiles,
     open_device,
@@ -24,10 +28,6 @@ from dwcp_runtime.transport.receive.earlier_run import (
     open_part,
     open_published,
 )
-from dwcp_runtime.transport.receive.file_system import give_access, mount_id, open_folder, process_umask
-from dwcp_runtime.transport.receive.guarded_place import PLACING, GuardedPlace
-from dwcp_runtime.transport.receive.journal import Journal
-from dwcp_runtime.transport.receive.remover import give_name
 from dwcp_runtime.transport.target_name import POINTS, RECEIVER_FOLDER
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
@@ -75,7 +75,7 @@ class TargetFile:
         self._parts = self.path.relative_to(folder).parts
         # Only what a `Keeper` has is named so.
         is_point = parts[0] == POINTS and self._parts[:1] != (RECEIVER_FOLDER,)
-        if not self._parts or (not is_point and reach.is_own(folder, self._parts)):
+        if not self._parts or (not is_point and path_confinement.is_own(folder, self._parts)):
             raise self._refused("a symlink in the path points to the receiver's internal files")
 
     @property

@@ -19,9 +19,10 @@ from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import file_root, read_into
 from dwcp_runtime.transport import bundle, extended_attributes, removal
 from dwcp_runtime.transport.bundle import Content, Entry, Head, unsayable
-from dwcp_runtime.transport.reach import Place, RefusedError
+from dwcp_runtime.transport.path_confinement import Place, RefusedError
 from dwcp_runtime.transport.receive.attributes import Attributes
-from dwcp_runtime.transport.receive.earlier_run import OpenedStage, StageFiles, open_part
+from dwcp_runtime.transport.receive.bundle_paths import Places
+from dwcp_runtime.transport.receive.directory_comparison import FolderAnswers
 from dwcp_runtime.transport.receive.file_system import (
     give_access,
     process_umask,
@@ -29,10 +30,9 @@ from dwcp_runtime.transport.receive.file_system import (
     sync_file_system,
     write_around_zeros,
 )
-from dwcp_runtime.transport.receive.folder_answers import FolderAnswers
 from dwcp_runtime.transport.receive.journal import Journal
-from dwcp_runtime.transport.receive.places import Places
 from dwcp_runtime.transport.receive.remover import give_name, give_way, inside
+from dwcp_runtime.transport.receive.resume import OpenedStage, StageFiles, open_part
 from dwcp_runtime.transport.receive.target_file import KINDS, TargetFile
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_DETAIL

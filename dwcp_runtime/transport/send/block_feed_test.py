@@ -7,8 +7,8 @@ import pytest
 from dwcp_runtime.encoding.encoded import Codec
 from dwcp_runtime.encoding.encoder import BlockEncoder
 from dwcp_runtime.transport.send.block_feed import BlockFeed
+from dwcp_runtime.transport.send.file_source import Source
 from dwcp_runtime.transport.send.file_state import FileState
-from dwcp_runtime.transport.send.source import Source
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import image
 

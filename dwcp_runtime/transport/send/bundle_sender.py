@@ -14,7 +14,7 @@ from dwcp_runtime.transport import bundle
 from dwcp_runtime.transport.bundle import NO_HEAD, Content, Entry, Head
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.send.changes import Change, Changes
-from dwcp_runtime.transport.send.joint_progress import JointProgress
+from dwcp_runtime.transport.send.combined_progress import JointProgress
 from dwcp_runtime.transport.send.listing import LINKS, Found, Left, Listing
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender

@@ -8,12 +8,12 @@ import stat
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from dwcp_runtime.transport import folder_digest
+from dwcp_runtime.transport import directory_digest
 from dwcp_runtime.transport.bundle import LARGE_BYTES, NO_TIME, Head
-from dwcp_runtime.transport.folder_digest import MOST_MEMBERS
+from dwcp_runtime.transport.directory_digest import MOST_MEMBERS
 from dwcp_runtime.transport.send.bundle_sender import BundleSender
+from dwcp_runtime.transport.send.combined_progress import JointProgress
 from dwcp_runtime.transport.send.file_content import content_digest
-from dwcp_runtime.transport.send.joint_progress import JointProgress
 from dwcp_runtime.transport.send.listing import Folder, Found, Listing, Portion, names_alike
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
@@ -105,7 +105,7 @@ class Comparison:
         for start in range(0, len(found), MEMBERS_ASKED):
             for index, _, lacking in await self._bundles.ask(found[start : start + MEMBERS_ASKED], Head.DRY):
                 different, first = asked[start + index]
-                different.update(first + position for position in folder_digest.places(lacking))
+                different.update(first + position for position in directory_digest.places(lacking))
         self._note_the_same(folders)
 
     async def lacking(self, files: Sequence[Found]) -> list[tuple[Found, bytes]]:

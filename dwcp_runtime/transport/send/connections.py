@@ -16,9 +16,9 @@ from dwcp_runtime.transport.connection.frame_connection import (
 )
 from dwcp_runtime.transport.connection.socket_options import SocketPlan
 from dwcp_runtime.transport.wire.capabilities import Agreement, Offer
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Cancel, Drain, Frame
-from dwcp_runtime.transport.wire.lane import Lane
 
 FRESH_SECONDS: Final = GREETING_SECONDS / 2
 """Seconds after which connections that wait for their use are given up. A receiver ends a connection without

@@ -11,7 +11,7 @@ from typing import Final
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
 from dwcp_runtime.encoding.file_blocks import file_root
 from dwcp_runtime.transport.bundle import LARGE_BYTES
-from dwcp_runtime.transport.reach import RefusedError, check_open
+from dwcp_runtime.transport.path_confinement import RefusedError, check_open
 
 AHEAD: Final = 256
 """Files that are read ahead at a time."""

@@ -5,9 +5,9 @@ from contextlib import asynccontextmanager
 
 from dwcp_runtime.encoding.baseline import Baseline
 from dwcp_runtime.encoding.pages import PAGE, fingerprints
+from dwcp_runtime.transport.send.file_source import Source
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.known_pages import FRUITLESS_ANSWERS, KnownPages
-from dwcp_runtime.transport.send.source import Source
 from dwcp_runtime.transport.wire.frames import Answer
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 

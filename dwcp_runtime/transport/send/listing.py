@@ -12,10 +12,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from dwcp_runtime.transport import extended_attributes, folder_digest, owners
+from dwcp_runtime.transport import directory_digest, extended_attributes, owners
 from dwcp_runtime.transport.bundle import LARGE_BYTES, Content, Entry
-from dwcp_runtime.transport.folder_digest import MOST_MEMBERS, Member
-from dwcp_runtime.transport.reach import RefusedError, lead
+from dwcp_runtime.transport.directory_digest import MOST_MEMBERS, Member
+from dwcp_runtime.transport.path_confinement import RefusedError, lead
 from dwcp_runtime.transport.send.filters import Filters
 from dwcp_runtime.transport.wire.limits import file_time
 
@@ -231,7 +231,7 @@ class Listing:
         leaves_out = self._leaves_out(folder.below)
         try:
             if self.archive:
-                folder.members, folder.digest = folder_digest.of_folder(
+                folder.members, folder.digest = directory_digest.of_folder(
                     folder.path, self._label, leaves_out=leaves_out, unreadable=self._leave
                 )
             else:
@@ -348,7 +348,7 @@ class Listing:
     def compared_by_member(self, folder: Folder) -> list[Entry]:
         """What asks which members of a folder are there. None where it has others by now."""
         try:
-            members, digests = folder_digest.of_members(
+            members, digests = directory_digest.of_members(
                 folder.path, self._label, leaves_out=self._leaves_out(folder.below)
             )
         except OSError:
@@ -375,7 +375,7 @@ class Listing:
         if known := self._owners.get((user, group)):
             return known
         user_name, group_name = owners.name_of(user, is_user=True), owners.name_of(group, is_user=False)
-        label = folder_digest.label(user, user_name, group, group_name)
+        label = directory_digest.label(user, user_name, group, group_name)
         return self._owners.setdefault((user, group), _Owners(user_name, group_name, label))
 
     def _may_go(self, own: str, *, is_folder: bool) -> bool:

@@ -6,7 +6,7 @@ import stat
 from collections.abc import Sequence
 
 from dwcp_runtime.transport import removal
-from dwcp_runtime.transport.ask.asker import Asker
+from dwcp_runtime.transport.query.client import Asker
 from dwcp_runtime.transport.removal import Plan, Sent
 from dwcp_runtime.transport.send.filters import Filters
 from dwcp_runtime.transport.send.listing import Folder, Source, is_here

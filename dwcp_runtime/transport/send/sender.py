@@ -22,12 +22,12 @@ from dwcp_runtime.transport.file_version import Version
 from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.send.block_source import BlockSource
+from dwcp_runtime.transport.send.file_source import Source
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.pipe_source import PipeSource
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.retry import Retry
 from dwcp_runtime.transport.send.session import SendSession, SmallerBlocksError
-from dwcp_runtime.transport.send.source import Source
 from dwcp_runtime.transport.send.steering import SendSteering
 from dwcp_runtime.transport.target_name import INVENTORY, check_size, components
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode

@@ -19,8 +19,8 @@ from dwcp_runtime.transport.receive.receiver import Receiver
 from dwcp_runtime.transport.receive.staging import Staging
 from dwcp_runtime.transport.receive.streams import WORKING_BUFFERS
 from dwcp_runtime.transport.send.conftest import begun, whole
-from dwcp_runtime.transport.send.source import Source
-from dwcp_runtime.transport.send.stream_keeper import TICK_SECONDS
+from dwcp_runtime.transport.send.file_source import Source
+from dwcp_runtime.transport.send.stream_supervisor import TICK_SECONDS
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK

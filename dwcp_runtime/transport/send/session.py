@@ -31,7 +31,7 @@ from dwcp_runtime.transport.send.pipe_source import MOST_BYTES, PipeSource
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.resume_by_content import compare
 from dwcp_runtime.transport.send.steering import SendSteering
-from dwcp_runtime.transport.send.stream_keeper import StreamKeeper
+from dwcp_runtime.transport.send.stream_supervisor import StreamKeeper
 from dwcp_runtime.transport.wire import frames
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, LacksError, NoBundlesError

@@ -10,12 +10,13 @@ from dwcp_runtime.transport.connection.listen import ConnectionLimits, listen
 from dwcp_runtime.transport.connection.socket_options import SocketPlan
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive.staging import Staging
-from dwcp_runtime.transport.send import connections, stream_keeper
+from dwcp_runtime.transport.send import connections, stream_supervisor
 from dwcp_runtime.transport.send import session as send_session
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import Offer
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import (
     Attached,
@@ -28,7 +29,6 @@ from dwcp_runtime.transport.wire.frames import (
     Ping,
     Pong,
 )
-from dwcp_runtime.transport.wire.lane import Lane
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import LOOPBACK, image, receiving, until
 
@@ -240,7 +240,7 @@ async def test_connections_made_ahead_are_made_anew_when_the_receiver_took_long_
 
 
 async def test_a_stream_is_replaced_also_where_the_receiver_lets_no_other_in_beside_it(tmp_path, monkeypatch):
-    monkeypatch.setattr(stream_keeper, "RENEW_BYTES", 10 * MIN_BLOCK)
+    monkeypatch.setattr(stream_supervisor, "RENEW_BYTES", 10 * MIN_BLOCK)
     async with receiving(tmp_path / "there", streams=1) as ends:
         done = await ends.send(image(tmp_path / "disk.img", SIZE), **SLOW)
         assert (done.state, done.error, done.lost_streams) == (State.DONE, None, 0)
@@ -273,7 +273,7 @@ async def test_a_frame_that_names_blocks_again_and_again_costs_no_more_than_nami
 
 
 async def test_a_transfer_whose_streams_are_all_cut_before_anything_arrives_ends(tmp_path, monkeypatch):
-    monkeypatch.setattr(stream_keeper, "STALL_SECONDS", 1.0)
+    monkeypatch.setattr(stream_supervisor, "STALL_SECONDS", 1.0)
 
     async def alone(connection, wanted):
         await connection.send(Opened(transfer=wanted.transfer, token=bytes(16), streams=2))

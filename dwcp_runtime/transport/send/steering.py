@@ -12,19 +12,19 @@ from collections.abc import Callable, Collection
 from typing import Final
 
 from dwcp_runtime.encoding.encoded import Codec
-from dwcp_runtime.encoding.level_choice import LevelChoice
+from dwcp_runtime.encoding.level_selector import LevelChoice
 from dwcp_runtime.transport.connection import socket_options, tcp_info
 from dwcp_runtime.transport.connection.socket_options import SocketPlan
 from dwcp_runtime.transport.progress import Limit
 from dwcp_runtime.transport.send.block_feed import WORKERS, BlockFeed, Ready
 from dwcp_runtime.transport.send.bottleneck import Interval, LimitedTime
+from dwcp_runtime.transport.send.endgame import Load
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.pacing import Pacer, RandomLoss
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.stream import STALL_SECONDS, SendStream
 from dwcp_runtime.transport.send.stream_controller import Sample, StreamBounds, StreamController
 from dwcp_runtime.transport.send.stream_readings import Reading, StreamReadings
-from dwcp_runtime.transport.send.tail import Load
 from dwcp_runtime.transport.wire.frames import Report
 from dwcp_runtime.transport.wire.limits import MAX_STREAMS
 

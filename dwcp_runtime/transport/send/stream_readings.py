@@ -8,8 +8,8 @@ from typing import Final
 
 from dwcp_runtime.transport.connection import tcp_info
 from dwcp_runtime.transport.connection.tcp_info import TcpInfo
+from dwcp_runtime.transport.send.endgame import Load
 from dwcp_runtime.transport.send.stream import SendStream
-from dwcp_runtime.transport.send.tail import Load
 
 _BUSY_SECONDS: Final = 0.02
 """Seconds in which a stream must have had something to send: less says too little of its rate."""

@@ -11,9 +11,9 @@ from dwcp_runtime.transport.send.block_feed import Ready
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.stream import SendStream
 from dwcp_runtime.transport.wire.capabilities import ALL, Agreement
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Attached, Ping, Pong, Zeros
-from dwcp_runtime.transport.wire.lane import Lane
 from dwcp_runtime.transport.wire.limits import MAX_BLOCK, MIN_BLOCK
 
 

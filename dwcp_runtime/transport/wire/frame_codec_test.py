@@ -2,10 +2,10 @@ import pytest
 
 from dwcp_runtime.encoding.encoded import Encoded
 from dwcp_runtime.transport.wire.conftest import feed
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.frame_codec import block_head, encode_block
 from dwcp_runtime.transport.wire.frame_decoder import BlockArrived, FrameArrived, FrameDecoder
 from dwcp_runtime.transport.wire.frames import Attach, BlockHeader, Codec, Opened, Zeros
-from dwcp_runtime.transport.wire.lane import Lane
 
 
 def header(codec=Codec.ZSTD, raw_length=10):

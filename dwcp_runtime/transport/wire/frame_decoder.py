@@ -14,10 +14,10 @@ import xxhash
 
 from dwcp_runtime.transport.wire import limits
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability
+from dwcp_runtime.transport.wire.connection_role import CODEC_NEEDS, DECIDES, MAY_ARRIVE, Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import COVERED, tag_of
 from dwcp_runtime.transport.wire.frames import Attach, BlockHeader, Error, Frame, Open
-from dwcp_runtime.transport.wire.lane import CODEC_NEEDS, DECIDES, MAY_ARRIVE, Lane
 from dwcp_runtime.transport.wire.payloads import LAYOUTS
 
 _HEAD: Final = limits.HEADER + limits.BLOCK_HEADER

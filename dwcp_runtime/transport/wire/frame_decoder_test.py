@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 from dwcp_runtime.transport.wire import frames, limits
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability
 from dwcp_runtime.transport.wire.conftest import feed
+from dwcp_runtime.transport.wire.connection_role import CODEC_NEEDS, MAY_ARRIVE, Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import encode, encode_block
 from dwcp_runtime.transport.wire.frame_decoder import (
@@ -19,7 +20,6 @@ from dwcp_runtime.transport.wire.frame_decoder import (
 )
 from dwcp_runtime.transport.wire.frame_examples_test import EXAMPLES
 from dwcp_runtime.transport.wire.frames import BlockHeader, Codec
-from dwcp_runtime.transport.wire.lane import CODEC_NEEDS, MAY_ARRIVE, Lane
 from dwcp_runtime.transport.wire.payloads import LAYOUTS
 
 MAX_BLOCK = limits.MIN_BLOCK

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dwcp_runtime.transport.wire import limits, preamble
 from dwcp_runtime.transport.wire.capabilities import ALL, Agreement, Capability, Offer, agree
+from dwcp_runtime.transport.wire.connection_role import Lane
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived, FrameDecoder
 from dwcp_runtime.transport.wire.frames import Error, Hello
-from dwcp_runtime.transport.wire.lane import Lane
 
 
 def error_without_handshake(error: DwcpError) -> bytes:

@@ -2,13 +2,13 @@
 
 import pytest
 
-from dwcp_runtime.machines.protect.disk_source import Memory
-from dwcp_runtime.machines.recovery_points import held_drill, marks, state_files
-from dwcp_runtime.machines.recovery_points.folder import RECORD, handles, newest, points
-from dwcp_runtime.machines.recovery_points.identity import Mark
-from dwcp_runtime.machines.recovery_points.machines import find
-from dwcp_runtime.machines.recovery_points.reading import read_disk
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+from dwcp_runtime.vms.protect.disk_source import Memory
+from dwcp_runtime.vms.recovery_points import drill_result, state_files, vm_metadata
+from dwcp_runtime.vms.recovery_points.identity import Mark
+from dwcp_runtime.vms.recovery_points.store_layout import RECORD, handles, newest, points
+from dwcp_runtime.vms.recovery_points.stored_vms import find
+from dwcp_runtime.vms.recovery_points.verification import read_disk
 from tests.released.c649cb13.make_points import DB, FAILOVER_ID, HOSTS, OTHER_DB, WEB, Domain, disk, replicate
 from tests.released.data import unpack_unchanged
 
@@ -35,8 +35,8 @@ def test_every_recovery_point_is_intact(store):
 
 
 async def test_vms_with_one_name_keep_their_identities_and_continue_incrementally(store):
-    assert marks.read(store, "db") == Mark(name="db", uuid=DB, owner=HOSTS[0])
-    assert marks.read(store, "db@kvm-2.example") == Mark(name="db", uuid=OTHER_DB, owner=HOSTS[1])
+    assert vm_metadata.read(store, "db") == Mark(name="db", uuid=DB, owner=HOSTS[0])
+    assert vm_metadata.read(store, "db@kvm-2.example") == Mark(name="db", uuid=OTHER_DB, owner=HOSTS[1])
     domain = Domain(OTHER_DB, "other db")
     domain.write("vda", 2)
     assert await replicate(store.parent, HOSTS[1], "db", domain) < 2 * MIN_BLOCK
@@ -54,7 +54,7 @@ async def test_failover_record_still_separates_the_old_site_from_the_new_one(sto
 
 
 def test_result_of_the_last_test_failover_is_readable(store):
-    drill = held_drill.read(store)
+    drill = drill_result.read(store)
     assert (drill.by, drill.machines, drill.answered, drill.held) == ("ann", 3, 3, drill.at)
 
 

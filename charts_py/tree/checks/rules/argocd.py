@@ -13,11 +13,11 @@ from charts_py.contract.repository import GENERATED
 from charts_py.resources.argocd.projects import RIGHTS
 from charts_py.tree.argocd_project import allows, is_about
 from charts_py.tree.checks import selectors
+from charts_py.tree.checks.accessors import at, entries, mapping, mappings, text, texts, walk
 from charts_py.tree.checks.argocd_view import Application, ArgoView
 from charts_py.tree.checks.credential_patterns import credential_fields
 from charts_py.tree.checks.rule import Problem, nearest, rule
 from charts_py.tree.checks.rules.credentials import source_advice
-from charts_py.tree.checks.shape import at, entries, mapping, mappings, text, texts, walk
 
 
 @rule("argo-application-set-unreadable")

@@ -9,9 +9,9 @@ from charts_py.contract import names
 from charts_py.contract.labels import APP, NO_BACKUP
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.tree.checks import selectors
+from charts_py.tree.checks.accessors import mapping, mappings, string_map, text, texts, walk
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.rule import Problem, rule
-from charts_py.tree.checks.shape import mapping, mappings, string_map, text, texts, walk
-from charts_py.tree.checks.view import ClusterView
 
 BACKUPS: Final = {"Schedule.velero.io": "spec.template", "Backup.velero.io": "spec"}
 """Where each kind says what a backup holds."""

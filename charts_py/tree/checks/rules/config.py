@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract.manifest import ObjectId
+from charts_py.tree.checks.accessors import mapping, text, walk
+from charts_py.tree.checks.cluster_view import ClusterView, makers
 from charts_py.tree.checks.pods import CONTAINERS, PodTemplate
 from charts_py.tree.checks.rule import Problem, nearest, rule
-from charts_py.tree.checks.shape import mapping, text, walk
-from charts_py.tree.checks.view import ClusterView, makers
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,11 +10,11 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES, quorum
+from charts_py.tree.checks.accessors import at, mapping, number, walk
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.pods import PodTemplate
 from charts_py.tree.checks.rule import Problem, rule
 from charts_py.tree.checks.rules.scaling import AUTOSCALERS, scale_target, target_field
-from charts_py.tree.checks.shape import at, mapping, number, walk
-from charts_py.tree.checks.view import ClusterView
 
 REGION: Final = f"NovaCronRegion.{names.API_GROUP}"
 STATEFUL_SET: Final = "StatefulSet"

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.kinds import is_sops_ciphertext
+from charts_py.tree.checks.accessors import entries, mapping, string_map, text, walk
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.credential_patterns import HARMLESS, NAME, VALUE, credential_fields, reveals
 from charts_py.tree.checks.rule import Problem, rule
-from charts_py.tree.checks.shape import entries, mapping, string_map, text, walk
-from charts_py.tree.checks.view import ClusterView
 
 ADVICE: Final = (
     "Remove the credential from Git and revoke it. Read it from a Secret that an ExternalSecret or a "

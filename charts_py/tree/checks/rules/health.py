@@ -10,13 +10,13 @@ from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.schema import quantity
 from charts_py.tree.checks import selectors
+from charts_py.tree.checks.accessors import mapping, number, text, texts
+from charts_py.tree.checks.cluster_view import ClusterView, called
 from charts_py.tree.checks.pods import Container, PodTemplate
 from charts_py.tree.checks.rule import Problem, rule
 from charts_py.tree.checks.rules.consensus import is_consensus, voters
 from charts_py.tree.checks.rules.network import service_selector
 from charts_py.tree.checks.rules.scaling import HPA, scale_target, template_owner
-from charts_py.tree.checks.shape import mapping, number, text, texts
-from charts_py.tree.checks.view import ClusterView, called
 
 DEFAULT_GRACE_SECONDS: Final = 30
 """How long Kubernetes waits between SIGTERM and SIGKILL if the pod doesn't say it."""

@@ -10,10 +10,10 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from charts_py.resources.image_policy import NAMESPACES
+from charts_py.tree.checks.accessors import mapping, mappings, text
+from charts_py.tree.checks.cluster_view import POD, ClusterView
 from charts_py.tree.checks.pods import CONTAINERS
 from charts_py.tree.checks.rule import Problem, rule
-from charts_py.tree.checks.shape import mapping, mappings, text
-from charts_py.tree.checks.view import POD, ClusterView
 
 _PINNED: Final = re.compile(r"@sha256:[0-9a-f]{64}$")
 

@@ -9,10 +9,20 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.tree.checks import selectors
+from charts_py.tree.checks.accessors import (
+    at,
+    entries,
+    mapping,
+    mappings,
+    number,
+    string_map,
+    text,
+    texts,
+    walk,
+)
+from charts_py.tree.checks.cluster_view import ClusterView, called
 from charts_py.tree.checks.rule import Problem, nearest, rule
 from charts_py.tree.checks.rules.network import service_port_problem, service_selector
-from charts_py.tree.checks.shape import at, entries, mapping, mappings, number, string_map, text, texts, walk
-from charts_py.tree.checks.view import ClusterView, called
 
 VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
 DESTINATION_RULE: Final = "DestinationRule.networking.istio.io"

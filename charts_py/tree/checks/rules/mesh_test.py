@@ -1,8 +1,8 @@
 import pytest
 
 from charts_py.contract.manifest import ObjectId
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.rules.mesh import covers, resolve
-from charts_py.tree.checks.view import ClusterView
 
 SERVICE = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "api", "namespace": "n"}}
 NAMESPACE = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}}

@@ -12,9 +12,9 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.processes.exporters import EXPORTERS
 from charts_py.contract.processes.metrics import METRICS
 from charts_py.tree.checks import selectors
+from charts_py.tree.checks.accessors import at, mapping, mappings, string_map, text, texts, walk
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.rule import Problem, nearest, rule
-from charts_py.tree.checks.shape import at, mapping, mappings, string_map, text, texts, walk
-from charts_py.tree.checks.view import ClusterView
 
 POD_MONITOR, SERVICE_MONITOR = "PodMonitor.monitoring.coreos.com", "ServiceMonitor.monitoring.coreos.com"
 

@@ -8,10 +8,10 @@ from typing import Any, Final
 from charts_py.contract import labels
 from charts_py.contract.manifest import ObjectId
 from charts_py.tree.checks import selectors
+from charts_py.tree.checks.accessors import at, entries, mapping, mappings, number, text, walk
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.pods import PodTemplate
 from charts_py.tree.checks.rule import Problem, nearest, rule
-from charts_py.tree.checks.shape import at, entries, mapping, mappings, number, text, walk
-from charts_py.tree.checks.view import ClusterView
 
 NETWORK_POLICY: Final = "NetworkPolicy.networking.k8s.io"
 SIDECAR_PORTS: Final = range(15000, 15100)

@@ -8,11 +8,11 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.clouds import KARPENTER_SPOT
 from charts_py.contract.manifest import ObjectId
+from charts_py.tree.checks.accessors import mapping, mappings, text, texts
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.pods import PodTemplate
 from charts_py.tree.checks.rule import Problem, rule
 from charts_py.tree.checks.rules.consensus import is_consensus
-from charts_py.tree.checks.shape import mapping, mappings, text, texts
-from charts_py.tree.checks.view import ClusterView
 
 POOL: Final = "NodePool.karpenter.sh"
 REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"

@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Literal
 
+from charts_py.tree.checks.accessors import at, entries, number, text, walk
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.pods import CONTAINERS, PodTemplate
 from charts_py.tree.checks.rule import Problem, rule
-from charts_py.tree.checks.shape import at, entries, number, text, walk
-from charts_py.tree.checks.view import ClusterView
 
 ENFORCE: Final = "pod-security.kubernetes.io/enforce"
 VERSION: Final = "pod-security.kubernetes.io/enforce-version"

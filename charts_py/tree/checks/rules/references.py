@@ -7,13 +7,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.manifest import ObjectId
+from charts_py.tree.checks.accessors import text
+from charts_py.tree.checks.cluster_view import POD, ClusterView, spelt_kind
 from charts_py.tree.checks.rule import Problem, Rule
-from charts_py.tree.checks.rules.access import BINDINGS
 from charts_py.tree.checks.rules.backup import BACKUPS
 from charts_py.tree.checks.rules.mesh import WORKLOADS
+from charts_py.tree.checks.rules.rbac import BINDINGS
 from charts_py.tree.checks.rules.rollouts import ROUTING
-from charts_py.tree.checks.shape import text
-from charts_py.tree.checks.view import POD, ClusterView, spelt_kind
 
 _OF_CLUSTER: Final = re.compile(r"Cluster.+|.+Class")
 """Kinds that fields name and whose objects lie in no namespace."""

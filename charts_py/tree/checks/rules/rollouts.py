@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from typing import Final
 from urllib.parse import urlsplit
 
+from charts_py.tree.checks.accessors import text, walk
+from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.rule import Problem, nearest, rule
-from charts_py.tree.checks.shape import text, walk
-from charts_py.tree.checks.view import ClusterView
 
 ROUTING: Final = "spec.strategy.canary.trafficRouting.istio.virtualService"
 

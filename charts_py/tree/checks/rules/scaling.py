@@ -8,9 +8,9 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.tree.checks import selectors
+from charts_py.tree.checks.accessors import at, mapping, mappings, text, walk
+from charts_py.tree.checks.cluster_view import ClusterView, called, pod_matches, spelt_kind
 from charts_py.tree.checks.rule import Problem, rule
-from charts_py.tree.checks.shape import at, mapping, mappings, text, walk
-from charts_py.tree.checks.view import ClusterView, called, pod_matches, spelt_kind
 
 HPA, VPA = "HorizontalPodAutoscaler.autoscaling", "VerticalPodAutoscaler.autoscaling.k8s.io"
 AUTOSCALERS: Final = f"{HPA} {VPA}"

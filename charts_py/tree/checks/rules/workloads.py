@@ -8,10 +8,10 @@ from typing import Final
 from charts_py.contract import labels
 from charts_py.contract.access.ports import CONTAINER_PORTS
 from charts_py.tree.checks import selectors
+from charts_py.tree.checks.accessors import at, mapping, text, walk
+from charts_py.tree.checks.cluster_view import ClusterView, called
 from charts_py.tree.checks.pods import CONTAINERS
 from charts_py.tree.checks.rule import Problem, nearest, rule
-from charts_py.tree.checks.shape import at, mapping, text, walk
-from charts_py.tree.checks.view import ClusterView, called
 
 
 @rule("service-account-missing")

@@ -8,7 +8,7 @@ from typing import Any, Final
 from charts_py.contract.manifest import Manifest
 from dwcp_runtime.operator.decisions.conditions import Part, State, judged, stamp
 from dwcp_runtime.operator.decisions.delivery.federation import Federation, links
-from dwcp_runtime.operator.decisions.delivery.summary import Seen
+from dwcp_runtime.operator.decisions.delivery.platform_status import Seen
 
 MOST_LINKS: Final = 1000
 """How many are listed, those that aren't connected first. A mesh of 128 regions has eight times as many."""

@@ -1,7 +1,7 @@
 from dwcp_runtime.operator.decisions.conditions import Part, State, stamp
 from dwcp_runtime.operator.decisions.delivery.federation import federations_of
 from dwcp_runtime.operator.decisions.delivery.link_status import status
-from dwcp_runtime.operator.decisions.delivery.summary import Seen
+from dwcp_runtime.operator.decisions.delivery.platform_status import Seen
 
 NOW = 1e9
 PEERS = [{"region": name, "endpoint": f"{name}.example:8888"} for name in ("us", "eu", "ap")]

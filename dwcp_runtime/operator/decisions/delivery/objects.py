@@ -13,9 +13,9 @@ from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Dashboards, Issuer, Monitoring, Security, ServiceMesh, Traces
-from charts_py.resources import parts
+from charts_py.resources import region_layers
 from dwcp_runtime.operator.decisions.delivery.ownership import Owner
-from dwcp_runtime.operator.kind import Kind, reference
+from dwcp_runtime.operator.kube.kind import Kind, reference
 
 REGION_KIND: Final = "NovaCronRegion"
 
@@ -25,7 +25,7 @@ _FIRST: Final = ("Namespace", "CustomResourceDefinition", "PriorityClass")
 
 def of_region(region: Region) -> list[Manifest]:
     """All that the tree has for the region's own cluster. Another one gets the part of the federation."""
-    found = parts.manifests(region)
+    found = region_layers.manifests(region)
     return [
         each
         for part, components in found.items()

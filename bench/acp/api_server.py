@@ -1,0 +1,68 @@
+"""`python -m bench.acp.api_server CLIENT_URL HOST PORT`: the agent's API over a member that runs already.
+
+The group's members are fixed while they are measured, so nothing here founds, joins or moves them; requests
+take the agent's own way.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import sys
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+import uvloop
+
+from dwcp_runtime.consensus.api.request_context import RefusedError
+from dwcp_runtime.consensus.api.routes import HttpApi
+from dwcp_runtime.consensus.etcd.client import EtcdClient
+from dwcp_runtime.consensus.etcd.errors import EtcdError
+from dwcp_runtime.consensus_client.status import GroupStatus, Phase, Quorum, Role, SnapshotStatus
+
+_STATUS = GroupStatus(
+    name="bench",
+    phase=Phase.RUNNING,
+    role=Role.LEADER,
+    leader="bench",
+    quorum=Quorum(size=1, voters=1, healthy=1, held=True),
+)
+
+
+@dataclass(kw_only=True)
+class Fixed:
+    etcd: EtcdClient
+    now: GroupStatus = _STATUS
+
+    def status(self) -> GroupStatus:
+        return self.now
+
+    async def look(self) -> None:
+        """Know the size of the store, as an agent does."""
+        while True:
+            with suppress(EtcdError):
+                self.now = replace(_STATUS, db_in_use=(await self.etcd.status()).db_in_use)
+            await asyncio.sleep(1)
+
+    async def want_voters(self, voters: int) -> None:
+        raise RefusedError("the group is fixed while it is measured", allowed="nothing")
+
+    async def snapshot(self) -> SnapshotStatus:
+        raise RefusedError("the group is fixed while it is measured", allowed="nothing")
+
+
+async def _serve(url: str, host: str, port: int) -> None:
+    async with EtcdClient(url) as etcd:
+        agent = Fixed(etcd=etcd)
+        looking = asyncio.create_task(agent.look())
+        api = HttpApi(agent)
+        await api.open(host, port, 0)
+        stop = asyncio.Event()
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
+        await stop.wait()
+        looking.cancel()
+        await api.close()
+
+
+if __name__ == "__main__":
+    uvloop.run(_serve(sys.argv[1], sys.argv[2], int(sys.argv[3])))

@@ -1,0 +1,108 @@
+"""The page with the figures."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from statistics import median
+from typing import Final
+
+from bench import report_file
+from bench.operator.argocd_comparison import Beside
+from bench.table import markdown
+from bench.verdict import Verdict, listed
+
+EDIT_GOAL_S: Final = 0.1
+"""From an edit to its arrival in the region's cluster, p99 with 30 regions."""
+
+MEMORY_GOAL_BYTES: Final = 60 << 20
+"""Of the operator with 300 regions."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Cell:
+    regions: int
+    edits_s: tuple[float, ...]
+    """From each edit of the NovaCronCluster to the changed object at the region's API server."""
+    idle_writes: int
+    """In a minute without a change."""
+    memory_bytes: int
+    steady_s: float
+    """From the start of a process to its last write, with everything applied before."""
+
+
+def quantile(values: Sequence[float], share: float) -> float:
+    """Of at least one value: the smallest that so large a share doesn't exceed."""
+    return sorted(values)[min(len(values) - 1, int(share * len(values)))]
+
+
+def verdicts(cells: Sequence[Cell]) -> list[Verdict]:
+    by_regions = {cell.regions: cell for cell in cells}
+    edit = quantile(by_regions[30].edits_s, 0.99) if 30 in by_regions else None
+    memory = by_regions[300].memory_bytes if 300 in by_regions else None
+    return [
+        Verdict(
+            "an edit arrives within 0.1 s, p99 with 30 regions",
+            None if edit is None else edit <= EDIT_GOAL_S,
+            "none" if edit is None else _milliseconds(edit),
+        ),
+        Verdict(
+            "nothing is written while nothing changes",
+            all(cell.idle_writes == 0 for cell in cells),
+            ", ".join(f"{cell.idle_writes} with {cell.regions}" for cell in cells),
+        ),
+        Verdict(
+            "300 regions in 60 MiB",
+            None if memory is None else memory <= MEMORY_GOAL_BYTES,
+            "none" if memory is None else _mebibytes(memory),
+        ),
+    ]
+
+
+def page(cells: Sequence[Cell], both: Sequence[Beside], about: str) -> str:
+    """All of it. both: the operator and Argo CD with the same region; none if that was not measured."""
+    edit = ("edit to applied, p50", "p99")
+    head = ("regions", *edit, "writes a minute, idle", "memory", "cold start until steady")
+    rows = [
+        (
+            *(str(cell.regions), *_times(cell.edits_s), str(cell.idle_writes)),
+            *(_mebibytes(cell.memory_bytes), f"{cell.steady_s:.1f} s"),
+        )
+        for cell in cells
+    ]
+    beside = "Not measured: the definitions of Argo CD's kinds can't be had here."
+    if both:
+        figures = [(each.who, *_times(each.edits_s), _mebibytes(each.memory_bytes)) for each in both]
+        beside = f"{markdown(('one region', *edit, 'memory'), figures)}\n\n{_BESIDE_NOTES}"
+    parts = (_HEAD, about, listed(verdicts(cells)), markdown(head, rows), _NOTES)
+    return report_file.text(*parts, sections={"Beside Argo CD": beside})
+
+
+def _times(edits_s: Sequence[float]) -> tuple[str, str]:
+    return _milliseconds(median(edits_s)), _milliseconds(quantile(edits_s, 0.99))
+
+
+def _milliseconds(seconds: float) -> str:
+    return f"{seconds * 1000:.0f} ms"
+
+
+def _mebibytes(size: int) -> str:
+    return f"{size / (1 << 20):.0f} MiB"
+
+
+_HEAD: Final = "# The operator that applies regions\n\nMade by `make bench-operator`."
+
+_NOTES: Final = """\
+- The API server on which platforms are edited is real. The clusters of the regions are played by one
+  process, which takes what is applied and calls each region ready.
+- An edit changes the number of API pods of one region. It has arrived when the region's API server has the
+  changed HorizontalPodAutoscaler.
+- Memory is all that the process has resident, with the pages that it shares with others.
+- All of it shares the machine's cores."""
+
+_BESIDE_NOTES: Final = """\
+- Both deliver the same objects to the API server on which the platform is edited, which is real, and change
+  the same number.
+- Argo CD gets them from Git, as `novacron synth` would commit them. Its edit is a commit, a push to a
+  repository on the same machine, and the word of a webhook. Without a webhook it asks Git every few minutes.
+- Its memory is that of the application controller, the repository server and their cache."""

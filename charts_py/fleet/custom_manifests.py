@@ -1,0 +1,123 @@
+"""Assign the user's manifests in `fleet/manifests/` to environments and regions."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract.manifest import ObjectId
+from charts_py.contract.repository import GENERATED, SCHEMAS
+from charts_py.fleet.changes import read_written
+from charts_py.fleet.check import FleetSource
+from charts_py.fleet.crd_files import read_crds
+from charts_py.fleet.manifest_directory import DirectoryReader, Document, is_documentation, list_directory
+from charts_py.fleet.normalize import cluster_scoped_kinds, in_namespace
+from charts_py.fleet.problem import Problem
+from charts_py.fleet.suggestions import nearest
+
+FOLDER: Final = "manifests"
+ALL_ENVIRONMENTS: Final = "_all"
+"""The directory for every environment. No environment can have this name."""
+
+
+def with_own_manifests(
+    fleet: Path, sources: Sequence[FleetSource]
+) -> tuple[list[FleetSource], list[Problem]]:
+    """`sources` with the manifests in the directory `fleet`, and the problems of those manifests."""
+    directory = fleet / FOLDER
+    if not directory.exists() and not directory.is_symlink():
+        return list(sources), []
+    library = _Library(fleet)
+    library.check_top_level()
+    result = []
+    for source in sources:
+        environment = source.environment
+        objects = {
+            region.name: library.of_region(environment.name, region.name) for region in environment.regions
+        }
+        regions = tuple(
+            replace(region, manifests=tuple(each.manifest for each in objects[region.name].values()))
+            for region in environment.regions
+        )
+        origins = {name: _origins(documents) for name, documents in objects.items()}
+        result.append(replace(source, environment=replace(environment, regions=regions), origins=origins))
+    return result, list(dict.fromkeys(library.problems))
+
+
+def places(fleet: Path) -> Callable[[str, str], dict[ObjectId, tuple[str, int]]]:
+    """A function from an environment and a region to the file and line of each of the user's objects."""
+    library = _Library(fleet)
+    return lambda environment, region: _origins(library.of_region(environment, region))
+
+
+def _origins(documents: Mapping[ObjectId, Document]) -> dict[ObjectId, tuple[str, int]]:
+    return {identity: (each.file, each.line) for identity, each in documents.items()}
+
+
+class _Library:
+    """The manifests of one fleet. Each directory is read once, however many regions use it."""
+
+    def __init__(self, fleet: Path) -> None:
+        self.problems: list[Problem] = []
+        self._fleet = fleet
+        self._directories: dict[str, list[Document]] = {}
+        # Taken from the files as they are written, so that an error in a fleet file does not also make its
+        # directories look wrong.
+        files = {file.stem: read_written(file) for file in sorted(fleet.glob("*.y*ml")) if file.is_file()}
+        self._regions = {
+            name: [str(each) for each in file.regions] if file else [] for name, file in files.items()
+        }
+
+    def check_top_level(self) -> None:
+        known = (*self._regions, ALL_ENVIRONMENTS)
+        for entry in list_directory(self._fleet / FOLDER, self.problems):
+            if entry.is_dir() and entry.name not in known:
+                message = "unknown environment, so the directory would be ignored"
+                meant = nearest(entry.name, known)
+                self.problems.append(
+                    Problem(file=entry.as_posix(), message=message, allowed=known, nearest=meant)
+                )
+            elif not entry.is_dir() and not is_documentation(entry):
+                message = "the file belongs to no environment; move it into a subdirectory"
+                self.problems.append(Problem(file=entry.as_posix(), message=message, allowed=known))
+
+    def of_region(self, environment: str, region: str) -> dict[ObjectId, Document]:
+        available = (*self._read(ALL_ENVIRONMENTS), *self._read(environment))
+        documents = [each for scope in ("", region) for each in available if each.region == scope]
+        cluster_scoped = cluster_scoped_kinds(each.manifest for each in documents) | self._cluster_scoped
+        objects: dict[ObjectId, Document] = {}
+        for written in documents:
+            document = replace(
+                written, manifest=in_namespace(written.manifest, written.namespace, cluster_scoped)
+            )
+            identity = ObjectId.of(document.manifest)
+            first = objects.setdefault(identity, document)
+            if first is not document:
+                message = f"{identity} is also defined in {first.file}:{first.line}; remove one of the two"
+                self.problems.append(
+                    Problem(file=document.file, line=document.line, column=1, message=message)
+                )
+        return objects
+
+    def _read(self, name: str) -> list[Document]:
+        if name not in self._directories:
+            environments = list(self._regions) if name == ALL_ENVIRONMENTS else [name]
+            regions = dict.fromkeys(region for each in environments for region in self._regions.get(each, ()))
+            reader = DirectoryReader(
+                regions=regions, other_regions=self._known_regions, problems=self.problems
+            )
+            self._directories[name] = reader.read(self._fleet / FOLDER / name)
+        return self._directories[name]
+
+    @cached_property
+    def _known_regions(self) -> Collection[str]:
+        """Regions of all environments. One that was just removed still has its generated manifests."""
+        generated = (each.name for each in (self._fleet.parent / GENERATED).glob("*/*") if each.is_dir())
+        return {*generated, *(region for regions in self._regions.values() for region in regions)}
+
+    @cached_property
+    def _cluster_scoped(self) -> set[tuple[str, str]]:
+        return cluster_scoped_kinds(crd for _, crd in read_crds(self._fleet.parent / SCHEMAS))

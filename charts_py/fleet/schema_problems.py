@@ -1,0 +1,230 @@
+"""A document against the shape of a fleet file: every deviation as a problem with its place."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+from charts_py.contract.schema import patterns
+from charts_py.contract.schema.setting import matches
+from charts_py.contract.schema.validator import Deviation, deviations
+from charts_py.contract.settings import rates
+from charts_py.fleet.fleet_schema import written_shape
+from charts_py.fleet.positions import Mark, Node, Path
+from charts_py.fleet.problem import Problem, Source, quoted
+from charts_py.fleet.suggestions import nearest
+
+_NOUNS: Final = {
+    "object": "a mapping",
+    "array": "a list",
+    "string": "text",
+    "boolean": "true or false",
+    "integer": "a whole number",
+    "number": "a number",
+}
+_MOST_MISSPELT: Final = 20
+"""For how many unknown keys of one mapping a similar key is looked for. A mapping with more of them is not
+misspelt: it is something else."""
+
+
+def shape_problems(root: Node, source: Source) -> tuple[Problem, ...]:
+    """Where the document deviates from the shape, one problem for each key or value. Empty if it fits."""
+    shape = written_shape()
+    found: dict[tuple[Path, Mark], Problem] = {}
+    for deviation in deviations(shape, _without_unset(root.value, shape)):
+        for problem in _problems(deviation, root, source):
+            found.setdefault((problem.path, Mark(problem.line or 0, problem.column or 0)), problem)
+    return tuple(found.values())
+
+
+def _without_unset(value: Any, schema: dict[str, Any]) -> Any:
+    """The data without required keys that hold nothing, and without the nulls of regions: those take a
+    default away, whatever its type is."""
+    if not isinstance(value, dict):
+        return value
+    kept = {key: entry for key, entry in value.items() if entry is not None or key not in schema["required"]}
+    if isinstance(kept.get("regions"), list):
+        region = schema["properties"]["regions"]["items"]
+        kept["regions"] = [_without_null(each, region) for each in kept["regions"]]
+    return kept
+
+
+def _without_null(value: Any, schema: dict[str, Any]) -> Any:
+    """A null stays where the key is unknown, so that it is told."""
+    if not isinstance(value, dict):
+        return value
+    known = schema.get("properties", value)
+    return {
+        key: _without_null(entry, schema.get("properties", {}).get(key, {}))
+        for key, entry in value.items()
+        if entry is not None or key not in known
+    }
+
+
+def describe(node: Node) -> str:
+    """A value in the words of a problem: as it was written, or what kind of thing it is."""
+    if isinstance(node.value, dict):
+        return "a mapping"
+    if isinstance(node.value, list):
+        return "a list"
+    if node.value is None:
+        return "nothing"
+    if isinstance(node.value, str):
+        return quoted(node.value)
+    return f"{'' if isinstance(node.value, bool) else 'the number '}{node.raw or node.value}"
+
+
+def _problems(deviation: Deviation, root: Node, source: Source) -> Iterator[Problem]:
+    path, schema = deviation.path, deviation.schema
+    entry = root.find(path)
+    node = root if entry is None else entry.node
+    match deviation.keyword:
+        case "additionalProperties":
+            allowed = tuple(schema["properties"])
+            unknown = [key for key in node.entries if key not in schema["properties"]]
+            for key in unknown:
+                yield source.problem(
+                    node.entries[key].mark,
+                    (*path, key),
+                    "unknown key",
+                    found=str(key),
+                    allowed=allowed,
+                    nearest=_right_key(str(key), schema) if len(unknown) <= _MOST_MISSPELT else None,
+                )
+        case "required":
+            for key in schema["required"]:
+                if key not in deviation.value:
+                    words = schema["properties"][key].get("description", "")
+                    holder = node.entries.get(key, entry)
+                    mark = Mark(1, 1) if holder is None else holder.mark
+                    yield source.problem(mark, (*path, key), f"required key is missing: {words}".rstrip(": "))
+        case "type":
+            yield _wrong_type(node, path, schema, source)
+        case "enum":
+            allowed = tuple(str(word) for word in schema["enum"])
+            meant = nearest(str(node.value), allowed)
+            yield source.problem(
+                node.mark, path, "unsupported value", found=describe(node), allowed=allowed, nearest=meant
+            )
+        case _:
+            message = _limit(deviation.keyword, schema)
+            if path == ("regions",) and schema.get("maxItems", 0) < len(node.entries):
+                message += (
+                    ", because the API server cannot validate a longer list; move the other regions to "
+                    "another environment"
+                )
+            yield source.problem(node.mark, path, message, found=_measure(deviation.keyword, node))
+
+
+def _wrong_type(node: Node, path: Path, schema: dict[str, Any], source: Source) -> Problem:
+    wanted = schema["type"]
+    allowed = tuple(str(word) for word in schema.get("enum", ()))
+    message = f"must be {_NOUNS[wanted]}"
+    if wanted == "integer" and _range(schema):
+        message += f" {_range(schema)}"
+    if node.value is None:
+        message += "; omit the key to use its default"
+    elif wanted == "string" and node.raw is not None:
+        if (allowed and node.raw not in allowed) or not matches(schema.get("pattern", ""), node.raw):
+            message += f" in quotes: {spelling(schema['pattern'])}" if "pattern" in schema else " in quotes"
+        else:
+            message += f'; quote it: "{node.raw}"'
+            allowed = ()
+    elif wanted == "array" and not isinstance(node.value, dict):
+        message += f", as in [{node.raw or quoted(str(node.value))}]"
+    return source.problem(node.mark, path, message, found=describe(node), allowed=allowed)
+
+
+def _limit(keyword: str, schema: dict[str, Any]) -> str:
+    value = schema[keyword]
+    match keyword:
+        case "pattern":
+            return f"must be {spelling(value)}"
+        case "minimum" | "maximum":
+            return f"must be {_range(schema)}"
+        case "maxLength":
+            return f"must have at most {value} characters"
+        case "minItems" | "maxItems":
+            least_or_most = "least" if keyword == "minItems" else "most"
+            return f"must have at {least_or_most} {value} {'entry' if value == 1 else 'entries'}"
+    raise AssertionError("every keyword is above")
+
+
+def _measure(keyword: str, node: Node) -> str:
+    if keyword in ("maxLength", "minItems", "maxItems"):
+        return str(len(node.value))
+    return describe(node).removeprefix("the number ")
+
+
+def _range(schema: dict[str, Any]) -> str:
+    match schema.get("minimum"), schema.get("maximum"):
+        case None, None:
+            return ""
+        case low, None:
+            return f"of {low} or more"
+        case None, high:
+            return f"of at most {high}"
+        case low, high:
+            return f"from {low} to {high}"
+    raise AssertionError("every case is above")
+
+
+def _right_key(key: str, schema: dict[str, Any]) -> str | None:
+    """The key that `key` is a misspelling of, or else the path to a key of that name further down."""
+    return nearest(key, schema["properties"]) or _deeper(key, schema)
+
+
+def _deeper(key: str, schema: dict[str, Any]) -> str | None:
+    for name, entry in schema["properties"].items():
+        below = entry.get("properties", {})
+        if key in below:
+            return f"{name}.{key}"
+        if below and (path := _deeper(key, entry)) is not None:
+            return f"{name}.{path}"
+    return None
+
+
+_WORDS: Final[dict[str, str]] = {
+    patterns.DNS_LABEL: "at most 63 lower-case letters, digits and hyphens, as in us-east-1",
+    patterns.DNS_NAME: "a DNS name in lower case, as in api.example.com",
+    patterns.REGION_NAME: "at most 31 lower-case letters, digits and hyphens, as in us-east-1",
+    patterns.LABEL_VALUE: "a label value: at most 63 letters, digits, `-`, `_` and `.`, as in platform",
+    patterns.QUANTITY: "a Kubernetes quantity, as in 500m or 2 for CPU, 512Mi or 32Gi for memory",
+    patterns.SEMVER: "a semantic version, as in 3.0.0",
+    patterns.IMAGE: "a container image with a tag, as in registry.example.com/postgresql:18.6",
+    patterns.IMAGE_TAG: "an image tag: at most 128 letters, digits, `_`, `.` and `-`, as in 3.0.1",
+    patterns.IMAGE_DIGEST: "sha256: and 64 hexadecimal digits in lower case",
+    patterns.IMAGE_REGISTRY: "a registry and path without a scheme, as in registry.example.com/platform",
+    patterns.CIDR: "a network in CIDR notation, as in 10.0.0.0/8",
+    patterns.ENDPOINT: "host:port, as in dwcp.example.com:8888",
+    patterns.GIT_URL: "a Git URL that begins with https://, ssh://, git@ or file:///",
+    patterns.HTTP_URL: "a URL, as in https://s3.example.com",
+    patterns.GIT_FOLDER: (
+        "a directory relative to the repository root, as in infra/platform, or `.` for the root"
+    ),
+    patterns.GIT_REVISION: "a branch, tag or commit, as in main",
+    patterns.AZURE_ACCOUNT: "3 to 24 lower-case letters and digits, as in acmebackups",
+    patterns.AWS_ROLE: "the ARN of an IAM role, as in arn:aws:iam::111122223333:role/node-scaler",
+    patterns.NODE_GROUP: "letters, digits, hyphens, dots and underscores, as in eks-workers-a1b2",
+    patterns.BUCKET: "3 to 63 lower-case letters, digits, hyphens and dots, as in acme-backups",
+    patterns.RULE_ID: "a rule ID in kebab case, as in pdb-below-quorum",
+    patterns.GOOGLE_PROJECT: "a Google Cloud project ID, as in acme-production",
+    patterns.SECRET_PREFIX: "letters, digits, `-` and `_`, as in acme_production_",
+    patterns.UUID: "an ID assigned by AWS, as in 0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01",
+    patterns.CONTINENT: "a continent: AF, AN, AS, EU, NA, OC or SA",
+    patterns.DATE: "a date, as in 2030-01-31",
+    patterns.PERIOD: "a number of minutes, hours or days, as in 15m, 4h or 1d",
+    patterns.PRICE: "an amount of money, as in 24.50",
+    patterns.KEY_PREFIX: "a percent-encoded key prefix, as in orders/",
+    patterns.MACHINES: "a VM name or a glob pattern, as in db-*",
+    rates.BY_TIME: "a bandwidth schedule, as in 08:00-18:00=50M",
+    patterns.CHART_REPOSITORY: "an https://, http:// or oci:// URL without credentials, for example "
+    "https://charts.example.com/istio",
+    patterns.SINGLE_LINE: "a single line of text",
+    patterns.CURRENCY: "a three-letter currency code, as in EUR",
+}
+
+
+def spelling(pattern: str) -> str:
+    """What a text that matches `pattern` looks like; the pattern itself where no words are known."""
+    return _WORDS.get(pattern, f"text that matches {pattern}")

@@ -1,0 +1,33 @@
+from charts_py.contract import names
+from charts_py.contract.region import Region
+from charts_py.resources.operator import delivery_operator
+
+HUB = Region(environment="hub", name="hub", cluster="hub", version="3.0.0")
+
+
+def test_it_may_change_platforms_and_its_lease_and_nothing_else():
+    roles = {each["kind"]: each["rules"] for each in delivery_operator.manifests(HUB) if "rules" in each}
+    rules = [rule for each in roles.values() for rule in each]
+    writes = {
+        (resource, *rule.get("resourceNames", ()))
+        for rule in rules
+        for resource in rule["resources"]
+        if {"patch", "update", "delete"} & {*rule["verbs"]}
+    }
+    assert writes == {
+        ("novacronclusters",),
+        ("novacronclusters/status",),
+        ("dwcpfederations/status",),
+        ("leases", names.DELIVERY),
+    }
+    # Those inside of a namespace go with it, before what a finalizer keeps there.
+    assert {resource for rule in roles["Role"] for resource in rule["resources"]} == {"leases", "secrets"}
+    namespaces = [rule for rule in rules if "namespaces" in rule["resources"]]
+    assert [(each["verbs"], each["resourceNames"]) for each in namespaces] == [(["get"], ["kube-system"])]
+
+
+def test_its_selector_finds_its_own_pods_alone():
+    (deployment,) = [each for each in delivery_operator.manifests(HUB) if each["kind"] == "Deployment"]
+    labels = deployment["spec"]["template"]["metadata"]["labels"]
+    assert deployment["spec"]["selector"]["matchLabels"] == {"app": names.DELIVERY}
+    assert labels["app"] == names.DELIVERY != names.OPERATOR

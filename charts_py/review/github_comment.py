@@ -1,0 +1,299 @@
+"""The report as GitHub Flavored Markdown, for a pull request comment or a job summary.
+
+The size is limited, so space goes to the risks first, then to the tables, then to the names of the objects,
+and last to their diffs. A line at the end counts whatever did not fit and says where to see it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from charts_py.contract.repository import ARGOCD
+from charts_py.contract.risks import Severity
+from charts_py.review import grouping
+from charts_py.review.markup import cell, code, diff_block, html_code, prose
+from charts_py.review.model import Effect, Report, Verdict
+from charts_py.review.report_formats import counted, few, git_command, totals
+
+HEADING: Final = "### What this changes in the clusters"
+"""Users' workflows find their previous comment by this first line, so it must not change."""
+MAX_COMMENT: Final = 65_536
+MAX_JOB_SUMMARY: Final = 1024 * 1024
+"""GitHub's limits. They are applied to bytes here, which is never less than characters."""
+
+_RESERVED: Final = 1024
+"""For the last line, the final line break, and the headings of sections."""
+_MAX_NAMES: Final = 3
+_MAX_LISTED: Final = 20
+_MAX_OPEN: Final = 6
+"""With more entries than this, only the risky ones start expanded."""
+_ICONS: Final = {0: "", Severity.NOTICE: "", Severity.WARNING: "🟠 ", Severity.DANGER: "🔴 "}
+_REFUSED: Final = "⛔ "
+_DIGEST: Final = re.compile(r"(?<=sha256:[0-9a-f]{12})[0-9a-f]{52}")
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Names:
+    """Formats lists of names, and shortens them unless the report is the full one."""
+
+    full: bool
+    all_regions: tuple[str, ...]
+    """The regions in the table at the top."""
+
+    def codes(
+        self, names: Sequence[str], as_code: Callable[[str], str] = code, limit: int = _MAX_NAMES
+    ) -> str:
+        return few([as_code(name) for name in names], None if self.full else limit)
+
+    def regions(self, regions: Sequence[str], as_code: Callable[[str], str] = code) -> str:
+        listed = [each for each in self.all_regions if each != ARGOCD]
+        if len(listed) >= _MAX_NAMES and list(regions) == listed:
+            return f"all {len(listed)} affected regions"
+        return self.codes(regions, as_code)
+
+
+def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
+    """Render the report.
+
+    Args:
+        report: What to render.
+        full: Use the size limit of a job summary, and list every name.
+        url: The address of the full report.
+    """
+    space = (MAX_JOB_SUMMARY if full else MAX_COMMENT) - _RESERVED - _size(url)
+    names = _Names(full=full, all_regions=grouping.regions(report.verdicts))
+    head = [HEADING]
+    if report.remark:
+        head.append(f"> [!WARNING]\n> {_remark(report.remark)}")
+    head.append(f"**{totals(report)[:1].upper()}{totals(report)[1:]}.**")
+    space -= _size(*head)
+    risks = _risks(report.verdicts, names, space)
+    space -= _size(risks)
+    effects = _effects(report.verdicts, names, space // 3)
+    images = _images(report.verdicts, names, space // 3)
+    changes, omitted = _changes(report, names, space - _size(effects, images))
+    where = f"the [full report]({url})" if url else "the output of `novacron diff --full`"
+    if omitted:
+        footer = f"The diffs of {omitted} do not fit in GitHub's size limit. See {where}."
+    else:
+        is_shortened = re.search(r"(`|</code>) and \d+ more", effects + risks + images + changes)
+        footer = f"Long lists are shortened. See {where}." if is_shortened and not full else ""
+    return "\n\n".join(filter(None, (*head, effects, risks, images, changes, footer)))
+
+
+def _size(*blocks: str) -> int:
+    return sum(len(block.encode()) + 2 for block in blocks)
+
+
+def _remark(text: str) -> str:
+    return re.sub(r"novacron synth( --check)?", r"`\g<0>`", prose(text).replace("`--check`", "--check")) + "."
+
+
+def _sentence(text: str) -> str:
+    """Capitalize the first word, unless it is a name or a path."""
+    marked = prose(text)
+    return f"{marked[:1].upper()}{marked[1:]}."
+
+
+def _table(header: Sequence[str], alignment: str, rows: Sequence[Sequence[str]], space: int) -> str:
+    """As many rows as fit, and the number of the rest."""
+    lines = [f"| {' | '.join(header)} |", f"|---|{f'{alignment}|' * (len(header) - 1)}"]
+    space -= _size(*lines) + 100
+    for shown, row in enumerate(rows):
+        text = f"| {' | '.join(map(cell, row))} |"
+        if (space := space - _size(text)) < 0:
+            return "\n".join([*lines, f"| {counted(len(rows) - shown, 'more row')} in the full report |"])
+        lines.append(text)
+    return "\n".join(lines) if rows else ""
+
+
+def _effects(verdicts: Sequence[Verdict], names: _Names, space: int) -> str:
+    columns = [effect for effect in Effect if any(verdict.effect is effect for verdict in verdicts)]
+    rows = [
+        [
+            names.codes(regions) + (" (each)" if len(regions) > 1 else ""),
+            *(str(counts[each] or "") for each in columns),
+        ]
+        for regions, counts in grouping.effects_by_region(verdicts)
+    ]
+    return _table(["Region", *(each[:1].upper() + each[1:] for each in columns)], "--:", rows, space)
+
+
+def _images(verdicts: Sequence[Verdict], names: _Names, space: int) -> str:
+    """Digests are abbreviated here as Git abbreviates commits. The diffs have them in full."""
+    rows = [
+        [
+            code(each.name),
+            code(_DIGEST.sub("", each.old)) or "added",
+            code(_DIGEST.sub("", each.new)) or "removed",
+            names.regions(each.regions),
+        ]
+        for each in grouping.images(verdicts)
+    ]
+    return f"#### Images\n\n{_table(['Image', 'From', 'To', 'Regions'], '---', rows, space)}" if rows else ""
+
+
+def _risks(verdicts: Sequence[Verdict], names: _Names, space: int) -> str:
+    """Every risk. If they do not fit one by one, the mildest rules are reduced to one line each."""
+    refused = grouping.grouped(
+        (each for each in verdicts if each.effect is Effect.REFUSED), lambda each: each.words
+    )
+    items = [
+        (f"{_REFUSED}**Refused by the API server**", "The sync will fail.", f"{prose(words)}.", group)
+        for words, group in refused.items()
+    ]
+    items += [
+        (
+            f"{_ICONS[risk.severity]}**{risk.severity.name.capitalize()}** {code(risk.rule.id)}",
+            risk.rule.doc,
+            f"{_sentence(risk.consequence)} {_sentence(risk.fix)}",
+            group,
+        )
+        for risk, group in grouping.risks(verdicts).items()
+    ]
+    long, short = [], []
+    for (label, description), group in grouping.grouped(items, lambda item: item[:2]).items():
+        long.append("\n".join(f"- {label}: {_affected(found, names)}<br>{text}" for *_, text, found in group))
+        found = [verdict for *_, affected in group for verdict in affected]
+        count = sum(len(each.clusters) for each in {id(each): each for each in found}.values())
+        short.append(f"- {label}: {counted(count, 'object')}, listed in the full report<br>{description}")
+    lines = list(short)
+    space -= _size(*short)
+    for index, text in enumerate(long):
+        if (more := _size(text) - _size(short[index])) <= space:
+            lines[index], space = text, space - more
+    return "#### Risks\n\n" + "\n".join(lines) if lines else ""
+
+
+def _affected(verdicts: Sequence[Verdict], names: _Names) -> str:
+    return f"{names.codes(grouping.objects(verdicts))} in {names.regions(grouping.regions(verdicts))}"
+
+
+@dataclass(kw_only=True)
+class _Block:
+    """One diff, and a line that stands in for it if it does not fit."""
+
+    group: str
+    """The summary of the collapsed section that contains the block, or ""."""
+    short: str
+    long: str
+    count: int
+    noun: str
+    text: str = ""
+
+
+def _changes(report: Report, names: _Names, space: int) -> tuple[str, str]:
+    """The section with the diffs, and a count of the objects and files whose diffs did not fit."""
+    blocks = list(_blocks(report, names))
+    groups = grouping.grouped(blocks, lambda block: block.group)
+    space -= _size(*(_details(summary, "") for summary in groups))
+    if space >= _size(*(block.long for block in blocks)):
+        for block in blocks:
+            block.text = block.long
+    else:
+        # The names get at most half of the space, so that the most important diffs are always shown.
+        spare = _fill(blocks, lambda block: block.short, space // 2)
+        _fill(blocks, lambda block: block.long, space // 2 + spare)
+    parts = []
+    for summary, group in groups.items():
+        if body := "\n\n".join(block.text for block in group if block.text):
+            parts.append(_details(summary, body) if summary else body)
+    missing = grouping.grouped(
+        (block for block in blocks if block.text != block.long), lambda block: block.noun
+    )
+    omitted = " and ".join(
+        counted(sum(each.count for each in group), noun) for noun, group in missing.items()
+    )
+    return "\n\n".join(["#### Changes", *parts]) if parts else "", omitted
+
+
+def _fill(blocks: Sequence[_Block], form: Callable[[_Block], str], space: int) -> int:
+    """Give each block this form, in order, if it fits. Returns the remaining space."""
+    for block in blocks:
+        if (more := _size(form(block)) - (_size(block.text) if block.text else 0)) <= space:
+            block.text, space = form(block), space - more
+    return space
+
+
+def _blocks(report: Report, names: _Names) -> Iterator[_Block]:
+    entries = grouping.entries(report.verdicts)
+    ordinary = [entry for entry in entries if not entry.is_routine]
+    for entry in ordinary:
+        is_notable = entry.severity >= Severity.WARNING or entry.first.effect is Effect.REFUSED
+        is_open = not entry.is_whole and (is_notable or len(ordinary) <= _MAX_OPEN)
+        yield _entry(entry, "", _title(entry, names), _notes(entry, names), is_open=is_open)
+    for diff, files in grouping.grouped(report.other_files, lambda file: file.diff).items():
+        paths = [file.path for file in files]
+        if diff:
+            title, body = names.codes(paths, html_code), diff_block(diff)
+        else:
+            title = f"{counted(len(paths), 'other file')} changed without changing an object"
+            body = f"{names.codes(paths)}\n\nTo see them, run {code(git_command(report))}."
+        yield _Block(
+            group="", short=f"<p>{title}</p>", long=_details(title, body), count=len(files), noun="file"
+        )
+    routine = (entry for entry in entries if entry.is_routine)
+    for effect, group in grouping.grouped(routine, lambda entry: entry.first.effect).items():
+        whole = grouping.Entry([verdict for entry in group for verdict in entry.verdicts])
+        regions = grouping.regions(whole.verdicts)
+        where = names.regions(regions, html_code)
+        summary = f"{counted(whole.count, 'built-in object')}: <b>{effect}</b> in {where}"
+        for entry in group:
+            is_everywhere = (
+                grouping.regions(entry.verdicts) == regions and len(grouping.objects(entry.verdicts)) == 1
+            )
+            title = html_code(str(entry.first.object)) if is_everywhere else _title(entry, names)
+            yield _entry(entry, summary, title, _notes(entry, names), is_open=False)
+
+
+def _entry(entry: grouping.Entry, group: str, title: str, notes: Sequence[str], *, is_open: bool) -> _Block:
+    diff = diff_block(entry.first.diff) if entry.first.diff else "The manifest itself does not change."
+    body = "\n\n".join(filter(None, ("\n".join(f"- {note}" for note in notes), diff)))
+    long = _details(title, body, is_open=is_open)
+    return _Block(group=group, short=f"<div>{title}</div>", long=long, count=entry.count, noun="object")
+
+
+def _title(entry: grouping.Entry, names: _Names) -> str:
+    objects = grouping.objects(entry.verdicts)
+    icon = _REFUSED if entry.first.effect is Effect.REFUSED else _ICONS[entry.severity]
+    kinds = list(dict.fromkeys(verdict.object.kind for verdict in entry.verdicts))
+    name = (
+        html_code(objects[0])
+        if len(objects) == 1
+        else f"{len(objects)} objects ({names.codes(kinds, html_code)})"
+    )
+    where = names.regions(grouping.regions(entry.verdicts), html_code)
+    return f"{icon}{name}: <b>{entry.first.effect}</b> in {where}"
+
+
+def _notes(entry: grouping.Entry, names: _Names) -> list[str]:
+    regions = grouping.regions(entry.verdicts)
+    notes = [
+        _sentence(words) if where == regions else f"{names.codes(where)}: {prose(words)}."
+        for words, where in entry.details.items()
+        if entry.first.effect is not Effect.REFUSED  # already among the risks
+    ]
+    by_object = grouping.grouped(entry.verdicts, lambda verdict: str(verdict.object))
+    if len(by_object) > 1:
+        for where, objects in grouping.grouped(
+            by_object, lambda name: grouping.regions(by_object[name])
+        ).items():
+            scope = "Objects" if where == regions else f"In {names.codes(where)}"
+            notes.append(f"{scope}: {names.codes(objects, limit=_MAX_LISTED)}")
+    if entry.names_differ:
+        notes.append(f"Shown for {code(entry.first.where[0])}. Each other region has its own name here.")
+    if entry.hides_secrets:
+        notes.append(f"Secret values are hidden. They are in {code(entry.first.files[0])}.")
+    if entry.causes:
+        causes = names.codes(
+            entry.causes, lambda cause: code(cause) if ":" in cause else prose(cause), limit=_MAX_LISTED
+        )
+        notes.append(f"Cause: {causes}")
+    return notes
+
+
+def _details(summary: str, body: str, *, is_open: bool = False) -> str:
+    return f"<details{' open' if is_open else ''}><summary>{summary}</summary>\n\n{body}\n\n</details>"

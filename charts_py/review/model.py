@@ -1,0 +1,196 @@
+"""One object in both versions, and the result of reviewing it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from functools import cached_property
+from typing import Any, Final
+
+from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.risks import RiskRule, Severity
+from charts_py.review.change import Change, Operation
+from charts_py.review.fields import at, mappings
+from charts_py.review.unified_diff import Line, object_diff
+
+
+class Effect(StrEnum):
+    """What happens to an object in the cluster, from the most to the least disruptive."""
+
+    REFUSED = "refused by the API server"
+    PRUNED = "pruned"
+    LEFT = "left in the cluster"
+    RECREATED = "recreated"
+    RESTARTED = "rolling restart"
+    PATCHED = "patched in place"
+    CREATED = "created"
+
+
+@dataclass(frozen=True)
+class Risk:
+    rule: RiskRule
+    consequence: str
+    """What happens, as a clause without a final period."""
+    fix: str
+    """What to do about it, or what to check first."""
+    milder: Severity | None = None
+    """The severity, if it is lower than the rule's."""
+
+    @property
+    def severity(self) -> Severity:
+        return self.milder or self.rule.severity
+
+
+POSTGRESQL: Final = "Cluster.postgresql.cnpg.io"
+REDIS: Final = "RedisCluster.redis.redis.opstreelabs.in"
+WORKLOADS: Final = ("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", "Rollout.argoproj.io")
+_WITH_VOLUMES: Final = ("PersistentVolumeClaim", "StatefulSet.apps", POSTGRESQL, REDIS)
+
+_NOT_CONFIGURATION: Final = ("ConfigMap", "CustomResourceDefinition.apiextensions.k8s.io", "Secret")
+"""Kinds in which a field named `image` or `hostPath` does not configure a pod."""
+
+
+def kind_of(identity: ObjectId) -> str:
+    """The kind with its API group, as in `Deployment.apps`. Other groups reuse names such as `Cluster`."""
+    return f"{identity.kind}.{identity.group}" if identity.group else identity.kind
+
+
+def configuration(manifest: Manifest | None) -> dict[str, dict[str, Any]]:
+    """Every mapping of an object that can configure a pod, by its path.
+
+    Custom resources and Helm values embed pod settings at paths of their own, under the same field names.
+    """
+    if manifest is None or kind_of(ObjectId.of(manifest)) in _NOT_CONFIGURATION:
+        return {}
+    if at(manifest, "spec.management") == "GitOps":
+        return {}  # NovaCron's custom resources only repeat the settings of the generated workloads
+    return dict(mappings({key: value for key, value in manifest.items() if key != "metadata"}))
+
+
+@dataclass(frozen=True, kw_only=True)
+class Reviewed:
+    """An object before and after the change, without secrets. One side is None if it is added or removed."""
+
+    cluster: str
+    """`<environment>/<region>`, or `argocd`."""
+    object: ObjectId
+    old: Manifest | None
+    new: Manifest | None
+    changes: tuple[Change, ...] = ()
+    beside: Callable[[str], Sequence[Manifest]] = field(default=lambda kind: (), compare=False)
+    """The objects of a kind that the same region has after the change."""
+    undelivered: bool = False
+    """Whether Argo CD stops syncing the object to this cluster, because its layer is empty or its region was
+    removed, renamed or moved to another cluster."""
+    by_hand: bool = False
+    """Whether an administrator applies it with kubectl."""
+    unseen: bool = False
+    """Whether Argo CD loses its permission to prune the object in the same change that removes the object."""
+    built_in: bool = False
+    """Whether one of NovaCron's own components generates it."""
+    established: Callable[[], bool] = field(default=lambda: False, compare=False)
+    """Whether another region of the environment already has an identical object."""
+    place: str = ""
+    """The name of the cluster in Argo CD; "" for Argo CD itself."""
+    other_place: str = ""
+    """The cluster that the region moves to or from, if it moves."""
+    taken_from: str = ""
+    """The region that had the object in this cluster before it moved to another cluster."""
+    layers: tuple[str, str] | None = None
+    """The old and the new layer, if the object moves from one Argo CD Application to another."""
+
+    def changed(self, *paths: str) -> Iterator[Change]:
+        """The changes at or below the dotted paths, including those made by a change of a parent."""
+        yield from (change for change in self.changes if change.below(*paths))
+        for path in paths:
+            old, new = self.both(path)
+            if old != new and any(path.startswith(f"{change.path}.") for change in self.changes):
+                op: Operation = "add" if old is None else "remove" if new is None else "replace"
+                yield Change(path=path, old=old, new=new, op=op, steps=tuple(path.split(".")))
+
+    def is_a(self, *kinds: str) -> bool:
+        """Whether the object has one of these kinds, each written as `kind_of` returns it."""
+        return kind_of(self.object) in kinds
+
+    def both(self, path: str | Sequence[str]) -> tuple[Any, Any]:
+        """The old and the new value at a path."""
+        return at(self.old, path), at(self.new, path)
+
+    @property
+    def updated(self) -> bool:
+        """Whether the object exists before and after the change."""
+        return self.old is not None and self.new is not None
+
+    @property
+    def holds_data(self) -> bool:
+        """Whether the object has volumes, which stay in their cluster when the region moves."""
+        return self.is_a(*_WITH_VOLUMES)
+
+    @cached_property
+    def configurations(self) -> tuple[dict[str, dict[str, Any]], dict[str, dict[str, Any]]]:
+        """The `configuration` of the old and of the new object."""
+        return configuration(self.old), configuration(self.new)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Verdict:
+    """What happens to an object, in every cluster where the same thing happens."""
+
+    clusters: tuple[str, ...]
+    """The regions, as `<environment>/<region>`, or `argocd`."""
+    object: ObjectId
+    effect: Effect
+    words: str
+    """Details of the effect, such as how many pods restart at a time."""
+    changes: tuple[Change, ...]
+    risks: tuple[Risk, ...] = ()
+    causes: tuple[str, ...] = ()
+    """Every source line that contributed, as `file:line:column: path`, or a cause outside the fleet."""
+    places: tuple[str, ...] = ()
+    """The names of these clusters in Argo CD, in the same order; "" for Argo CD itself."""
+    files: tuple[str, ...] = ()
+    """The object's file for each of these clusters."""
+    moves: bool = False
+    """Whether the region moves to another cluster, so that its name alone does not identify the cluster."""
+    built_in: bool = False
+    old: Manifest | None = None
+    new: Manifest | None = None
+
+    @property
+    def where(self) -> tuple[str, ...]:
+        """The clusters, for display."""
+        if not self.moves:
+            return self.clusters
+        pairs = zip(self.clusters, self.places, strict=True)
+        return tuple(f"{region} (cluster {place})" for region, place in pairs)
+
+    @property
+    def severity(self) -> int:
+        """The severity of its worst risk, or 0."""
+        return max((risk.severity for risk in self.risks), default=0)
+
+    @cached_property
+    def diff(self) -> tuple[Line, ...]:
+        return object_diff(self.old, self.new)
+
+
+@dataclass(frozen=True, kw_only=True)
+class OtherFile:
+    """A file that differs although no verdict covers it."""
+
+    path: str
+    diff: tuple[Line, ...] = ()
+    """Only for files that change what Argo CD does."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Report:
+    """Everything that differs between two versions of the generated manifests."""
+
+    verdicts: Sequence[Verdict] = ()
+    other_files: Sequence[OtherFile] = ()
+    remark: str = ""
+    """A warning that the generated manifests are out of date."""
+    base: str = "BASE"
+    """The commit that was compared with."""

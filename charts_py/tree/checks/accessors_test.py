@@ -1,0 +1,22 @@
+import pytest
+
+from charts_py.tree.checks.accessors import walk
+
+POD = {"a": [{"name": "x"}, {}, "no mapping"], "b": [{"name": "y"}], "keys": {"one": {"name": "z"}, "two": 2}}
+
+
+@pytest.mark.parametrize(
+    ("path", "found"),
+    [
+        ("b", {"spec.b": [{"name": "y"}]}),
+        ("a[].name", {"spec.a[0].name": "x", "spec.a[1].name": None}),
+        ("a|b[].name", {"spec.a[0].name": "x", "spec.a[1].name": None, "spec.b[0].name": "y"}),
+        ("b[] keys.two", {"spec.b[0]": {"name": "y"}, "spec.keys.two": 2}),
+        ("keys*.name", {"spec.keys.one.name": "z"}),
+        ("nowhere.below", {"spec.nowhere.below": None}),
+        ("keys[].name", {}),
+        ("a*", {}),
+    ],
+)
+def test_a_path_leads_to_every_value_and_names_its_field(path, found):
+    assert dict(walk(POD, path, "spec")) == found

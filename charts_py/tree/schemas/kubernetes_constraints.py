@@ -1,0 +1,269 @@
+"""What Kubernetes' own validation refuses and its OpenAPI doesn't tell: words, numbers, and fields that
+exclude each other.
+
+From the types that are marked `+enum` (k8s.io/api) and from pkg/apis/*/validation, of Kubernetes 1.37.
+Definitions are named without `io.k8s.api.`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from charts_py.contract.schema.exclusive_fields import ALTERNATIVES, DISRUPTIONS
+from charts_py.contract.schema.patterns import DNS_LABEL, LABEL_VALUE
+
+_PREFIX: Final = "io.k8s.api."
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Group:
+    """Fields of which an object may have one."""
+
+    fields: frozenset[str]
+    needed: bool = True
+    """Whether it must have one."""
+
+
+def _one_of(*fields: str) -> _Group:
+    return _Group(fields=frozenset(fields))
+
+
+_HANDLER: Final = _Group(fields=ALTERNATIVES["preStop"])
+
+GROUPS: Final[Mapping[str, _Group]] = {
+    "admissionregistration.v1.WebhookClientConfig": _one_of("service", "url"),
+    "autoscaling.v2.MetricSpec": _one_of("containerResource", "external", "object", "pods", "resource"),
+    "autoscaling.v2.MetricTarget": _one_of("averageUtilization", "averageValue", "value"),
+    "core.v1.EnvFromSource": _one_of("configMapRef", "secretRef"),
+    "core.v1.EnvVar": _Group(fields=ALTERNATIVES["env"], needed=False),
+    "core.v1.EnvVarSource": _Group(fields=ALTERNATIVES["valueFrom"]),
+    "core.v1.LifecycleHandler": _HANDLER,
+    "core.v1.PodResourceClaim": _one_of("resourceClaimName", "resourceClaimTemplateName"),
+    "core.v1.Probe": _Group(fields=ALTERNATIVES["livenessProbe"]),
+    "core.v1.VolumeMount": _Group(fields=frozenset(["subPath", "subPathExpr"]), needed=False),
+    "networking.v1.IngressBackend": _one_of("resource", "service"),
+    "networking.v1.ServiceBackendPort": _one_of("name", "number"),
+    "policy.v1.PodDisruptionBudgetSpec": _Group(fields=DISRUPTIONS, needed=False),
+}
+
+ONE_SOURCE: Final[Mapping[str, frozenset[str]]] = {
+    "core.v1.Volume": frozenset(["name"]),
+    "core.v1.VolumeProjection": frozenset(),
+}
+"""Definitions of which an object may have one field beside these. A volume without any is an empty folder."""
+
+WORDS: Final[Mapping[str, tuple[str, ...]]] = {
+    "Allow Deny": ("admissionregistration.v1.ParamRef.parameterNotFoundAction",),
+    "Allow Forbid Replace": ("batch.v1.CronJobSpec.concurrencyPolicy",),
+    "Always IfNotPresent Never": (
+        "core.v1.Container.imagePullPolicy",
+        "core.v1.ImageVolumeSource.pullPolicy",
+    ),
+    "Always Never OnFailure": ("core.v1.Container.restartPolicy", "core.v1.PodSpec.restartPolicy"),
+    "Always OnRootMismatch": ("core.v1.PodSecurityContext.fsGroupChangePolicy",),
+    "AlwaysAllow IfHealthyBudget": ("policy.v1.PodDisruptionBudgetSpec.unhealthyPodEvictionPolicy",),
+    "ApplyConfiguration JSONPatch": ("admissionregistration.v1.Mutation.patchType",),
+    "Audit Deny Warn": ("admissionregistration.v1.ValidatingAdmissionPolicyBindingSpec.validationActions",),
+    "AverageValue Utilization Value": ("autoscaling.v2.MetricTarget.type",),
+    "Bidirectional HostToContainer None": ("core.v1.VolumeMount.mountPropagation",),
+    "Block Filesystem": (
+        "core.v1.PersistentVolumeClaimSpec.volumeMode",
+        "core.v1.PersistentVolumeSpec.volumeMode",
+    ),
+    "ClientIP None": ("core.v1.ServiceSpec.sessionAffinity",),
+    "Cluster Local": (
+        "core.v1.ServiceSpec.externalTrafficPolicy",
+        "core.v1.ServiceSpec.internalTrafficPolicy",
+    ),
+    "ClusterFirst ClusterFirstWithHostNet Default None": ("core.v1.PodSpec.dnsPolicy",),
+    "ClusterIP ExternalName LoadBalancer NodePort": ("core.v1.ServiceSpec.type",),
+    "ContainerResource External Object Pods Resource": ("autoscaling.v2.MetricSpec.type",),
+    "Delete Recycle Retain": ("core.v1.PersistentVolumeSpec.persistentVolumeReclaimPolicy",),
+    "Delete Retain": (
+        "apps.v1.StatefulSetPersistentVolumeClaimRetentionPolicy.whenDeleted",
+        "apps.v1.StatefulSetPersistentVolumeClaimRetentionPolicy.whenScaled",
+        "storage.v1.StorageClass.reclaimPolicy",
+    ),
+    "Disabled Max Min": ("autoscaling.v2.HPAScalingRules.selectPolicy",),
+    "DoNotSchedule ScheduleAnyway": ("core.v1.TopologySpreadConstraint.whenUnsatisfiable",),
+    "DoesNotExist Exists Gt In Lt NotIn": ("core.v1.NodeSelectorRequirement.operator",),
+    "DoesNotExist Exists In NotIn": (
+        "apimachinery.pkg.apis.meta.v1.LabelSelectorRequirement.operator",
+        "core.v1.ScopedResourceSelectorRequirement.operator",
+    ),
+    "Egress Ingress": ("networking.v1.NetworkPolicySpec.policyTypes",),
+    "Equal Exists Gt Lt": ("core.v1.Toleration.operator",),
+    "Equivalent Exact": (
+        "admissionregistration.v1.MatchResources.matchPolicy",
+        "admissionregistration.v1.MutatingWebhook.matchPolicy",
+        "admissionregistration.v1.ValidatingWebhook.matchPolicy",
+    ),
+    "Exact ImplementationSpecific Prefix": ("networking.v1.HTTPIngressPath.pathType",),
+    "Fail Ignore": (
+        "admissionregistration.v1.MutatingAdmissionPolicySpec.failurePolicy",
+        "admissionregistration.v1.MutatingWebhook.failurePolicy",
+        "admissionregistration.v1.ValidatingAdmissionPolicySpec.failurePolicy",
+        "admissionregistration.v1.ValidatingWebhook.failurePolicy",
+    ),
+    "FallbackToLogsOnError File": ("core.v1.Container.terminationMessagePolicy",),
+    "Group ServiceAccount User": ("rbac.v1.Subject.kind",),
+    "HTTP HTTPS": ("core.v1.HTTPGetAction.scheme",),
+    "Honor Ignore": (
+        "core.v1.TopologySpreadConstraint.nodeAffinityPolicy",
+        "core.v1.TopologySpreadConstraint.nodeTaintsPolicy",
+    ),
+    "IfNeeded Never": (
+        "admissionregistration.v1.MutatingAdmissionPolicySpec.reinvocationPolicy",
+        "admissionregistration.v1.MutatingWebhook.reinvocationPolicy",
+    ),
+    "Immediate WaitForFirstConsumer": ("storage.v1.StorageClass.volumeBindingMode",),
+    "Indexed NonIndexed": ("batch.v1.JobSpec.completionMode",),
+    "Localhost RuntimeDefault Unconfined": ("core.v1.AppArmorProfile.type", "core.v1.SeccompProfile.type"),
+    "Never PreemptLowerPriority": (
+        "core.v1.PodSpec.preemptionPolicy",
+        "scheduling.v1.PriorityClass.preemptionPolicy",
+    ),
+    "NoExecute NoSchedule PreferNoSchedule": ("core.v1.Taint.effect", "core.v1.Toleration.effect"),
+    "None NoneOnDryRun": (
+        "admissionregistration.v1.MutatingWebhook.sideEffects",
+        "admissionregistration.v1.ValidatingWebhook.sideEffects",
+    ),
+    "OnDelete RollingUpdate": ("apps.v1.DaemonSetUpdateStrategy.type",),
+    "OrderedReady Parallel": ("apps.v1.StatefulSetSpec.podManagementPolicy",),
+    "Percent Pods": ("autoscaling.v2.HPAScalingPolicy.type",),
+    "PreferDualStack RequireDualStack SingleStack": ("core.v1.ServiceSpec.ipFamilyPolicy",),
+    "ReadOnlyMany ReadWriteMany ReadWriteOnce ReadWriteOncePod": (
+        "core.v1.PersistentVolumeClaimSpec.accessModes",
+        "core.v1.PersistentVolumeSpec.accessModes",
+    ),
+    "Recreate RollingUpdate": ("apps.v1.DeploymentStrategy.type",),
+    "SCTP TCP UDP": (
+        "core.v1.ContainerPort.protocol",
+        "core.v1.ServicePort.protocol",
+        "networking.v1.NetworkPolicyPort.protocol",
+    ),
+}
+"""The words of fields, for lists those of their entries. An empty one is as good as none."""
+
+_PORT: Final = {"minimum": 1, "maximum": 65535}
+_PORT_OR_NONE: Final = {"minimum": 0, "maximum": 65535}
+_WEIGHT: Final = {"minimum": 1, "maximum": 100}
+_COUNT_OR_PERCENT: Final = {"type": ["integer", "string"], "minimum": 0, "pattern": "^([1-9]?[0-9]|100)%$"}
+_SURGE: Final = {**_COUNT_OR_PERCENT, "pattern": "^[0-9]+%$"}
+_NOT_NEGATIVE: Final = {"minimum": 0}
+_MODE: Final = {"minimum": 0, "maximum": 0o777}
+_QUANTITY: Final = {"$ref": "#/definitions/io.k8s.apimachinery.pkg.api.resource.Quantity"}
+_AMOUNTS: Final = {
+    "patternProperties": {
+        "^(cpu|memory|ephemeral-storage|hugepages-.+|[^/]+/.+)$": {
+            "allOf": [_QUANTITY, {"minimum": 0, "pattern": "^[^-]"}]
+        }
+    },
+    "additionalProperties": False,
+}
+_PORT_OR_NAME: Final = {
+    "type": ["integer", "string"],
+    **_PORT_OR_NONE,
+    "pattern": "^[a-z0-9-]*[a-z][a-z0-9-]*$",
+    "maxLength": 15,
+}
+_KEY: Final = r"^([A-Za-z0-9]([-A-Za-z0-9.]*[A-Za-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$"
+_LABELS: Final = {
+    "patternProperties": {_KEY: {"type": "string", "pattern": LABEL_VALUE}},
+    "additionalProperties": False,
+}
+_ANNOTATIONS: Final = {"patternProperties": {_KEY: {"type": "string"}}, "additionalProperties": False}
+
+LIMITS: Final[Mapping[str, Mapping[str, Any]]] = {
+    "apimachinery.pkg.apis.meta.v1.LabelSelector.matchLabels": _LABELS,
+    "apimachinery.pkg.apis.meta.v1.ObjectMeta.annotations": _ANNOTATIONS,
+    "apimachinery.pkg.apis.meta.v1.ObjectMeta.labels": _LABELS,
+    "apps.v1.RollingUpdateDaemonSet.maxSurge": _SURGE,
+    "apps.v1.RollingUpdateDaemonSet.maxUnavailable": _COUNT_OR_PERCENT,
+    "apps.v1.RollingUpdateDeployment.maxSurge": _SURGE,
+    "apps.v1.RollingUpdateDeployment.maxUnavailable": _COUNT_OR_PERCENT,
+    "apps.v1.RollingUpdateStatefulSetStrategy.maxUnavailable": _COUNT_OR_PERCENT,
+    "autoscaling.v2.HPAScalingPolicy.periodSeconds": {"minimum": 1, "maximum": 1800},
+    "autoscaling.v2.HPAScalingPolicy.value": {"minimum": 1},
+    "autoscaling.v2.HPAScalingRules.stabilizationWindowSeconds": {"minimum": 0, "maximum": 3600},
+    "autoscaling.v2.HorizontalPodAutoscalerSpec.maxReplicas": {"minimum": 1},
+    "core.v1.ConfigMapVolumeSource.defaultMode": _MODE,
+    "core.v1.Container.name": {"pattern": DNS_LABEL},
+    "core.v1.ContainerPort.containerPort": _PORT,
+    "core.v1.ContainerPort.hostPort": _PORT_OR_NONE,
+    "core.v1.ContainerPort.name": {"pattern": "^([a-z0-9]+(-[a-z0-9]+)*)?$", "maxLength": 15},
+    "core.v1.EnvVar.name": {"pattern": "^[ -<>-~]+$"},
+    "core.v1.HTTPGetAction.port": _PORT_OR_NAME,
+    "core.v1.NodeSelector.nodeSelectorTerms": {"minItems": 1},
+    "core.v1.PodAffinityTerm.topologyKey": {"minLength": 1},
+    "core.v1.PodSpec.containers": {"minItems": 1},
+    "core.v1.PodSpec.nodeSelector": _LABELS,
+    "core.v1.PreferredSchedulingTerm.weight": _WEIGHT,
+    "core.v1.Probe.failureThreshold": _NOT_NEGATIVE,
+    "core.v1.Probe.initialDelaySeconds": _NOT_NEGATIVE,
+    "core.v1.Probe.periodSeconds": _NOT_NEGATIVE,
+    "core.v1.Probe.successThreshold": _NOT_NEGATIVE,
+    "core.v1.Probe.timeoutSeconds": _NOT_NEGATIVE,
+    "core.v1.ProjectedVolumeSource.defaultMode": _MODE,
+    "core.v1.ResourceRequirements.limits": _AMOUNTS,
+    "core.v1.ResourceRequirements.requests": _AMOUNTS,
+    "core.v1.SecretVolumeSource.defaultMode": _MODE,
+    "core.v1.ServicePort.name": {"pattern": f"^$|{DNS_LABEL}"},
+    "core.v1.ServicePort.nodePort": _PORT_OR_NONE,
+    "core.v1.ServicePort.port": _PORT,
+    "core.v1.ServicePort.targetPort": _PORT_OR_NAME,
+    "core.v1.TCPSocketAction.port": _PORT_OR_NAME,
+    "core.v1.Volume.name": {"pattern": DNS_LABEL},
+    "core.v1.WeightedPodAffinityTerm.weight": _WEIGHT,
+    "networking.v1.NetworkPolicyPort.port": _PORT_OR_NAME,
+    "policy.v1.PodDisruptionBudgetSpec.maxUnavailable": _COUNT_OR_PERCENT,
+    "policy.v1.PodDisruptionBudgetSpec.minAvailable": _COUNT_OR_PERCENT,
+}
+"""More of the schema of a field; all of it where a type is given. `"80"` is no port, and `"1"` no count."""
+
+
+def _by_definition(
+    fields: Iterable[tuple[str, Mapping[str, Any]]],
+) -> dict[str, dict[str, Mapping[str, Any]]]:
+    found: dict[str, dict[str, Mapping[str, Any]]] = {}
+    for place, schema in fields:
+        definition, _, field = place.rpartition(".")
+        found.setdefault(definition, {})[field] = schema
+    return found
+
+
+_FIELDS: Final = _by_definition(
+    [
+        *((place, {"enum": words.split()}) for words, places in WORDS.items() for place in places),
+        *LIMITS.items(),
+    ]
+)
+
+
+def validated(name: str, schema: dict[str, Any]) -> dict[str, Any]:
+    """The schema of the definition `name` with what Kubernetes validates beside it."""
+    short = name.removeprefix(_PREFIX).removeprefix("io.k8s.")
+    properties = dict(schema.get("properties", {}))
+    for field, more in _FIELDS.get(short, {}).items():
+        if field in properties:
+            needed = field in schema.get("required", ())
+            properties[field] = _narrowed(properties[field], more, needed=needed)
+    result = {**schema, "properties": properties} if properties else schema
+    if group := GROUPS.get(short):
+        each = [{"required": [field]} for field in sorted(group.fields & properties.keys())]
+        result["oneOf"] = each if group.needed else [*each, {"not": {"anyOf": each}}]
+    if (beside := ONE_SOURCE.get(short)) is not None:
+        result["maxProperties"] = len(beside) + 1
+    return result
+
+
+def _narrowed(field: dict[str, Any], more: Mapping[str, Any], *, needed: bool) -> dict[str, Any]:
+    if "type" in more:
+        return dict(more)
+    if "enum" not in more:
+        return {**field, **more}
+    if "items" in field:
+        return {**field, "items": {**field["items"], **more}}
+    return {**field, "enum": more["enum"] if needed else [*more["enum"], ""]}

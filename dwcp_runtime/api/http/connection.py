@@ -1,0 +1,202 @@
+"""aiohttp's connection with the bounds that it leaves to a proxy in front: how long a request may take to say
+what it wants, how long its head may be, and how many connections there may be.
+
+aiohttp has no public hook between the first byte of a request and its handler. `Connection` therefore reads
+`_request_count`, `_request_in_progress` and `_task_handler`, and `pyproject.toml` allows only the minor
+version of aiohttp with which `connection_test.py` checks them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from http import HTTPStatus
+from itertools import chain
+from typing import Any, Final
+
+from aiohttp import StreamReader, web
+from aiohttp.abc import AbstractStreamWriter
+from aiohttp.http import RawRequestMessage
+from aiohttp.http_exceptions import LineTooLong
+
+from charts_py.contract.processes.commands import RUNTIME
+from dwcp_runtime.api.http import bodies, problem
+from dwcp_runtime.process.http_error import HttpError, bad_request
+
+KEEP_SECONDS: Final = 620
+"""How long an idle connection is kept: longer than balancers keep theirs (Google's 600 s, the mesh's 300 s),
+so that none of them sends a request into a connection that is being closed."""
+
+HEAD_SECONDS: Final = 10.0
+"""How long the head of a request may take to arrive, from the connection or the request's first byte on."""
+
+MOST_HEAD_BYTES: Final = 32 << 10
+"""Of a request's first line and its headers."""
+
+CUT_SECONDS: Final = 0.1
+"""How long a request may take to end that is cut."""
+
+BODY_SECONDS: Final = 2.0
+"""How long the rest of a body may come that is answered already. Closed at once, the client could lose the
+answer (RFC 9112, 9.6)."""
+
+MOST_CONNECTIONS: Final = 10_000
+"""Of one process: what one sidecar may open. For one beyond, the oldest goes whose client showed no token."""
+
+_TOO_LONG: Final = HttpError(
+    HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
+    "the request headers are too large",
+    f"at most {MOST_HEAD_BYTES} bytes",
+)
+_NO_HTTP: Final = bad_request("this is not a valid HTTP request", "HTTP/1.1")
+
+
+class Connection(web.RequestHandler):
+    def __init__(self, server: Server, **options: Any) -> None:
+        super().__init__(server, **options)
+        self._strangers = server.strangers
+        self._body: StreamReader | None = None
+        """Of the newest request that was begun."""
+        self._begun = 0
+        self._head_bytes = 0
+        self._is_long = False
+        self._deadline: asyncio.TimerHandle | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        self._wait_for_head()
+
+    def connection_lost(self, exc: BaseException | None) -> None:
+        self.let_in()
+        self._stop_waiting()
+        super().connection_lost(exc)
+
+    def let_in(self) -> None:
+        """Its client has shown a token that is known here."""
+        self._strangers.pop(self, None)
+
+    def begin(self, body: StreamReader) -> None:
+        """A request is here, and its body comes."""
+        self._begun += 1
+        self._body, self._head_bytes = body, 0
+        self._stop_waiting()
+
+    def data_received(self, data: bytes) -> None:
+        is_body = self._body is not None and not self._body.is_eof()
+        super().data_received(data)
+        # Most requests come in one piece, and need no deadline.
+        if is_body or self._request_count > self._begun or not data:
+            return
+        if self._deadline is None and not self._request_in_progress:
+            self._wait_for_head()
+        self._head_bytes += len(data)
+        if self._head_bytes > MOST_HEAD_BYTES:
+            self._is_long = True
+            # No head may have this byte: the parser ends the request.
+            super().data_received(b"\0")
+
+    def close(self) -> None:
+        """From here on aiohttp reads nothing more: a body that comes is awaited before."""
+        if self._request_in_progress and self._body is not None:
+            self._body.on_eof(super().close)
+        else:
+            super().close()
+
+    async def shutdown(self, timeout: float | None = None) -> None:
+        """Let the request end that was begun. aiohttp alone would take the time twice."""
+        if self._task_handler is not None:
+            await asyncio.wait([self._task_handler], timeout=timeout)
+        await super().shutdown(CUT_SECONDS)
+
+    def handle_error(
+        self,
+        request: web.BaseRequest,
+        status: int = 500,
+        exc: BaseException | None = None,
+        message: str | None = None,
+    ) -> web.StreamResponse:
+        """Called for what is no HTTP."""
+        is_long = isinstance(exc, LineTooLong) or self._is_long
+        return _final_response(_TOO_LONG if is_long else _NO_HTTP)
+
+    def _wait_for_head(self) -> None:
+        self._deadline = asyncio.get_running_loop().call_later(HEAD_SECONDS, self.force_close)
+
+    def _stop_waiting(self) -> None:
+        if self._deadline is not None:
+            self._deadline.cancel()
+            self._deadline = None
+
+
+class Server(web.Server):
+    """Its connections. `answer` gets each request."""
+
+    def __init__(self, answer: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]) -> None:
+        super().__init__(self._check_head, request_factory=self._begun)
+        self._answer = answer
+        self._event_loop = asyncio.get_running_loop()
+        self.strangers: dict[Connection, None] = {}
+        """Those whose clients have shown no token yet, the oldest first."""
+
+    def __call__(self) -> Connection:
+        made = Connection(
+            self,
+            loop=self._event_loop,
+            access_log=None,
+            keepalive_timeout=KEEP_SECONDS,
+            lingering_time=BODY_SECONDS,
+            max_line_size=MOST_HEAD_BYTES,
+            max_field_size=MOST_HEAD_BYTES,
+            max_headers=MOST_HEAD_BYTES,
+            # What is encoded is stored as it is.
+            auto_decompress=False,
+        )
+        if len(self.connections) >= MOST_CONNECTIONS and self.strangers:
+            oldest = next(iter(self.strangers))
+            oldest.let_in()
+            if oldest.transport is not None:
+                oldest.transport.abort()
+        self.strangers[made] = None
+        return made
+
+    async def _check_head(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Enforce the size limit on a head that arrived in one piece, and decode Latin-1 header values."""
+        fields = b"".join(chain.from_iterable(request.raw_headers))
+        if len(request.raw_path) + len(fields) + len(b": \r\n") * len(request.raw_headers) > MOST_HEAD_BYTES:
+            return _final_response(_TOO_LONG)
+        if not fields.isascii():
+            request = request.clone(
+                headers=[(name.decode("latin-1"), _header_text(value)) for name, value in request.raw_headers]
+            )
+        return await self._answer(request)
+
+    def _begun(
+        self,
+        message: RawRequestMessage,
+        body: StreamReader,
+        connection: web.RequestHandler,
+        writer: AbstractStreamWriter,
+        task: asyncio.Task[None],
+    ) -> web.BaseRequest:
+        assert isinstance(connection, Connection)
+        connection.begin(body)
+        most = bodies.MOST_BYTES
+        return web.BaseRequest(
+            message, body, connection, writer, task, self._event_loop, client_max_size=most
+        )
+
+
+def _header_text(value: bytes) -> str:
+    """Decode UTF-8, or otherwise Latin-1 (RFC 9110, 5.5). aiohttp would leave unencodable surrogates."""
+    try:
+        return value.decode()
+    except UnicodeDecodeError:
+        return value.decode("latin-1")
+
+
+def _final_response(error: HttpError) -> web.Response:
+    """Refuse a request and close its connection."""
+    response = problem.answer(error)
+    response.headers["Server"] = RUNTIME
+    response.force_close()
+    return response

@@ -1,0 +1,182 @@
+"""`dwcp-runtime api`: the regional API server, and the command that makes tokens for it."""
+
+from __future__ import annotations
+
+import argparse
+import errno
+import os
+import socket
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from charts_py.contract import names
+from charts_py.contract.access import ports
+from charts_py.contract.processes import commands
+from charts_py.contract.processes.commands import RUNTIME
+from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.user_error import UserError
+from charts_py.contract.settings.workloads import SignOn
+from dwcp_runtime.cli.roles import api_token, role_process
+from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
+from dwcp_runtime.cli.roles.runtime_exit_codes import NoPortError
+from dwcp_runtime.cli.shared.program import add_options
+from dwcp_runtime.process.options import Address, parse_address, peer_address, plain_host
+
+if TYPE_CHECKING:
+    from dwcp_runtime.api.region.status_collector import Places
+
+MOST_PROCESSES: Final = 256
+
+_ME: Final = f"{RUNTIME} api"
+
+
+def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
+    parser = role_process.add_command(
+        roles,
+        "api",
+        "run the regional API server, which reports the region's status and replicates its disk images to "
+        "other regions",
+        _run,
+        example=f"{_ME} --consensus 127.0.9.1:9090 --agents 127.0.0.1:9101 --store 127.0.0.1:9101 "
+        "--tokens lab/tokens",
+        exit_codes=exit_codes.API,
+    )
+    # In a pod of the Deployment none of these is needed.
+    add_options(
+        parser,
+        {
+            "--listen HOST:PORT": "address to serve the API on (default: %(default)s)",
+            "--metrics HOST:PORT": "address to serve Prometheus metrics on (default: %(default)s)",
+            "--consensus HOST:PORT": f"HTTP address of a consensus member (default: the Service "
+            f"{names.CONSENSUS_CLIENT})",
+            "--store HOST:PORT": (
+                f"admin address of the replica store, or `{commands.NO_AGENTS}` if the region has no "
+                f"replica store (default: the Service {names.DWCP_STORE}; with --agents, no replica store)"
+            ),
+            "--store-token FILE": "file with the token for the replica store, if it requires one (default: "
+            "%(default)s)",
+            "--tls DIR": (
+                "directory with the client certificate for the consensus API. If the directory does not "
+                "exist, the server uses plain HTTP (default: %(default)s)"
+            ),
+            "--tokens DIR": (
+                f"directory with one file per API token, in the format of the Secret {names.API_TOKENS} "
+                "(default: %(default)s)"
+            ),
+        },
+    )
+    parser.set_defaults(
+        listen=f"{plain_host()}:{ports.API_HTTP.number}",
+        metrics=f"{plain_host()}:{ports.API_METRICS.number}",
+        store_token=f"{commands.AGENT_TOKEN_MOUNT}/{names.DWCP_TOKEN_KEY}",
+        tls=commands.TLS_MOUNT,
+        tokens=commands.TOKENS_MOUNT,
+    )
+    parser.add_argument(
+        "--agents",
+        metavar="HOST:PORT",
+        action="append",
+        help=f"admin address of the node agents, or `{commands.NO_AGENTS}` if there are no agents. Each IP "
+        "address that the name resolves to is one agent. Repeatable (default: the Service "
+        f"{names.DWCP})",
+    )
+    parser.add_argument(
+        "--processes",
+        metavar="N",
+        type=_count,
+        help=f"number of worker processes; each uses one core (default: ${commands.CORES_VARIABLE}, or 1)",
+    )
+    role_process.add_log_argument(parser)
+    verbs = parser.add_subparsers(dest="verb", metavar="COMMAND", title="commands (omit to run the server)")
+    api_token.add(verbs)
+
+
+def _count(text: str) -> int:
+    if not text.isascii() or not text.isdigit() or not 1 <= int(text[:6]) <= MOST_PROCESSES:
+        raise argparse.ArgumentTypeError(
+            f"invalid value {text!r}: expected a number from 1 to {MOST_PROCESSES}"
+        )
+    return int(text)
+
+
+def _run(arguments: argparse.Namespace) -> int:
+    from dwcp_runtime.api import server
+    from dwcp_runtime.api.serving.processes import Ending
+    from dwcp_runtime.process import logs
+
+    logs.configure(as_json={"json": True, "plain": False}.get(arguments.log))
+    api_token.check_folder(Path(arguments.tokens))
+    options = server.ServerOptions(
+        region=os.environ.get(commands.REGION_VARIABLE, "local"),
+        environment=os.environ.get(commands.ENVIRONMENT_VARIABLE, "local"),
+        places=_places(arguments),
+        store_token=Path(arguments.store_token),
+        tls=Path(arguments.tls),
+        tokens=Path(arguments.tokens),
+        sign_on=_sign_on(os.environ.get(commands.SIGN_ON_VARIABLE)),
+        processes=arguments.processes or processes(),
+    )
+    http = _listening(arguments.listen, options.processes)
+    (scraped,) = _listening(arguments.metrics, 1)
+    outcome = server.run(options, http=http, scraped=scraped)
+    return {
+        Ending.STOPPED: exit_codes.OK,
+        Ending.CUT: exit_codes.LATE,
+        Ending.DROPPED: exit_codes.DROPPED,
+        Ending.BROKEN: exit_codes.FAULT,
+    }[outcome]
+
+
+def _sign_on(text: str | None) -> SignOn | None:
+    from dwcp_runtime.api.http import bodies
+
+    try:
+        return bodies.from_json(text.encode(), SignOn) if text else None
+    except ValueError as error:
+        example = '{"proxy": "sign-on", "readers": ["staff"]}'
+        raise UserError(
+            f"invalid {commands.SIGN_ON_VARIABLE}: {error}; expected the fleet file's `api.signOn` as "
+            f"JSON, for example {example}"
+        ) from None
+
+
+def _listening(text: str, count: int) -> list[socket.socket]:
+    from dwcp_runtime.api.http.client_response import why
+    from dwcp_runtime.api.serving.processes import listening
+
+    address = parse_address(text)
+    try:
+        return listening(address.host, address.port, count)
+    except OSError as error:
+        taken = error.errno in (errno.EADDRINUSE, errno.EACCES)
+        advice = "use another port" if taken else "use an address of this host"
+        # Python adds the address, which is there already.
+        words = why(error).partition(" (while")[0]
+        raise NoPortError(f"cannot listen on {text}: {words}; {advice}") from error
+
+
+def processes() -> int:
+    """As many as the container asks for cores: the autoscaler compares what it uses with that."""
+    from dwcp_runtime.process import processors
+
+    text = os.environ.get(commands.CORES_VARIABLE, "1")
+    if not text.isascii() or not text.isdigit():
+        raise UserError(f"invalid value {text!r} for {commands.CORES_VARIABLE}: expected a number of cores")
+    return max(1, min(int(text), processors.available(), MOST_PROCESSES))
+
+
+def _places(arguments: argparse.Namespace) -> Places:
+    from dwcp_runtime.api.region.status_collector import Places
+
+    default = Places()
+    given = arguments.agents or [word for word in (os.environ.get(commands.AGENTS_VARIABLE),) if word]
+    agents = (
+        tuple(peer_address(each) for each in given if each != commands.NO_AGENTS) if given else default.agents
+    )
+    if arguments.store is not None:
+        store = None if arguments.store == commands.NO_AGENTS else peer_address(arguments.store)
+    else:
+        store = None if given else Address(host=names.DWCP_STORE, port=ports.DWCP_ADMIN.number)
+    if arguments.consensus is None:
+        return Places(agents=agents, store=store)
+    return Places(consensus=peer_address(arguments.consensus), members=None, agents=agents, store=store)

@@ -1,0 +1,106 @@
+"""`dwcp-runtime api token`: makes a token of the API, and the line by which the API knows it."""
+
+from __future__ import annotations
+
+import argparse
+import json
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract import names
+from charts_py.contract.processes.commands import RUNTIME
+from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
+from dwcp_runtime.cli.shared import console
+
+_ME: Final = f"{RUNTIME} api token"
+_ROLES: Final = ("reader", "admin")
+_MOST_DAYS: Final = 3650
+
+
+def add(verbs: argparse._SubParsersAction[CommandParser]) -> None:
+    parser = verbs.add_parser(
+        "token",
+        help="create an API token and the Secret entry that activates it",
+        description="Create an API token and the Secret entry that activates it. The token is shown once "
+        "and is not stored: the entry contains only its hash.",
+        example=f"{_ME} ann --days 90\n{_ME} ci --role admin --into lab/tokens",
+        exit_codes=exit_codes.API_TOKEN,
+        allow_abbrev=False,
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the token's owner, for example ci")
+    parser.add_argument(
+        "--role",
+        choices=_ROLES,
+        default=_ROLES[0],
+        help="the token's role: reader has read-only access, and admin can also make changes "
+        "(default: reader)",
+    )
+    parser.add_argument(
+        "--days",
+        metavar="N",
+        type=_days,
+        help="let the token expire at the end of the day N days from today, in UTC (default: never)",
+    )
+    parser.add_argument(
+        "--into",
+        metavar="DIR",
+        help="write the entry to this directory, for a server that runs with --tokens",
+    )
+    parser.add_argument("--json", action="store_true", help="print the result as a JSON object")
+    parser.set_defaults(run=_run, speaker=f"{_ME}: ")
+
+
+def _days(text: str) -> int:
+    if not text.isascii() or not text.isdigit() or not 1 <= int(text[:6]) <= _MOST_DAYS:
+        raise argparse.ArgumentTypeError(f"invalid value {text!r}: expected a number from 1 to {_MOST_DAYS}")
+    return int(text)
+
+
+def _run(arguments: argparse.Namespace) -> int:
+    from dwcp_runtime.api.auth.tokens import Role, make
+
+    until = None
+    if arguments.days is not None:
+        until = datetime.now(UTC).date() + timedelta(days=arguments.days)
+    made = make(arguments.name, Role(arguments.role), until)
+    if arguments.into is not None:
+        _write(Path(arguments.into), arguments.name, made.line)
+    if arguments.json:
+        report = {"name": arguments.name, "token": made.token, "line": made.line}
+        console.out(json.dumps({**report, "until": None if until is None else until.isoformat()}))
+        return exit_codes.MADE
+    end = (
+        "it never expires (use --days N to set an expiry date)"
+        if until is None
+        else f"it is valid through {until}"
+    )
+    console.out(f"This token is shown only once; {end}:\n  {made.token}")
+    if arguments.into is None:
+        console.out(
+            f"Add this entry under stringData in the Secret {names.API_TOKENS}:\n  {arguments.name}: "
+            f"{made.line}"
+        )
+    return exit_codes.MADE
+
+
+def check_folder(folder: Path) -> None:
+    """Raise UserError for a file: one token's is easily given in place of the folder of all."""
+    if folder.is_file():
+        raise UserError(f"{folder} is a file; expected a directory with one file per token")
+
+
+def _write(folder: Path, name: str, line: str) -> None:
+    check_folder(folder)
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        with (folder / name).open("x") as file:
+            file.write(f"{line}\n")
+    except FileExistsError:
+        raise UserError(
+            f"{folder / name} already exists; delete it to revoke that token, or choose another name"
+        ) from None
+    except OSError as error:
+        raise UserError(f"{folder}: {(error.strerror or str(error)).lower()}") from None

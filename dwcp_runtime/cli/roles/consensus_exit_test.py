@@ -1,0 +1,52 @@
+"""How `dwcp-runtime consensus` ends where it can't go on: by its exit code and its last line."""
+
+import socket
+
+import pytest
+
+from dwcp_runtime.cli import runtime
+from dwcp_runtime.cli.roles import consensus_options, runtime_exit_codes
+from dwcp_runtime.consensus.conftest import TOOLS
+from tests.fakes.local_member import options_of
+
+
+@pytest.fixture
+def tools(tmp_path):
+    """An etcd that knows its version and ends at once."""
+    folder = tmp_path / "tools"
+    folder.mkdir()
+    (folder / "etcdutl").symlink_to(TOOLS / "etcdutl")
+    (folder / "etcd").write_text(
+        f'#!/bin/sh\n[ "$1" = --version ] && exec "{TOOLS}/etcd" --version; exit 1\n'
+    )
+    (folder / "etcd").chmod(0o755)
+    return folder
+
+
+@pytest.fixture
+def ended(monkeypatch, capsys):
+    """Runs `dwcp-runtime consensus` with these options to its end: its exit code and its last line."""
+
+    def ended(options):
+        monkeypatch.setattr(consensus_options, "read_options", lambda arguments: options)
+        code = runtime.run(["consensus"])
+        return code, capsys.readouterr().err.splitlines()[-1]
+
+    return ended
+
+
+def test_an_agent_that_a_file_ends_says_which_and_not_that_a_port_is_in_use(tools, tmp_path, ended):
+    options = options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant")
+    # A folder can't be removed as a file, nor can a file on a disk that became read-only.
+    (options.data / "etcd.pid").mkdir(parents=True)
+    code, said = ended(options)
+    assert code == runtime_exit_codes.BAD_INPUT
+    assert f"cannot use {options.data}/etcd.pid: is a directory; fix the problem" in said
+
+
+def test_an_agent_whose_port_is_in_use_says_so(tools, tmp_path, ended):
+    options = options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant")
+    with socket.create_server((options.me.host, options.me.http_port)):
+        code, said = ended(options)
+    assert code == runtime_exit_codes.NO_PORT
+    assert "address already in use" in said

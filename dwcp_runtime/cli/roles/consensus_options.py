@@ -1,0 +1,131 @@
+"""The options of `dwcp-runtime consensus`, read from its words and, in a pod, from its environment."""
+
+from __future__ import annotations
+
+import argparse
+import os
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from charts_py.contract import names
+from charts_py.contract.access.certificates import Holder
+from charts_py.contract.processes import commands
+from charts_py.contract.program.user_error import UserError
+from charts_py.contract.schema import quantity
+from dwcp_runtime.cli.roles import role_process
+from dwcp_runtime.cli.shared.program import add_options
+
+if TYPE_CHECKING:
+    from dwcp_runtime.consensus.decisions.key_permissions import Right
+    from dwcp_runtime.consensus.member.options import MemberOptions
+
+
+LEAST_STORE_BYTES: Final = 16 << 20
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """The options of the agent. In a pod of the StatefulSet none is needed."""
+    add_options(
+        parser,
+        {
+            "--name NAME": (
+                f"name of this member, which must end in its ordinal (default: ${commands.POD_NAME_VARIABLE})"
+            ),
+            "--peers PATTERN": (
+                "addresses of all members, as NAME-{i}=HOST[:PEER[:CLIENT[:HTTP[:METRICS]]]]. {i} is the "
+                "member's ordinal, and {i+N}, {i*M} and {i*M+N} are computed from it (default: the pods of "
+                f"the headless Service in ${commands.POD_NAMESPACE_VARIABLE}, on ports 2380, 2379, 9090 "
+                "and 8081)"
+            ),
+            "--data DIR": "this member's data directory, which must not be shared (default: %(default)s)",
+            "--founding-grant --bootstrap-grant FILE": (
+                "outside Kubernetes: file that lets member 0 bootstrap the etcd cluster once, and that "
+                "fences old members after a recovery. All members must use the same file, and it must be "
+                "outside --data"
+            ),
+            "--plain-keys": (
+                "with TLS: also let clients without a certificate read and change keys and members over "
+                "plain HTTP"
+            ),
+            "--store-limit SIZE": (
+                "maximum size of the etcd database, for example 4Gi. A full database rejects writes "
+                f"(default: ${commands.KEY_STORE_VARIABLE}, or {commands.KEY_STORE_LIMIT})"
+            ),
+            "--tools DIR": "directory that contains etcd and etcdutl (default: search PATH)",
+            "--unsafe-no-fsync": "for tests only: etcd does not call fsync, so a host failure loses writes",
+        },
+    )
+    parser.set_defaults(data=commands.DATA_MOUNT)
+    parser.add_argument(
+        "--right",
+        "--acl",
+        metavar="NAME:read|write:PREFIX",
+        action="append",
+        default=[],
+        help="give the certificate for NAME read or write access to keys that start with PREFIX, and deny "
+        "access that no rule grants. Repeatable (default: every certificate from the CA has full "
+        "access)",
+    )
+    parser.add_argument(
+        "--allow-host",
+        metavar="NAME",
+        action="append",
+        default=[],
+        help="additional host name that plain HTTP requests may use for this member. Repeatable",
+    )
+    role_process.add_arguments(parser)
+
+
+def read_options(arguments: argparse.Namespace) -> MemberOptions:
+    """Raises UserError for options that can't be."""
+    from dwcp_runtime.consensus.member import options as agent_options
+    from dwcp_runtime.process.api_server import ApiServer
+
+    me, peers = agent_options.placed(name=arguments.name, peers=arguments.peers, environment=os.environ)
+    options = agent_options.MemberOptions(
+        me=me,
+        peers=peers,
+        data=Path(arguments.data),
+        tls=None if arguments.insecure else Path(arguments.tls),
+        holder=_holder(os.environ),
+        hosts=Path(commands.CONFIG_MOUNT, names.DWCP_CONFIG_FILE),
+        plain_keys=arguments.plain_keys or os.environ.get(commands.PLAIN_KEYS_VARIABLE) == "true",
+        rights=_rights(arguments.right, os.environ.get(commands.KEY_RIGHTS_VARIABLE)),
+        allowed_hosts=tuple(arguments.allow_host),
+        grant=Path(arguments.founding_grant) if arguments.founding_grant else None,
+        namespace=None if arguments.peers else os.environ.get(commands.POD_NAMESPACE_VARIABLE),
+        api_server=ApiServer.of_pod(os.environ),
+        store_bytes=_store_bytes(
+            arguments.store_limit or os.environ.get(commands.KEY_STORE_VARIABLE) or commands.KEY_STORE_LIMIT
+        ),
+        tools=Path(arguments.tools) if arguments.tools else None,
+        synced=not arguments.unsafe_no_fsync,
+    )
+    agent_options.check_insecure_member(options, forced=arguments.force_insecure)
+    if arguments.right and (options.tls is None or options.plain_keys):
+        raise UserError("--right requires client certificates; remove --insecure and --plain-keys")
+    return options
+
+
+def _store_bytes(text: str) -> int:
+    try:
+        found = quantity.parse(text).nano // 10**9
+    except ValueError:
+        found = 0
+    if found < LEAST_STORE_BYTES:
+        raise UserError(f"invalid value {text!r} for --store-limit: expected at least 16Mi, for example 4Gi")
+    return found
+
+
+def _holder(environment: Mapping[str, str]) -> Holder | None:
+    """None for a group that was started by hand."""
+    place = [environment.get(name) for name in (commands.ENVIRONMENT_VARIABLE, commands.REGION_VARIABLE)]
+    return Holder(place[0], place[1], "consensus") if place[0] and place[1] else None
+
+
+def _rights(words: Sequence[str], variable: str | None) -> tuple[Right, ...] | None:
+    from dwcp_runtime.consensus.decisions import key_permissions
+
+    texts = words or (None if variable is None else variable.split())
+    return None if texts is None else tuple(map(key_permissions.parse, texts))

@@ -1,0 +1,114 @@
+"""`dwcp-runtime consensus save` and `rehearse`: what backups run to have one snapshot of the group, and
+recovery drills to try it."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import json
+import os
+import signal
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract.processes import commands
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.cli.roles import role_process
+from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
+from dwcp_runtime.cli.roles.runtime_exit_codes import RefusedError
+from dwcp_runtime.cli.shared import console
+from dwcp_runtime.cli.shared.program import add_options, user_errors
+
+_ENDING: Final = (signal.SIGTERM, signal.SIGINT)
+
+
+def add_save_arguments(parser: argparse.ArgumentParser) -> None:
+    add_options(
+        parser,
+        {
+            "--peers PATTERN": (
+                "addresses of the members, in the same format as for the agent (default: the pods of the "
+                f"headless Service in ${commands.POD_NAMESPACE_VARIABLE})"
+            ),
+            "--to DIR": (
+                "directory for the snapshot, which must not be used for anything else (default: %(default)s)"
+            ),
+            "--tools DIR": "directory that contains etcd and etcdutl (default: search PATH)",
+            "--insecure": "connect to the members without TLS",
+            "--stay": (
+                "wait for SIGTERM instead of saving a snapshot. This keeps the container running, so that "
+                "Velero's backup hook can run this command in it"
+            ),
+        },
+    )
+    parser.set_defaults(to=commands.DATA_MOUNT)
+    role_process.add_tls_argument(parser)
+
+
+def save(arguments: argparse.Namespace) -> int:
+    if arguments.stay:
+        signal.pthread_sigmask(signal.SIG_BLOCK, _ENDING)
+        signal.sigwait(_ENDING)
+        return exit_codes.DONE
+    from dwcp_runtime.consensus.decisions import peer_map
+    from dwcp_runtime.consensus.etcd.client import no_tls
+    from dwcp_runtime.consensus.etcd.tools import find_tools
+    from dwcp_runtime.consensus.member import private_files, snapshots
+    from dwcp_runtime.process import tls_context
+
+    namespace = os.environ.get(commands.POD_NAMESPACE_VARIABLE)
+    if not arguments.peers and not namespace:
+        raise UserError(
+            "the members' addresses are unknown; pass --peers PATTERN or set "
+            f"{commands.POD_NAMESPACE_VARIABLE}"
+        )
+    folder = Path(arguments.to)
+    if not folder.is_dir():
+        raise UserError(f"--to {folder} is not a directory; create it or choose another one")
+    peers = peer_map.parse(arguments.peers) if arguments.peers else peer_map.in_namespace(namespace or "")
+    etcdutl = find_tools(Path(arguments.tools) if arguments.tools else None).etcdutl
+    private_files.make_only_private()
+    client = None if arguments.insecure else tls_context.load(Path(arguments.tls)).client
+    contexts = no_tls if client is None else lambda: client
+    with user_errors(snapshots.SnapshotError, into=RefusedError):
+        taken = asyncio.run(
+            snapshots.save(peers, folder, tls=client is not None, etcdutl=etcdutl, contexts=contexts)
+        )
+    message = f"{taken.name}: {taken.size_bytes} bytes, revision {taken.revision}, sha256 {taken.sha256}"
+    console.out(json.dumps(vars(taken), indent=2) if arguments.json else message)
+    return exit_codes.DONE
+
+
+def add_rehearse_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--from",
+        dest="folder",
+        metavar="DIR",
+        default=commands.DATA_MOUNT,
+        help="directory that `save` wrote. It needs free space for a second copy of the snapshot (default: "
+        "%(default)s)",
+    )
+    parser.add_argument(
+        "--tools", metavar="DIR", help="directory that contains etcd and etcdutl (default: search PATH)"
+    )
+
+
+def rehearse(arguments: argparse.Namespace) -> int:
+    from dwcp_runtime.consensus.etcd.tools import find_tools
+    from dwcp_runtime.consensus.member import private_files
+    from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
+    from dwcp_runtime.consensus.recovery.rehearse import rehearse as attempt
+
+    folder = Path(arguments.folder)
+    if not folder.is_dir():
+        raise UserError(f"--from {folder} is not a directory; pass the directory that `consensus save` wrote")
+    private_files.make_only_private()
+    tools = find_tools(Path(arguments.tools) if arguments.tools else None)
+    with user_errors(RecoveryError, into=RefusedError):
+        found = asyncio.run(attempt(folder, tools))
+    message = (
+        f"{found.snapshot}: restored a single-member etcd cluster at revision {found.revision} with "
+        f"{found.keys} keys"
+    )
+    console.out(json.dumps(vars(found), indent=2) if arguments.json else message)
+    return exit_codes.DONE

@@ -1,0 +1,202 @@
+"""`dwcp-runtime operator`: certificates, members, volumes and the status of a region; and its commands."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import json
+import os
+import signal
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Any, Final
+
+from charts_py.contract.access import ports
+from charts_py.contract.processes import commands
+from charts_py.contract.processes.commands import RUNTIME
+from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.cli.roles import role_process, send_vm
+from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
+from dwcp_runtime.cli.roles.runtime_exit_codes import NoPortError
+from dwcp_runtime.cli.shared import console
+from dwcp_runtime.cli.shared.program import add_options
+from dwcp_runtime.process.api_server import ACCOUNT, ApiServer
+from dwcp_runtime.process.options import plain_host
+
+_ME: Final = f"{RUNTIME} operator"
+
+
+def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
+    parser = role_process.add_command(
+        roles,
+        "operator",
+        "run the operator, which manages a region's certificates, etcd members, volumes and status",
+        _run,
+        example=f"{_ME} --server https://127.0.0.1:6443 --account account \\\n"
+        "  --environment example --region local --name operator-0 --listen 127.0.0.1",
+        exit_codes=exit_codes.OPERATOR,
+    )
+    # In a pod of the Deployment none of these is needed.
+    _add_server_arguments(parser)
+    add_options(
+        parser,
+        {
+            "--environment NAME": f"environment that the region belongs to (default: "
+            f"${commands.ENVIRONMENT_VARIABLE})",
+            "--region NAME": f"name of this cluster's NovaCronRegion (default: ${commands.REGION_VARIABLE})",
+        },
+    )
+    _add_replica_arguments(parser)
+    verbs = parser.add_subparsers(dest="verb", metavar="COMMAND", title="commands (omit to run the operator)")
+    drill = role_process.add_command(
+        verbs,
+        "drill",
+        "run a restore test: restore the latest backup next to the live workloads, verify it and delete it",
+        _drill,
+        example=f"{_ME} drill --server https://127.0.0.1:6443 --account account",
+        exit_codes=exit_codes.DRILL,
+        aliases=["test-restore"],
+    )
+    _add_server_arguments(drill)
+    role_process.add_log_argument(drill)
+    deliver = role_process.add_command(
+        verbs,
+        "deliver",
+        "deploy the regions of each NovaCronCluster that is not managed through Git to their clusters",
+        _deliver,
+        example=f"{_ME} deliver --server https://127.0.0.1:6443 --account account --name delivery-0",
+        exit_codes=exit_codes.OPERATOR,
+    )
+    _add_server_arguments(deliver)
+    _add_replica_arguments(deliver)
+    send_vm.add(verbs)
+
+
+def _add_server_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--server",
+        metavar="URL",
+        help="URL of the Kubernetes API server (default: the in-cluster API server)",
+    )
+    parser.add_argument(
+        "--account",
+        metavar="DIR",
+        default=str(ACCOUNT),
+        help="directory with the token and ca.crt for the Kubernetes API server (default: %(default)s)",
+    )
+
+
+def _add_replica_arguments(parser: argparse.ArgumentParser) -> None:
+    add_options(
+        parser,
+        {
+            "--name NAME": f"unique name of this replica (default: ${commands.POD_NAME_VARIABLE})",
+            "--listen HOST": (
+                f"address to serve health checks and metrics on, or {commands.ANY_HOST} for all addresses "
+                "(default: %(default)s)"
+            ),
+        },
+    )
+    parser.set_defaults(listen=plain_host())
+    for name, port in (("health", ports.OPERATOR_HEALTH), ("metrics", ports.OPERATOR_METRICS)):
+        parser.add_argument(
+            f"--{name}-port",
+            metavar="PORT",
+            type=_port,
+            default=port.number,
+            help=f"port of the {name} endpoint (default: %(default)s)",
+        )
+    role_process.add_log_argument(parser)
+
+
+def _port(text: str) -> int:
+    if not text.isdecimal() or int(text) > 65535:
+        raise argparse.ArgumentTypeError(
+            f"invalid value {text!r}: expected a port from 1 to 65535, or 0 for any free port"
+        )
+    return int(text)
+
+
+def _run(arguments: argparse.Namespace) -> int:
+    given = _replica(arguments)
+    environment = _named(arguments.environment, "--environment", commands.ENVIRONMENT_VARIABLE)
+    region = _named(arguments.region, "--region", commands.REGION_VARIABLE)
+    from dwcp_runtime.operator.run import Operator, OperatorOptions
+
+    drills = bool(os.environ.get(commands.DRILL_VARIABLE))
+    options = OperatorOptions(environment=environment, region=region, drills=drills, **given)
+    return _serve(lambda: Operator(options).run(), arguments)
+
+
+def _deliver(arguments: argparse.Namespace) -> int:
+    given = _replica(arguments)
+    from dwcp_runtime.operator.delivery.run import Delivery
+    from dwcp_runtime.operator.manager import ManagerOptions
+
+    return _serve(lambda: Delivery(ManagerOptions(**given)).run(), arguments)
+
+
+def _serve(run: Callable[[], Awaitable[None]], arguments: argparse.Namespace) -> int:
+    async def serve() -> int:
+        try:
+            await run()
+        except OSError as error:
+            raise NoPortError(str(error)) from error
+        return exit_codes.OK
+
+    return role_process.run(serve, log=arguments.log, logger="operator")
+
+
+def _drill(arguments: argparse.Namespace) -> int:
+    server = _server(arguments)
+    from dwcp_runtime.operator import backup_drill
+    from dwcp_runtime.operator.kube.client import Kube, KubeError
+
+    async def hold() -> int:
+        task = asyncio.current_task()
+        assert task is not None
+        for number in (signal.SIGTERM, signal.SIGINT):
+            # What the drill has restored is taken away first.
+            asyncio.get_running_loop().add_signal_handler(number, task.cancel)
+        kube = Kube(server)
+        try:
+            result = await backup_drill.run(kube)
+        except KubeError as error:
+            return console.fail(f"{arguments.speaker}{error}", exit_codes.DRILL_FAILED)
+        except asyncio.CancelledError:
+            return console.fail(f"{arguments.speaker}interrupted by a signal", exit_codes.DRILL_FAILED)
+        finally:
+            await kube.close()
+        console.out(json.dumps(result.data()))
+        return exit_codes.DRILL_PASSED if result.passed else exit_codes.DRILL_FAILED
+
+    return role_process.run(hold, log=arguments.log, logger="drill")
+
+
+def _server(arguments: argparse.Namespace) -> ApiServer:
+    server = ApiServer(url=arguments.server) if arguments.server else ApiServer.of_pod(os.environ)
+    if server is None:
+        raise UserError(
+            "not running in a pod, so the Kubernetes API server is unknown; pass --server URL and "
+            "--account DIR"
+        )
+    return ApiServer(url=server.url.rstrip("/"), account=Path(arguments.account))
+
+
+def _replica(arguments: argparse.Namespace) -> dict[str, Any]:
+    """The fields of `ManagerOptions`. Raises UserError for what is missing."""
+    return {
+        "server": _server(arguments),
+        "pod": _named(arguments.name, "--name", commands.POD_NAME_VARIABLE),
+        "host": None if arguments.listen == commands.ANY_HOST else arguments.listen,
+        "health_port": arguments.health_port,
+        "metrics_port": arguments.metrics_port,
+    }
+
+
+def _named(argument: str | None, option: str, variable: str) -> str:
+    found = argument or os.environ.get(variable)
+    if not found:
+        raise UserError(f"{option} is required; pass it or set {variable}")
+    return found

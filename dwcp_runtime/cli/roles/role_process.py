@@ -1,0 +1,91 @@
+"""What the roles of `dwcp-runtime` have in common: some options, and how their process runs and ends."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Callable, Coroutine, Sequence
+from typing import Any
+
+from charts_py.contract.processes import commands
+from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.exit_code import ExitCode
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
+from dwcp_runtime.cli.shared.program import run_async
+
+
+def add_command(
+    parsers: argparse._SubParsersAction[CommandParser],
+    name: str,
+    words: str,
+    run: Callable[[argparse.Namespace], int],
+    *,
+    example: str,
+    exit_codes: Sequence[ExitCode],
+    aliases: Sequence[str] = (),
+) -> CommandParser:
+    """A role, or a command of one. `words` say what it does."""
+    parser = parsers.add_parser(
+        name,
+        aliases=aliases,
+        help=words,
+        description=f"{words[0].upper()}{words[1:]}.",
+        example=example,
+        exit_codes=exit_codes,
+        allow_abbrev=False,
+    )
+    parser.set_defaults(run=run, speaker=f"{parser.prog}: ")
+    return parser
+
+
+def add_tls_argument(parser: argparse.ArgumentParser, *, whom: str = "") -> None:
+    parser.add_argument(
+        "--tls",
+        metavar="DIR",
+        default=commands.TLS_MOUNT,
+        help=f"directory with tls.crt, tls.key and ca.crt{whom} (default: %(default)s)",
+    )
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    add_tls_argument(parser)
+    parser.add_argument(
+        "--insecure", action="store_true", help="disable TLS; allowed only on loopback addresses"
+    )
+    parser.add_argument("--force-insecure", action="store_true", help="allow --insecure on any address")
+    add_log_argument(parser)
+
+
+def add_log_argument(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--log",
+        choices=("auto", "json", "plain"),
+        default="auto",
+        help="log format (default: plain on a terminal, otherwise json)",
+    )
+
+
+def run(
+    serve: Callable[[], Coroutine[Any, Any, int]], *, log: str, logger: str, traced: str | None = None
+) -> int:
+    """Run `serve` to its end; the exit code. Only UserError is raised; other errors are logged.
+
+    `log` is the option of that name, `logger` the name that a logged error is from, `traced` whose its spans
+    are; without it there are none.
+    """
+    from dwcp_runtime.process import logs, traces
+
+    logs.configure(as_json={"json": True, "plain": False}.get(log))
+    if traced is not None:
+        traces.start(traced)
+    try:
+        return run_async(serve())
+    except UserError:
+        raise
+    except KeyboardInterrupt:
+        return exit_codes.DROPPED
+    except Exception as error:
+        logs.fault(logs.logger(logger), "fault", error)
+        return exit_codes.FAULT
+    finally:
+        traces.stop()

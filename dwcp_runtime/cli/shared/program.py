@@ -1,0 +1,81 @@
+"""How `dwcp` and `dwcp-runtime` run a command and tell errors."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+from collections.abc import Coroutine, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any, TypeVar
+
+from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.cli.shared import console
+
+T = TypeVar("T")
+
+
+def run(parser: CommandParser, words: Sequence[str] | None) -> int:
+    """Run the command that `words` ask for; its exit code.
+
+    Each command's parser has two defaults. `run` is a function from the parsed arguments to the exit code.
+    `speaker` begins every error message of the command, such as `dwcp: `.
+    """
+    console.open_streams()
+    speaker = ""
+    try:
+        arguments = parser.parse_args(words)
+        speaker = arguments.speaker
+        code: int = arguments.run(arguments)
+    except UserError as error:
+        return console.fail(f"{speaker}{error}", error.exit_code)
+    return code
+
+
+def add_options(parser: argparse.ArgumentParser, options: Mapping[str, str]) -> None:
+    """Each as the help shows it, such as `-q --quiet` or `--peer NAME`, and what it does."""
+    for shown, words in options.items():
+        names = [word for word in shown.split() if word.startswith("-")]
+        value = " ".join(shown.split()[len(names) :])
+        if value:
+            parser.add_argument(*names, metavar=value, help=words)
+        else:
+            parser.add_argument(*names, action="store_true", help=words)
+
+
+def add_aliases(parser: argparse.ArgumentParser, aliases: Mapping[str, str]) -> None:
+    """Give options a second name. Call this after all options have been added.
+
+    argparse accepts any unambiguous prefix of an option. A prefix that an alias would make ambiguous, such as
+    `--t` for `--tls` once there is `--timeout`, keeps its meaning. argparse has no public API for either.
+    """
+    actions = parser._option_string_actions
+    names = tuple(actions)
+    for option, alias in aliases.items():
+        for prefix in (alias[:end] for end in range(len("--x"), len(alias))):
+            matches = [name for name in names if name.startswith(prefix)]
+            if parser.allow_abbrev and len(matches) == 1:
+                actions[prefix] = actions[matches[0]]
+        action = actions[alias] = actions[option]
+        action.option_strings = [*action.option_strings, alias]
+
+
+def keep_prefix(parser: argparse.ArgumentParser, prefix: str, option: str) -> None:
+    """Keep `prefix` selecting `option`, as in an earlier release, although a newer option also matches it."""
+    parser._option_string_actions[prefix] = parser._option_string_actions[option]
+
+
+def run_async(work: Coroutine[Any, Any, T]) -> T:
+    import uvloop
+
+    # The runner is not closed: that would wait for threads, which `say.leave` doesn't.
+    return asyncio.Runner(loop_factory=uvloop.new_event_loop).run(work)
+
+
+@contextmanager
+def user_errors(*classes: type[Exception], into: type[UserError] = UserError) -> Iterator[None]:
+    """In the block, exceptions of these classes become a UserError with the same text."""
+    try:
+        yield
+    except classes as error:
+        raise into(str(error)) from error

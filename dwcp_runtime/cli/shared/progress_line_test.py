@@ -1,0 +1,63 @@
+import re
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from dwcp_runtime.cli.shared.progress_line import bar, line, summary
+from dwcp_runtime.transport.progress import Limit, Progress, State
+
+HALF = Progress(
+    transfer="00",
+    name="vm.img",
+    peer="h:1",
+    direction="out",
+    state=State.RUNNING,
+    size=1 << 30,
+    durable=1 << 29,
+    wire=1 << 28,
+    rate=float(1 << 27),
+    streams=3,
+    limit=Limit.LINK,
+)
+
+
+@pytest.mark.parametrize(
+    ("changes", "told"),
+    [
+        ({}, "vm.img:  50% of 1 GiB  128 MiB/s  3 streams  ratio 2.0  limit: link  4 s left"),
+        ({"source_changed": True}, "vm.img: the source has changed: send it again afterwards"),
+        # Nobody is told how long a transfer takes that stands still.
+        ({"rate": 1e-9}, "ratio 2.0  limit: link$"),
+        ({"size": 0, "durable": 0, "state": State.DONE}, "vm.img: 100% of 0 B"),
+        ({"state": State.CONNECTING, "error": "connection refused"}, "connecting: connection refused"),
+    ],
+)
+def test_a_line_says_how_far_how_fast_by_what_and_how_long_yet(changes, told):
+    assert re.search(told, line(replace(HALF, **changes)))
+
+
+def test_a_bar_is_half_full_at_half():
+    inside = bar(HALF, width=120).partition("]")[0]
+    assert abs(inside.count("=") - inside.count(" ")) <= 1
+
+
+@given(st.integers(1, 200))
+def test_a_bar_and_the_echo_of_an_interruption_fit_on_one_line_of_the_terminal(width):
+    assert len(bar(HALF, width=width) + "^C") < max(width, 3)
+
+
+@pytest.mark.parametrize(
+    ("state", "changes", "told"),
+    [
+        (State.DONE, {}, "complete and verified$"),
+        (State.DONE, {"refused": 3}, "verified; 3 of its files could not be stored as sent$"),
+        (State.FAILED, {"error": "no space left"}, "^vm.img: failed: no space left$"),
+        (State.CANCELLED, {}, "run the command again to resume$"),
+        # Given up for good, it begins anew.
+        (State.CANCELLED, {"error": "it was cancelled here"}, "^vm.img: cancelled: it was cancelled here$"),
+    ],
+)
+def test_a_summary_says_how_it_ended_and_what_to_do(state, changes, told):
+    assert re.search(told, summary(replace(HALF, state=state, **changes)))

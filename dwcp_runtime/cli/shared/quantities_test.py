@@ -1,0 +1,48 @@
+import pytest
+
+from dwcp_runtime.cli.shared.quantities import duration, seconds, size
+
+
+@pytest.mark.parametrize(
+    ("text", "found"),
+    [
+        ("0", 0),
+        ("1.5", 1.5),
+        ("60", 60),
+        ("30s", 30),
+        ("5m", 300),
+        ("1.5h", 5400),
+        ("1h30m", 5400),
+        ("7d", 604_800),
+    ],
+)
+def test_duration_is_a_number_of_seconds_or_has_units(text, found):
+    assert seconds(text, most=604_800) == found
+
+
+@pytest.mark.parametrize(
+    "text", ["", "soon", "nan", "inf", "-1", "61", "2m", "-1s", "m", "1m1", "1M", "5ms", "1s\n"]
+)
+def test_invalid_or_out_of_range_duration_is_rejected_with_the_range(text):
+    with pytest.raises(ValueError, match="expected a duration from 0s to 1m"):
+        seconds(text, most=60)
+
+
+@pytest.mark.parametrize(
+    ("count", "text"),
+    [
+        (0, "0 B"),
+        (999, "999 B"),
+        (1024, "1 KiB"),
+        (1536, "1.5 KiB"),
+        (1 << 30, "1 GiB"),
+        (5 << 50, "5120 TiB"),
+    ],
+)
+def test_a_size_has_three_digits_and_a_binary_unit(count, text):
+    assert size(count) == text
+
+
+@pytest.mark.parametrize(("seconds", "text"), [(0.4, "0 s"), (59, "59 s"), (185, "3:05"), (7384, "2:03:04")])
+def test_a_duration_reads_like_a_clock(seconds, text):
+    assert duration(seconds) == text

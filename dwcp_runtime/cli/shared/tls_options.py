@@ -1,0 +1,79 @@
+"""The options of `dwcp` for certificates, or for a connection without them."""
+
+from __future__ import annotations
+
+import argparse
+from pathlib import Path
+
+from charts_py.contract.processes import commands
+from dwcp_runtime.cli.shared import console
+from dwcp_runtime.process.options import Address, is_loopback
+from dwcp_runtime.process.tls_context import TlsFilesError, TlsFolder
+from dwcp_runtime.transport.connection.channel import Channel
+from dwcp_runtime.transport.connection.dial import Dial, dial
+from dwcp_runtime.transport.connection.socket_options import SocketPlan
+
+
+def add(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--tls",
+        type=Path,
+        metavar="DIR",
+        default=Path(commands.TLS_MOUNT),
+        help="directory with tls.crt, tls.key and ca.crt (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--insecure", action="store_true", help="disable TLS; allowed only on loopback addresses"
+    )
+    parser.add_argument(
+        "--force-insecure",
+        action="store_true",
+        help="disable TLS on any address. Anyone on the network path can read and modify the data",
+    )
+
+
+def folder(arguments: argparse.Namespace, host: str) -> TlsFolder | None:
+    """The certificates to use, None for a plain connection.
+
+    Raises ValueError where that is not allowed, and UserError for files that can't be used.
+    """
+    for option in ("allow", "together", "peer"):
+        if getattr(arguments, option, None) and (arguments.insecure or arguments.force_insecure):
+            raise ValueError(
+                f"--{option} refers to a certificate, so it requires TLS; remove the option or use --tls"
+            )
+    if arguments.force_insecure:
+        return None
+    if arguments.insecure:
+        if not is_loopback(host):
+            raise ValueError(
+                f"--insecure requires a loopback address, and {host} is not one; use --tls, or "
+                "--force-insecure on a trusted network"
+            )
+        return None
+    return TlsFolder(arguments.tls, warn=_warn)
+
+
+def used_folder(arguments: argparse.Namespace) -> Path | None:
+    """The folder with the certificate that is shown; None without TLS."""
+    return None if arguments.insecure or arguments.force_insecure else arguments.tls
+
+
+def dialling(arguments: argparse.Namespace, where: Address) -> Dial:
+    """Opens connections to `where`, under TLS to whom `--peer` names, else the host. Raises as `folder`
+    does."""
+    certificates = folder(arguments, where.host)
+
+    async def connect(plan: SocketPlan) -> Channel:
+        if certificates is None:
+            return await dial(where.host, where.port, contexts=None, plan=plan)
+        expected = arguments.peer or where.host
+        return await dial(
+            where.host, where.port, contexts=certificates.contexts(), expected=expected, plan=plan
+        )
+
+    return connect
+
+
+def _warn(problem: TlsFilesError) -> None:
+    console.err(f"dwcp: {problem}")

@@ -1,0 +1,185 @@
+"""The options of `dwcp` that say how files are moved, what may be changed and what is left out, whichever
+side gives the command. Those that rsync has mean the same."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from charts_py.contract.program.user_error import UserError
+from charts_py.contract.settings.rates import RateByTime
+from dwcp_runtime.cli.shared import quantities
+from dwcp_runtime.cli.shared.program import add_options
+from dwcp_runtime.transport.connection.channel import reason
+from dwcp_runtime.transport.send.filters import Filters, in_file, rules
+from dwcp_runtime.transport.wire.limits import MAX_LEVEL, MAX_STREAMS
+
+MOST_PATIENCE_SECONDS: Final = 7 * 24 * 3600.0
+
+ALIASES: Final = {"--patience": "--timeout", "--rate": "--bandwidth"}
+"""For the options of `add`."""
+
+
+def add(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--streams",
+        metavar="MIN-MAX",
+        default="1-64",
+        help="number of parallel data connections, as N or a range (default: 1-64)",
+    )
+    parser.add_argument(
+        "--level",
+        type=int,
+        default=9,
+        help="maximum zstd compression level; 0 disables compression (default: 9)",
+    )
+    parser.add_argument(
+        "--rate",
+        metavar="BITS",
+        help="bandwidth limit for all streams together, in bits per second, for example 200M. To vary it "
+        "by time of day: 08:00-18:00=50M,200M",
+    )
+    add_patience(parser)
+
+
+def add_patience(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--patience",
+        default="60s",
+        metavar="DURATION",
+        help="retry timeout: give up after this long without progress, for example 90s or 2h (default: "
+        "%(default)s)",
+    )
+
+
+def is_many(arguments: argparse.Namespace) -> bool:
+    """Whether an option is given that only folders and several files have."""
+    options = (arguments.archive, arguments.dry_run, arguments.verbose, arguments.delete, arguments.patterns)
+    return any(options)
+
+
+def streams(arguments: argparse.Namespace) -> tuple[int, int]:
+    """The fewest and the most data connections; ValueError."""
+    text: str = arguments.streams
+    low, dash, high = text.partition("-")
+    try:
+        found = int(low), int(high if dash else low)
+    except ValueError:
+        found = 0, 0
+    if not 1 <= found[0] <= found[1] <= MAX_STREAMS:
+        raise ValueError(
+            f"invalid value {text!r} for --streams: expected N or MIN-MAX, from 1 to {MAX_STREAMS}"
+        )
+    return found
+
+
+def level(arguments: argparse.Namespace) -> int:
+    found: int = arguments.level
+    if not 0 <= found <= MAX_LEVEL:
+        raise ValueError(f"invalid value {found} for --level: expected a number from 0 to {MAX_LEVEL}")
+    return found
+
+
+def rate_by_time(arguments: argparse.Namespace) -> RateByTime:
+    """Most bits per second; ValueError."""
+    return RateByTime() if arguments.rate is None else RateByTime.of(arguments.rate)
+
+
+def patience(arguments: argparse.Namespace) -> float:
+    """Seconds without progress after which to give up; ValueError."""
+    return quantities.seconds(arguments.patience, most=MOST_PATIENCE_SECONDS, option="--patience/--timeout")
+
+
+def add_changes(parser: argparse.ArgumentParser, extra: str, needs: str) -> None:
+    """--dry-run, --verbose, --delete, --max-delete, and the letters that fingers add for rsync. `extra` is
+    what is removed, and `needs` what that takes."""
+    add_options(
+        parser,
+        {
+            "-n --dry-run": "list the changes without making them",
+            "-v --verbose": "list each file that is transferred, created, updated or deleted",
+            "--delete": f"in directories, delete {extra}, except those that match --exclude{needs}",
+        },
+    )
+    parser.add_argument(
+        "--max-delete",
+        type=int,
+        metavar="COUNT",
+        help="with --delete: delete nothing if more than COUNT files and directories would be deleted",
+    )
+    always = (
+        "accepted for rsync compatibility; transfers are always recursive, compressed, sparse and resumable"
+    )
+    parser.add_argument("-r", "-z", "-S", "-P", dest="always", action="store_true", help=always)
+    of_archive = "accepted for rsync compatibility; same as --archive"
+    parser.add_argument("-A", "-X", "-H", dest="archive", action="store_true", help=of_archive)
+
+
+def most_deletes(arguments: argparse.Namespace) -> int | None:
+    """The most that may be removed; None without --delete. ValueError."""
+    most: int | None = arguments.max_delete
+    if most is not None and most < 0:
+        raise ValueError(f"invalid value {most} for --max-delete: expected 0 or more")
+    if not arguments.delete:
+        return None
+    return sys.maxsize if most is None else most
+
+
+def add_patterns(parser: argparse.ArgumentParser) -> None:
+    """--exclude, --include, --exclude-from, --include-from. Their order counts, so they share a list."""
+    for word, does in (("exclude", "skip"), ("include", "do not skip")):
+        parser.add_argument(
+            f"--{word}",
+            action=_Pattern,
+            dest="patterns",
+            default=[],
+            metavar="PATTERN",
+            help=f"{does} files that match this rsync-style pattern; the first matching pattern wins",
+        )
+        parser.add_argument(
+            f"--{word}-from",
+            action=_Pattern,
+            dest="patterns",
+            default=[],
+            metavar="FILE",
+            help=f"read --{word} patterns from a file, one per line; - means standard input",
+        )
+
+
+def filters(arguments: argparse.Namespace) -> Filters:
+    return Filters(rules(patterns(arguments)))
+
+
+def patterns(arguments: argparse.Namespace) -> list[tuple[str, bool]]:
+    """The patterns in order, each with whether it includes. UserError as before."""
+    lines: list[tuple[str, bool]] = []
+    for option, value in arguments.patterns:
+        includes = option.startswith("--include")
+        texts = _read(option, value) if option.endswith("-from") else [value]
+        lines += [(text, includes) for text in texts]
+    return lines
+
+
+def _read(option: str, path: str) -> list[str]:
+    try:
+        data = sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
+    except OSError as problem:
+        raise UserError(f"cannot read {option} {path}: {reason(problem)}") from problem
+    return in_file(data.decode("utf-8", "surrogateescape"))
+
+
+class _Pattern(argparse.Action):
+    """Keeps options in the order in which they were given."""
+
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: str | Sequence[Any] | None,
+        option_string: str | None = None,
+    ) -> None:
+        given = getattr(namespace, self.dest)
+        setattr(namespace, self.dest, [*given, (option_string, values)])

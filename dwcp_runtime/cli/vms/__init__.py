@@ -1,0 +1,5 @@
+"""The VM commands of `dwcp`: `join`, `protect`, `drill`, `recover` and `move`.
+
+`<command>.py` defines and validates a command's options. `<command>_run.py` executes the command, and is
+imported only then. Start with `protect.py`.
+"""

@@ -1,0 +1,193 @@
+"""`dwcp drill`: starts the newest copy of a machine for a moment, and tells how long that took."""
+
+from __future__ import annotations
+
+import argparse
+import tempfile
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+from urllib.parse import urlsplit
+
+from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.exit_code import ExitCode
+from dwcp_runtime.cli.shared import exit_codes, quantities
+from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
+from dwcp_runtime.process.options import is_loopback
+from dwcp_runtime.vms.recover import point_in_time
+
+MOST_SECONDS: Final = 24 * 3600.0
+
+OK: Final = ExitCode(0, "the VM booted from the recovery point")
+NO_COPY: Final = ExitCode(
+    exit_codes.UNREACHABLE, "there is no complete recovery point yet, or the API is unreachable; try again"
+)
+REFUSED: Final = ExitCode(exit_codes.REFUSED, "the API rejected the token")
+NO_ROOM: Final = ExitCode(exit_codes.NO_SPACE, "this host does not have enough free space for the VM's disks")
+NOT_STARTED: Final = ExitCode(
+    exit_codes.NOT_WHOLE, "the recovery point is damaged, or the VM did not boot in time"
+)
+_EXIT_CODES: Final = (
+    OK,
+    exit_codes.BAD_INPUT,
+    NO_COPY,
+    REFUSED,
+    NO_ROOM,
+    NOT_STARTED,
+    exit_codes.FAULT,
+    ExitCode(
+        exit_codes.INTERRUPTED, "interrupted by Ctrl-C or SIGTERM; the test VM and its files were removed"
+    ),
+)
+
+
+def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
+    parser = commands.add_parser(
+        "drill",
+        aliases=["test-failover"],
+        help="test failover: boot a VM from its latest recovery point, and report how long that took",
+        description="Run a test failover. Boot the VM from its latest recovery point under QEMU, without a "
+        "network, and stop it as soon as its console shows a login prompt or its guest agent "
+        "responds. The disks are verified first. The recovery point is not modified, and the VM's writes "
+        "are discarded.",
+        example="dwcp drill web-1 --api http://localhost:8080 --token-file token\n"
+        "dwcp drill web-1 --from /srv/copies --json",
+        exit_codes=_EXIT_CODES,
+    )
+    parser.add_argument("vm", metavar="NAME", help="name of the VM, as passed to `dwcp protect`")
+    where = parser.add_mutually_exclusive_group(required=True)
+    where.add_argument(
+        "--api",
+        metavar="URL",
+        help="API of the region that stores the recovery point. The disks are downloaded to --scratch",
+    )
+    where.add_argument(
+        "--from",
+        dest="folder",
+        type=Path,
+        metavar="DIR",
+        help="read the recovery point from a receiver's directory on this host",
+    )
+    parser.add_argument(
+        "--token-file", type=Path, metavar="FILE", help="file that contains an API token with the admin role"
+    )
+    add_options(
+        parser,
+        {
+            "--expect TEXT": "console text that shows that the VM has booted (default: %(default)s)",
+            "--within DURATION": "boot timeout, for example 90s or 10m (default: %(default)s)",
+            "--json": "print the result as a JSON line",
+        },
+    )
+    add_point_in_time(parser)
+    parser.set_defaults(expect="login:", within="5m")
+    parser.add_argument(
+        "--scratch",
+        type=Path,
+        metavar="DIR",
+        default=Path(tempfile.gettempdir()),
+        help="directory for downloaded disks and for the VM's writes (default: %(default)s)",
+    )
+    add_aliases(parser, {"--within": "--timeout"})
+    parser.set_defaults(run=_run, speaker="dwcp: ")
+
+
+def add_api(parser: argparse.ArgumentParser, whose: str) -> None:
+    """For commands that can't do without one."""
+    parser.add_argument("--api", required=True, metavar="URL", help=f"API of the {whose}")
+    parser.add_argument(
+        "--token-file",
+        type=Path,
+        required=True,
+        metavar="FILE",
+        help="file that contains an API token with the admin role",
+    )
+
+
+def add_point_in_time(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        point_in_time.OPTION,
+        metavar="TIME",
+        help="use the newest good recovery point at or before this time instead of the latest one. TIME "
+        "needs a time zone, for example 2026-12-22T06:25Z or '2026-12-22 07:25+01:00', or is the name of a "
+        "recovery point",
+    )
+
+
+def point_in_time_of(arguments: argparse.Namespace) -> datetime | None:
+    """Return the value of --point-in-time. Raises ValueError."""
+    text = arguments.point_in_time
+    return None if text is None else point_in_time.parse(text, datetime.now(UTC))
+
+
+def _run(arguments: argparse.Namespace) -> int:
+    from dwcp_runtime.cli.vms import drill_run
+
+    with user_errors(ValueError):
+        options = drill_run.DrillOptions(
+            vm=arguments.vm,
+            folder=None if arguments.folder is None else folder(arguments.folder, "--from"),
+            api=_api(arguments),
+            token="" if arguments.api is None else token(arguments.token_file),
+            expected=expected(arguments.expect),
+            seconds=timeout(arguments),
+            scratch=folder(arguments.scratch, "--scratch"),
+            as_json=arguments.json,
+            point_in_time=point_in_time_of(arguments),
+        )
+    return drill_run.run(options)
+
+
+def timeout(arguments: argparse.Namespace) -> float:
+    """The value of --within in seconds. ValueError."""
+    return quantities.seconds(arguments.within, most=MOST_SECONDS, option="--within/--timeout")
+
+
+def _api(arguments: argparse.Namespace) -> str | None:
+    if arguments.api is not None:
+        return api_url(arguments.api)
+    if arguments.token_file is not None:
+        raise ValueError("--token-file can be used only with --api")
+    return None
+
+
+def api_url(url: str) -> str:
+    """Where a token may go. ValueError."""
+    found = urlsplit(url)
+    if not found.hostname or found.scheme not in ("http", "https") or found.query or found.fragment:
+        raise ValueError(f"invalid value {url!r} for --api: expected a URL, for example https://api.example")
+    if found.scheme == "http" and not is_loopback(found.hostname):
+        raise ValueError(
+            f"--api {url} would send the token unencrypted over the network; use https://, or http:// to "
+            "localhost with `kubectl port-forward`"
+        )
+    return url
+
+
+def token(path: Path | None) -> str:
+    if path is None:
+        raise ValueError("--api requires --token-file with a token that has the admin role")
+    try:
+        token = path.read_text("utf-8-sig").strip().strip("\"'")
+    except (OSError, UnicodeDecodeError) as error:
+        raise ValueError(
+            f"--token-file {path}: {getattr(error, 'strerror', None) or 'not a text file'}"
+        ) from None
+    if not token or not token.isascii() or not token.isprintable() or " " in token:
+        raise ValueError(
+            f"--token-file {path} does not contain a token; expected a single word, as printed by "
+            "`dwcp-runtime api token`"
+        )
+    return token
+
+
+def expected(words: str) -> str:
+    if not words:
+        raise ValueError("--expect is empty; pass text that the console prints when the VM has booted")
+    return words
+
+
+def folder(path: Path, option: str) -> Path:
+    if not path.is_dir():
+        raise ValueError(f"{option} {path} is not a directory")
+    return path.resolve()

@@ -1,0 +1,141 @@
+import json
+import os
+import subprocess
+
+import pytest
+
+from dwcp_runtime.cli.dwcp import main
+from dwcp_runtime.cli.shared import exit_codes
+from dwcp_runtime.cli.vms import drill
+from tests.fakes.bit_rot import flip_bit
+from tests.fakes.point_store import PointStore
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch, capsys):
+    """`dwcp drill` of a receiver's folder, where this shell script is QEMU."""
+    store, scratch, programs = (tmp_path / name for name in ("store", "scratch", "bin"))
+    for folder in (store, scratch, programs):
+        folder.mkdir()
+
+    def drill(script, *words, store=store):
+        qemu = programs / "qemu-system-x86_64"
+        qemu.write_text(f"#!/bin/sh\n{script}\n")
+        qemu.chmod(0o755)
+        code = main(["drill", "web-1", "--from", str(store), "--json", "--scratch", str(scratch), *words])
+        assert not list(scratch.iterdir())
+        told = capsys.readouterr()
+        return code, json.loads(told.out), told.err
+
+    monkeypatch.setenv("PATH", str(programs), prepend=os.pathsep)
+    drill.store = PointStore(store)
+    return drill
+
+
+def test_a_copy_that_asks_for_a_login_has_started(run):
+    point = run.store.seal(disks={"vda": b"disk"}, definition='["-m", "64"]')
+    code, told, _ = run("echo web-1 login:; sleep 60")
+    assert (code, told["point"], told["by"], told["error"]) == (0, point.name, "console", None)
+    assert told["answered"] > 0 and told["age"] > 0
+    assert (point / "vda.raw").read_bytes() == b"disk"
+
+
+def test_a_folder_may_be_named_from_where_somebody_stands(run, monkeypatch):
+    run.store.seal(disks={"vda": b"disk"}, definition='["-m", "64"]')
+    monkeypatch.chdir(run.store.folder.parent)
+    opens = 'for word; do case $word in file=*) file=${word#file=}; cat "${file%%,*}"; sleep 60 ;; esac; done'
+    code, told, _ = run(opens, "--expect", "disk", store=run.store.folder.name)
+    assert (code, told["error"]) == (0, None)
+
+
+@pytest.mark.needs("swtpm")
+def test_a_machine_has_its_tpm_for_the_time_of_the_drill(run):
+    run.store.seal(definition='["-m", "64"]', kept={"tpm": b"a key"})
+    code, told, _ = run("[ -S tpm/socket ] && cat tpm/tpm2-00.permall; sleep 60", "--expect", "a key")
+    assert (code, told["error"]) == (0, None)
+
+
+def test_a_copy_that_does_not_start_says_what_was_seen_last(run):
+    run.store.seal(definition='["-m", "64"]')
+    code, told, said = run("echo no bootable device; sleep 60", "--within", "1")
+    assert code == drill.NOT_STARTED
+    assert "did not respond within 1 s; last console output: no bootable device" in said
+    assert told["error"] in said
+    code, told, _ = run("echo out of memory >&2")
+    assert (code, told["error"]) == (
+        drill.NOT_STARTED,
+        "the VM stopped before it responded; last console output: out of memory",
+    )
+
+
+def test_without_a_copy_or_what_it_starts_with_nothing_is_tried(run):
+    code, told, _ = run("")
+    assert (code, told["error"].partition("has ")[2]) == (
+        drill.NO_COPY,
+        "no recovery points of 'web-1'. VMs in that directory: none",
+    )
+    run.store.seal(definition='["-kernel", "/no/kernel"]')
+    code, told, _ = run("")
+    assert (code, told["error"].partition(" to ")[0]) == (exit_codes.BAD_INPUT, "web-1 needs /no/kernel")
+
+
+BOOTS = "echo login:; sleep 60"
+
+
+def two_points(store):
+    return [
+        store.seal(minute, disks={"vda": b"%d" % minute * 9000}, definition='["-m", "64"]')
+        for minute in (0, 5)
+    ]
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [
+        lambda point: flip_bit(point / "vda.raw", 8999),
+        lambda point: (point / "vda.raw").write_bytes(b"x" * 9000),
+        lambda point: os.truncate(point / "vda.raw", 4096),
+        lambda point: (point / "vda.raw").unlink(),
+        lambda point: (point / "sealed.json").unlink(),
+    ],
+    ids=["flipped bit", "overwritten", "truncated", "deleted", "lost metadata"],
+)
+def test_damaged_point_exits_6_and_the_older_one_passes_with_point_in_time(run, damage):
+    older, newer = two_points(run.store)
+    damage(newer)
+    code, result, _ = run(BOOTS)
+    assert (code, result["point"]) == (drill.NOT_STARTED, newer.name)
+    assert f"recovery point {newer.name} is damaged: " in result["error"]
+    code, result, _ = run(BOOTS, "--point-in-time", "2026-12-22 07:28+01:00")
+    assert (code, result["point"]) == (0, older.name)
+
+
+def test_point_that_the_receiver_found_damaged_is_skipped_with_a_warning(run):
+    older, newer = two_points(run.store)
+    sealed = json.loads((newer / "sealed.json").read_text())
+    sealed["disks"]["vda"]["damage"] = "bad block"
+    (newer / "sealed.json").unlink()
+    (newer / "sealed.json").write_text(json.dumps(sealed))
+    os.utime(newer / "sealed.json", (1, 1))
+    code, result, errors = run(BOOTS)
+    assert (code, result["point"]) == (0, older.name)
+    assert result["skipped"] == [{"point": newer.name, "damage": "vda: bad block"}]
+    assert "warning: skipped damaged recovery point" in errors
+
+
+@pytest.mark.parametrize("options", [[], ["--touch"]], ids=["whole seconds", "new times"])
+def test_directory_restored_by_tar_passes(run, tmp_path, options):
+    _, newer = two_points(run.store)
+    archive, restored = tmp_path / "backup.tar", tmp_path / "restored"
+    restored.mkdir()
+    subprocess.run(["tar", "-cSf", archive, "-C", run.store.folder, "."], check=True)
+    subprocess.run(["tar", "-xf", archive, "-C", restored, *options], check=True)
+    code, result, _ = run(BOOTS, store=restored)
+    assert (code, result["point"]) == (0, newer.name)
+
+
+def test_point_in_time_before_the_oldest_point_names_that_point(run):
+    two_points(run.store)
+    code, result, _ = run(BOOTS, "--point-in-time", "2026-12-01T00:00Z")
+    assert code == drill.NO_COPY
+    assert result["error"].endswith("the oldest one is from 2026-12-22T06:25:37Z")

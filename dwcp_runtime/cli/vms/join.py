@@ -1,0 +1,80 @@
+"""`dwcp join`: has this host bring copies of its machines to a region that lets it in."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract import names
+from charts_py.contract.processes import commands as started
+from charts_py.contract.processes import host_enrollment
+from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.exit_code import ExitCode
+from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.cli.shared import exit_codes
+from dwcp_runtime.cli.shared.program import run_async, user_errors
+from dwcp_runtime.cli.shared.target import address
+
+MOST_BYTES: Final = 1 << 20
+
+_EXIT_CODES: Final = (
+    ExitCode(0, "the certificate is installed, and the region accepts it"),
+    ExitCode(exit_codes.BAD_INPUT, "the input or the directory is unusable; nothing was changed"),
+    ExitCode(
+        exit_codes.UNREACHABLE, "the certificate is installed, but the region is unreachable; try again"
+    ),
+    ExitCode(
+        exit_codes.REFUSED, "the certificate is installed, but one side rejected the other's certificate"
+    ),
+    exit_codes.PROTOCOL,
+    exit_codes.FAULT,
+    exit_codes.INTERRUPTED,
+)
+
+
+def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
+    parser = commands.add_parser(
+        "join",
+        aliases=["enroll"],
+        help="enroll this host, so that it can replicate its VMs to a region",
+        description="Enroll this host in a region. Read the enrollment bundle from `novacron host` on "
+        "standard input, install the host's certificate, and check that the region accepts it. "
+        "From then on, `dwcp protect` renews the certificate.",
+        example="novacron host kvm-1.example | ssh root@kvm-1.example dwcp join",
+        exit_codes=_EXIT_CODES,
+    )
+    parser.add_argument(
+        "--tls",
+        type=Path,
+        metavar="DIR",
+        default=Path(started.TLS_MOUNT),
+        help="directory to install the certificate in; use a separate one for each region (default: "
+        "%(default)s)",
+    )
+    parser.add_argument(
+        "--replace",
+        action="store_true",
+        help="overwrite a certificate that belongs to another host or region",
+    )
+    parser.add_argument("--json", action="store_true", help="print the result as a JSON line")
+    parser.set_defaults(run=_run, speaker="dwcp: ")
+
+
+def _run(arguments: argparse.Namespace) -> int:
+    from dwcp_runtime.cli.vms import join_run
+    from dwcp_runtime.process.tls_files import TlsFiles
+
+    if sys.stdin.isatty():
+        raise UserError(
+            "join reads an enrollment bundle from standard input. In the repository with the region's "
+            "fleet file, run: novacron host NAME | ssh root@NAME dwcp join"
+        )
+    told = host_enrollment.read(sys.stdin.buffer.read(MOST_BYTES).decode(errors="replace"))
+    with user_errors(ValueError):
+        receiver = address(told.receiver)
+    folder = arguments.tls.absolute()
+    files = TlsFiles(*(told.files[name].encode() for name in names.TLS_FILES))
+    join_run.put(files, folder, replace=arguments.replace)
+    return run_async(join_run.try_region(told, receiver, folder, as_json=arguments.json))

@@ -1,0 +1,164 @@
+"""`dwcp move`: a machine goes on at another host, and no write is lost."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.exit_code import ExitCode
+from dwcp_runtime.cli.shared import exit_codes, tls_options
+from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
+from dwcp_runtime.cli.shared.target import address
+from dwcp_runtime.cli.vms import drill, protect
+from dwcp_runtime.vms.recovery_points.store_layout import encoded
+
+_IMAGES: Final = "/var/lib/libvirt/images"
+"""Where libvirt and the guards around it let a machine read."""
+
+OK: Final = ExitCode(0, "the VM runs on the target host. Without --to: the VM is off and fully replicated")
+LACKING: Final = ExitCode(
+    exit_codes.BAD_INPUT,
+    "an argument is invalid, or the target host lacks a prerequisite; the VM keeps running here",
+)
+NOT_NOW: Final = ExitCode(
+    exit_codes.UNREACHABLE,
+    "the VM did not shut down, or a host is unreachable; the VM keeps running here, so try again",
+)
+UNCLEAR: Final = ExitCode(
+    exit_codes.NOT_WHOLE,
+    "the VM was not started because it may be running elsewhere; the message explains how to check",
+)
+UNFINISHED: Final = ExitCode(
+    exit_codes.PARTIAL, "the VM runs on the target host, but a final step failed; run the command again"
+)
+_EXIT_CODES: Final = (
+    OK,
+    LACKING,
+    NOT_NOW,
+    ExitCode(exit_codes.REFUSED, "the API rejected the token, or the receiver rejected the certificate"),
+    exit_codes.NO_SPACE,
+    UNCLEAR,
+    exit_codes.PROTOCOL,
+    UNFINISHED,
+    exit_codes.FAULT,
+    ExitCode(
+        exit_codes.INTERRUPTED,
+        "interrupted by Ctrl-C or SIGTERM; the VM keeps running here unless the message says otherwise",
+    ),
+)
+
+
+def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
+    parser = commands.add_parser(
+        "move",
+        aliases=["migrate"],
+        help="planned migration: move a VM to another host without data loss",
+        description="Migrate a libvirt VM from this host without data loss: replicate it while it runs, "
+        "shut it down, replicate the last changes, and start it on the target host from the "
+        "region's recovery point. If the migration fails, the VM keeps running on this host. "
+        "If it is interrupted, run the command again. Requires root.",
+        example="dwcp move web-1 dwcp.eu-west-1.example --api http://localhost:8080 --token-file token \\\n"
+        "  --to root@kvm-2.example --back dwcp.us-east-1.example",
+        exit_codes=_EXIT_CODES,
+    )
+    parser.add_argument("vm", metavar="NAME", help="name of the libvirt domain")
+    parser.add_argument(
+        "receiver", metavar="HOST[:PORT]", help="receiver that stores the VM's recovery points"
+    )
+    drill.add_api(parser, "receiver's region")
+    add_options(
+        parser,
+        {
+            "--to HOST": (
+                "target host, as an SSH destination. Without this option, the VM stays off and the command "
+                "that starts it is printed"
+            ),
+            "--back HOST[:PORT]": "reprotect: after the migration, replicate the VM from the target host to "
+            "this receiver",
+            "--api-there URL": (
+                "URL at which the target host reaches the API (default: the --api URL, tunneled through "
+                "this host if it is a local port)"
+            ),
+            "--within DURATION": "shutdown timeout, for example 90s or 10m (default: %(default)s)",
+            "--force-off": "power off the VM when the shutdown timeout expires; data that it has not "
+            "flushed is lost",
+            "--network NAME": "libvirt network on the target host to use instead of the VM's own",
+            "--cpu MODEL": "CPU model for the VM on the target host",
+            "--folder DIR": f"directory for the VM's disks on the target host (default: {_IMAGES}/NAME)",
+            "--dry-run": "report what the target host lacks, and change nothing. Requires an existing "
+            "recovery point",
+            "--json": "print the result as a JSON line",
+        },
+    )
+    parser.set_defaults(within="5m")
+    parser.add_argument("--state", type=Path, metavar="DIR", help="state directory that `dwcp protect` uses")
+    tls_options.add(parser)
+    parser.add_argument(
+        "--peer", metavar="NAME", help="name to expect in the receiver's certificate (default: HOST)"
+    )
+    add_aliases(parser, {"--within": "--timeout", "--back": "--reprotect", "--api-there": "--target-api"})
+    parser.set_defaults(run=_run, speaker="dwcp: ")
+
+
+def _run(arguments: argparse.Namespace) -> int:
+    from dwcp_runtime.cli.vms import move_run
+
+    with user_errors(ValueError):
+        for each in filter(None, (arguments.receiver, arguments.back)):
+            if "/" in each or not address(each):
+                raise ValueError(f"{each!r} is not a valid receiver; expected HOST or HOST:PORT")
+        api = drill.api_url(arguments.api)
+        options = move_run.MoveOptions(
+            vm=arguments.vm,
+            receiver=arguments.receiver,
+            protect=_protect(arguments),
+            api=api,
+            token=drill.token(arguments.token_file),
+            api_there=drill.api_url(arguments.api_there) if arguments.api_there else None,
+            to=_host(arguments),
+            back=arguments.back,
+            seconds=drill.timeout(arguments),
+            force=arguments.force_off,
+            folder=_folder(arguments),
+            wishes={key: wish for key in ("network", "cpu") if (wish := getattr(arguments, key))},
+            state=arguments.state or protect.STATE,
+            dry_run=arguments.dry_run,
+            as_json=arguments.json,
+        )
+    return move_run.run(options)
+
+
+def _protect(arguments: argparse.Namespace) -> tuple[str, ...]:
+    """The command that makes one copy."""
+    command = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", "protect", arguments.vm, arguments.receiver]
+    command += ["--once", "--json", "--tls", str(arguments.tls)]
+    command += [
+        f"--{each}" for each in ("insecure", "force-insecure") if getattr(arguments, each.replace("-", "_"))
+    ]
+    for option in ("peer", "state"):
+        if value := getattr(arguments, option):
+            command += [f"--{option}", str(value)]
+    return tuple(command)
+
+
+def _host(arguments: argparse.Namespace) -> str | None:
+    host: str | None = arguments.to
+    if host is None:
+        for option in ("back", "api_there", "network", "cpu", "folder"):
+            if getattr(arguments, option):
+                raise ValueError(f"--{option.replace('_', '-')} applies to the target host and requires --to")
+    elif not host or host.startswith("-") or not host.isprintable() or " " in host:
+        raise ValueError(
+            f"invalid value {host!r} for --to: expected an SSH destination, for example root@kvm-2.example"
+        )
+    return host
+
+
+def _folder(arguments: argparse.Namespace) -> str:
+    folder = arguments.folder or f"{_IMAGES}/{encoded(arguments.vm)}"
+    if not folder.startswith("/") or not folder.isprintable():
+        raise ValueError(f"invalid value {folder!r} for --folder: expected an absolute path")
+    return str(folder).rstrip("/")

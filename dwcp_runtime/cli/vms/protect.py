@@ -1,0 +1,263 @@
+"""`dwcp protect`: fresh copies of a running machine at a receiver elsewhere."""
+
+from __future__ import annotations
+
+import argparse
+import os
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.exit_code import ExitCode
+from dwcp_runtime.cli.shared import (
+    console,
+    exit_codes,
+    quantities,
+    systemd_unit,
+    tls_options,
+    transfer_options,
+)
+from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
+from dwcp_runtime.cli.shared.target import address
+from dwcp_runtime.transport.send.request import SendRequest
+from dwcp_runtime.transport.wire.capabilities import Capability
+
+STATE: Final = Path("/var/lib/dwcp-protect")
+
+DEFAULT_EVERY: Final = "60s"
+LEAST_EVERY_SECONDS: Final = 1.0
+MOST_EVERY_SECONDS: Final = 30 * 24 * 3600.0
+
+_EXIT_CODES: Final = (
+    ExitCode(0, "the receiver has a new recovery point. Without --once: stopped by Ctrl-C or SIGTERM"),
+    ExitCode(
+        exit_codes.BAD_INPUT, "an argument is invalid, or the VM's configuration does not allow replication"
+    ),
+    ExitCode(
+        exit_codes.UNREACHABLE,
+        "the VM is off and gets no new recovery point, the VM is migrating, or the receiver is "
+        "unreachable; try again",
+    ),
+    exit_codes.REFUSED,
+    exit_codes.NO_SPACE,
+    exit_codes.NOT_WHOLE,
+    exit_codes.PROTOCOL,
+    exit_codes.FAULT,
+    exit_codes.INTERRUPTED,
+)
+
+
+def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
+    parser = commands.add_parser(
+        "protect",
+        help="continuously replicate running VMs to a receiver",
+        description="Continuously replicate a running VM to a receiver. Each sync creates a recovery "
+        "point, which holds all of the VM's disks at one point in time. After the initial "
+        "sync, only changed blocks are sent. A libvirt VM that shuts down gets a final recovery point. "
+        "While the VM is off or the receiver is unreachable, the command logs the reason and retries. "
+        "With --all, it replicates every libvirt or Proxmox VE VM on this host, including VMs that "
+        "start later.",
+        example="dwcp protect --all dwcp.eu-west-1.example --except 'test-*' --except db:vdb\ndwcp protect "
+        "web-1 dwcp.eu-west-1.example --every 5m\ndwcp protect 101 dwcp.eu-west-1.example\ndwcp "
+        "protect web-1 dwcp.eu-west-1.example --qmp /run/web-1.qmp --once",
+        exit_codes=_EXIT_CODES,
+    )
+    vm = parser.add_argument(
+        "vm",
+        metavar="NAME",
+        help="the VM's libvirt domain name or Proxmox VE ID. Omit it with --all",
+    )
+    receiver = parser.add_argument(
+        "receiver", metavar="HOST[:PORT]", help="receiver that stores the recovery points"
+    )
+    # With --all there is one word, and `_words` says whose it is.
+    vm.required = receiver.required = False
+    parser.add_argument(
+        "--all",
+        action="store_true",
+        help="replicate every running libvirt or Proxmox VE VM on this host, including VMs that start later",
+    )
+    parser.add_argument(
+        "--except",
+        dest="without",
+        action="append",
+        default=[],
+        metavar="NAME[:DISK]",
+        help="with --all: exclude a VM or one of its disks. Accepts shell patterns such as 'test-*'. "
+        "Repeatable",
+    )
+    parser.add_argument(
+        "--except-disk",
+        dest="without_disks",
+        action="append",
+        default=[],
+        metavar="DISK",
+        help="exclude a disk, for example vdb. Repeatable",
+    )
+    add_options(
+        parser,
+        {
+            "--qmp PATH": "QMP socket of a QEMU process that libvirt does not manage",
+            "--every DURATION": "replication interval, for example 30s, 5m or 2h; determines the RPO "
+            f"(default: {DEFAULT_EVERY}). With --once, pass the interval at which you run the command, so "
+            "that the receiver reports a missed run as overdue",
+            "--keep N": (
+                "number of recent recovery points to retain, in addition to the receiver's own retention "
+                "policy (default: %(default)s)"
+            ),
+            "--once": (
+                "create one recovery point and exit, for example from cron. With --all, create one per VM "
+                "and exit with the most severe status"
+            ),
+            "--compare-all": (
+                "with --once: read all blocks instead of relying on changed block tracking, and send those "
+                "that differ. Also creates a new recovery point of a shut-off VM that has not changed"
+            ),
+            "--state DIR": (
+                "directory for the replication state, and for the blocks that the VM overwrites during a "
+                f"sync (default: {STATE} for root, otherwise ~/.local/state/dwcp-protect)"
+            ),
+            "--without-tpm": (
+                "do not replicate the TPM state. With that state, anyone who can read a recovery point can "
+                "unlock TPM-bound disks. Without it, Windows asks for a recovery key after a failover"
+            ),
+        },
+    )
+    parser.set_defaults(keep="24")
+    tls_options.add(parser)
+    parser.add_argument(
+        "--peer", metavar="NAME", help="name to expect in the receiver's certificate (default: HOST)"
+    )
+    transfer_options.add(parser)
+    add_options(
+        parser,
+        {
+            "--unit": "print a systemd unit that runs this command, and exit",
+            "--json": "print a JSON line for each recovery point",
+        },
+    )
+    add_aliases(
+        parser,
+        {
+            **transfer_options.ALIASES,
+            "--every": "--interval",
+            "--except": "--exclude",
+            "--except-disk": "--exclude-disk",
+        },
+    )
+    parser.set_defaults(run=_run, speaker="dwcp: ")
+
+
+def _run(arguments: argparse.Namespace) -> int:
+    from dwcp_runtime.cli.vms import protect_all, protect_run
+    from dwcp_runtime.vms.recovery_points.record import PointsError
+    from dwcp_runtime.vms.recovery_points.store_layout import encoded
+
+    with user_errors(ValueError, PointsError):
+        vm, receiver = _words(arguments)
+        if not arguments.all:
+            encoded(vm)
+        if arguments.unit and arguments.once:
+            raise ValueError(
+                "--unit cannot be combined with --once, because systemd would restart the command every "
+                "5 seconds. Omit --once, and set the interval with --every"
+            )
+        if arguments.compare_all and not arguments.once:
+            raise ValueError("--compare-all requires --once, because it would read all disks in every sync")
+        without = _without(arguments)
+        if "/" in receiver:
+            raise ValueError(
+                f"{receiver!r} is not a valid receiver; expected HOST or HOST:PORT, without a path"
+            )
+        where = address(receiver)
+        every = quantities.seconds(
+            DEFAULT_EVERY if arguments.every is None else arguments.every,
+            least=LEAST_EVERY_SECONDS,
+            most=MOST_EVERY_SECONDS,
+            option="--every/--interval",
+        )
+        if not arguments.keep.isdecimal() or int(arguments.keep) < 1:
+            raise ValueError(f"invalid value {arguments.keep!r} for --keep: expected a number of at least 1")
+        request = SendRequest(
+            name=vm,
+            peer=str(where),
+            streams=transfer_options.streams(arguments),
+            level=transfer_options.level(arguments),
+            rate_now=transfer_options.rate_by_time(arguments).now,
+            patience=transfer_options.patience(arguments),
+            needs=Capability.POINTS,
+        )
+        options = protect_run.ProtectOptions(
+            request=request,
+            dial=tls_options.dialling(arguments, where),
+            tls=tls_options.used_folder(arguments),
+            qmp=arguments.qmp and Path(arguments.qmp),
+            every=None if arguments.once else every,
+            once_every=every if arguments.once and arguments.every is not None else None,
+            keep=int(arguments.keep),
+            state=Path(arguments.state or _state()),
+            as_json=arguments.json,
+            compare_all=arguments.compare_all,
+            without_tpm=arguments.without_tpm,
+            without=without,
+        )
+        if arguments.unit:
+            console.out(_unit("all VMs" if arguments.all else f"VM {vm}", str(where)))
+            return exit_codes.OK
+    return protect_all.run(options) if arguments.all else protect_run.run(options)
+
+
+def _words(arguments: argparse.Namespace) -> tuple[str, str]:
+    """The machine, which is none with --all, and the receiver. ValueError."""
+    words = [each for each in (arguments.vm, arguments.receiver) if each is not None]
+    if len(words) != (1 if arguments.all else 2):
+        given = f"`{' '.join(words)}`" if words else "no arguments"
+        raise ValueError(
+            f"expected `dwcp protect NAME HOST[:PORT]` or `dwcp protect --all HOST[:PORT]`, but got {given}"
+        )
+    return ("", words[0]) if arguments.all else (words[0], words[1])
+
+
+def _without(arguments: argparse.Namespace) -> list[str]:
+    """Patterns of what is left out, as `ProtectOptions` has them. ValueError."""
+    machines, disks = arguments.without, arguments.without_disks
+    if machines and not arguments.all:
+        raise ValueError("--except requires --all; to exclude a disk of a single VM, use --except-disk")
+    if arguments.qmp and (disks or arguments.all):
+        raise ValueError(
+            "--qmp replicates one VM with all of its disks; --all and --except-disk require libvirt or "
+            "Proxmox VE"
+        )
+    return [*machines, *(f"*:{each}" for each in disks)] if arguments.all else disks
+
+
+def _state() -> Path:
+    if os.geteuid() == 0:
+        return STATE
+    return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state") / STATE.name
+
+
+def _unit(what: str, receiver: str) -> str:
+    """Return a systemd service that runs this command. ValueError if no unit can express it."""
+    return f"""\
+[Unit]
+Description={systemd_unit.setting(f"Replication of {what} to {receiver}")}
+Wants=network-online.target
+After=network-online.target libvirtd.service virtqemud.service pve-cluster.service
+# Stop before the guests when the host shuts down, so that they are not recorded as stopped.
+After=libvirt-guests.service
+
+[Service]
+{systemd_unit.current_command(unit_has_value=False)}
+Restart=always
+RestartSec=5
+# Exit code 2 means an invalid argument, which a restart cannot fix.
+RestartPreventExitStatus=2
+# Let the helper processes thaw a frozen guest even if the main process is killed.
+KillMode=mixed
+CPUWeight=20
+IOWeight=20
+
+[Install]
+WantedBy=multi-user.target
+"""

@@ -1,0 +1,240 @@
+"""Which recovery point `dwcp recover` uses: fallback after damage, a point in time, and stopped VMs."""
+
+import asyncio
+import json
+import os
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from dwcp_runtime.cli.dwcp import main
+from dwcp_runtime.cli.shared import exit_codes
+from dwcp_runtime.cli.vms import recover_test
+from dwcp_runtime.cli.vms.recover_run import recover
+from dwcp_runtime.cli.vms.recover_test import DEFINITION, states
+from dwcp_runtime.vms.recover import script_runner
+from dwcp_runtime.vms.recover.region_client import Region
+from tests.fakes.bit_rot import flip_bit
+from tests.fakes.point_store import FIRST
+from tests.fakes.regional_api import ADMIN
+
+pytestmark = pytest.mark.slow
+
+host = recover_test.host
+
+
+def add_point(host, minute, name="web", **fields):
+    uuid = f"00000000-0000-0000-0000-{len(name):012d}"
+    text = DEFINITION.format(name=name, uuid=uuid, network="default", memory=1)
+    handle = host.store.expect(name, uuid=uuid)
+    disks = {"vda": os.urandom(1 << 16)}
+    return host.store.seal(
+        minute, vm=handle, hypervisor="libvirt", definition=text, disks=disks, keep=10, **fields
+    )
+
+
+async def cache_checksums(host, point):
+    """Leave the checksums in the store, as an earlier drill does."""
+    path = f"/v1/vms/web/points/{point.name}/SHA256SUMS-qcow2.txt"
+    assert (await host.place.ask(path, token=ADMIN.token))[0] == 200
+
+
+def holds(disk, point):
+    return (point / "vda.raw").read_bytes() in disk.read_bytes()
+
+
+def wanted(host, *, minute=None, **fields):
+    limit = None if minute is None else FIRST + timedelta(minutes=minute)
+    return replace(host.options.wanted, point_in_time=limit, **fields)
+
+
+def skipped(result):
+    return [each["point"] for each in result["machines"][0]["skipped"]]
+
+
+@pytest.mark.parametrize("checksums_are_cached", [False, True])
+async def test_damaged_points_are_skipped_and_their_downloads_removed(host, checksums_are_cached):
+    _, good, *damaged = (add_point(host, minute) for minute in range(4))
+    for point in damaged:
+        if checksums_are_cached:
+            await cache_checksums(host, point)
+        flip_bit(point / "vda.raw")
+    (host.images / "web").mkdir(mode=0o700)
+    (host.images / "web/notes.txt").write_text("not ours")
+
+    code, result = await host.recover()
+
+    assert (code, result["machines"][0]["point"], host.started) == (0, good.name, ["web"])
+    assert skipped(result) == [each.name for each in reversed(damaged)]
+    assert list(host.images.rglob("*.qcow2")) == [host.images / "web/vda.qcow2"]
+    assert holds(host.images / "web/vda.qcow2", good)
+    assert (host.images / "web/notes.txt").exists()
+    _, _, vm = await host.place.ask("/v1/vms/web")
+    assert (vm["takeover"]["point"], sorted(vm["damaged"])) == (good.name, [each.name for each in damaged])
+    # A second run reports the same and starts nothing.
+    code, again = await host.recover()
+    assert (code, skipped(again), host.started) == (0, skipped(result), ["web"])
+
+
+async def test_fallback_is_reported_in_text(host, capsys):
+    good, damaged = add_point(host, 0), add_point(host, 1)
+    flip_bit(damaged / "vda.raw")
+    assert await recover(replace(host.options, as_json=False)) == 0
+    output = capsys.readouterr()
+    assert f"web: warning: skipped damaged recovery point {damaged.name} (vda: " in output.err
+    assert f"; falling back to {good.name}" in output.err
+    row = output.out.splitlines()[1]
+    assert good.name in row and f"skipped damaged recovery point {damaged.name}" in row
+
+
+async def test_point_without_block_checksums_is_skipped(host):
+    good, damaged = add_point(host, 0), add_point(host, 1)
+    (damaged / "vda.blocks").unlink()
+    code, result = await host.recover()
+    assert (code, result["machines"][0]["point"], skipped(result)) == (0, good.name, [damaged.name])
+
+
+async def test_damaged_tpm_state_counts_as_damage_of_its_point(host):
+    good, damaged = add_point(host, 0), add_point(host, 1, kept={"tpm": b"a key"})
+    record = json.loads((damaged / "point.json").read_text())
+    record["contents"]["tpm"] = ""
+    (damaged / "point.json").write_text(json.dumps(record))
+    async with Region(host.place.base, ADMIN.token) as region:
+        assert await region.damage("web", damaged.name) == "tpm: its checksum does not match"
+        assert await region.damage("web", good.name) is None
+
+
+async def test_store_that_cannot_reread_still_falls_back(host, monkeypatch):
+    async def ignored(*_):
+        pass
+
+    monkeypatch.setattr(Region, "reread", ignored)
+    good, damaged = add_point(host, 0), add_point(host, 1)
+    await cache_checksums(host, damaged)
+    flip_bit(damaged / "vda.raw")
+    code, result = await host.recover()
+    assert (code, result["machines"][0]["point"], skipped(result)) == (0, good.name, [damaged.name])
+
+
+@pytest.mark.parametrize(("bad_downloads", "code"), [(1, 0), (100, exit_codes.PARTIAL)])
+async def test_corrupted_download_of_good_point_is_repeated_a_limited_number_of_times(
+    host, monkeypatch, bad_downloads, code
+):
+    *_, newest = (add_point(host, minute) for minute in range(5))
+    run, downloads = script_runner.run, []
+
+    async def corrupting(script, **how):
+        if "sha256sum -c" in script:
+            downloads.append(script)
+            if len(downloads) <= bad_downloads:
+                script = script.replace('put "$part"', 'printf x >> "$part" && put "$part"')
+        return await run(script, **how)
+
+    monkeypatch.setattr(script_runner, "run", corrupting)
+    actual, result = await host.recover()
+    (vm,) = result["machines"]
+    assert actual == code
+    if code == 0:
+        assert (vm["point"], vm["skipped"], len(downloads)) == (newest.name, [], 2)
+    else:
+        assert ("Check this host's disk" in vm["error"], len(downloads), host.started) == (True, 6, [])
+
+
+async def test_vm_whose_points_are_all_damaged_fails_alone(host):
+    flip_bit(add_point(host, 0) / "vda.raw")
+    add_point(host, 0, "db-1")
+    code, result = await host.recover()
+    assert (code, states(result)) == (exit_codes.PARTIAL, {"db-1": "answered", "web": "failed"})
+    assert "every recovery point is damaged" in result["machines"][1]["error"]
+
+
+async def test_fallback_keeps_a_foreign_disk_with_the_same_name(host):
+    good, damaged = add_point(host, 0), add_point(host, 1)
+    flip_bit(damaged / "vda.raw")
+    await host.recover(only=("web",), wanted=wanted(host, wishes={"network": "missing"}))
+    foreign = host.images / "web/vda.qcow2"
+    foreign.write_text("a neighbour's disk")
+    code, _ = await host.recover(wanted=wanted(host, minute=0))
+    assert (code, foreign.read_text()) == (0, "a neighbour's disk")
+    assert holds(host.images / f"web.{good.name}/vda.qcow2", good)
+
+
+async def test_point_in_time_applies_to_all_vms_and_reports_a_vm_without_such_a_point(host):
+    good, damaged, _ = (add_point(host, minute) for minute in (0, 5, 10))
+    flip_bit(damaged / "vda.raw")
+    add_point(host, 8, "db-1")
+    code, plan = await host.recover(dry_run=True, wanted=wanted(host, minute=7))
+    assert (code, [each["point"] for each in plan["plan"]]) == (exit_codes.PARTIAL, [None, damaged.name])
+    code, result = await host.recover(wanted=wanted(host, minute=7))
+    database, web = result["machines"]
+    assert (code, host.started, web["point"]) == (exit_codes.PARTIAL, ["web"], good.name)
+    assert database["error"].endswith(
+        "no recovery point is from 2026-12-22T06:32:37Z or earlier; "
+        "the oldest one is from 2026-12-22T06:33:37Z"
+    )
+
+
+async def test_going_back_after_a_failover_needs_the_vm_off_and_again(host):
+    older, newer = add_point(host, 0), add_point(host, 5)
+    assert (await host.recover())[0] == 0
+    code, result = await host.recover(wanted=wanted(host, minute=1, again=True))
+    assert code == exit_codes.PARTIAL
+    assert f"already restored the VM from recovery point {newer.name}" in result["machines"][0]["error"]
+    (host.libvirt / "web.on").unlink()
+    assert (await host.recover(wanted=wanted(host, minute=1)))[0] == exit_codes.PARTIAL
+    assert host.started == ["web"]
+
+    assert (await host.recover(wanted=wanted(host, minute=1, again=True)))[0] == 0
+    assert holds(host.images / "web/vda.qcow2", newer)
+    assert holds(host.images / f"web.{older.name}/vda.qcow2", older)
+    # Without a point in time, the running VM is left alone and reported with its actual recovery point.
+    code, result = await host.recover()
+    assert (code, result["machines"][0]["point"], host.started) == (0, older.name, ["web", "web"])
+
+
+async def test_stopped_vm_is_defined_and_starts_only_with_boot_stopped(host):
+    add_point(host, 0, stopped=True, autostart=True)
+    add_point(host, 0, "db-1", autostart=False)
+    for _ in range(2):
+        code, result = await host.recover()
+        assert (code, states(result), host.started) == (0, {"db-1": "answered", "web": "stopped"}, ["db-1"])
+    assert (host.libvirt / "web.xml").exists()
+    assert not list(host.libvirt.glob("*.autostart"))
+    code, result = await host.recover(wanted=wanted(host, boot_stopped=True))
+    assert (code, states(result)["web"], host.started) == (0, "answered", ["db-1", "web"])
+    assert [each.stem for each in host.libvirt.glob("*.autostart")] == ["web"]
+
+
+async def test_invalid_entry_in_the_regions_answer_fails_only_its_vm(host, monkeypatch):
+    add_point(host, 0)
+    add_point(host, 0, "db-1")
+    read = Region._read
+
+    async def with_invalid_entries(self, method, path, *more, **how):
+        text = await read(self, method, path, *more, **how)
+        if path != "/v1/recovery":
+            return text
+        database, web = json.loads(text)["machines"]
+        entries = [database | {"age": "old"}, web, web | {"name": "\ud800"}, web | {"name": "../x"}, None]
+        return json.dumps({"machines": entries}).encode()
+
+    monkeypatch.setattr(Region, "_read", with_invalid_entries)
+    code, result = await host.recover()
+    assert (code, host.started) == (exit_codes.PARTIAL, ["web"])
+    failed = [
+        each["vm"] for each in result["machines"] if "entry for this VM is invalid" in str(each["error"])
+    ]
+    assert failed == ["db-1", "entry 3", "entry 4", "entry 5"]
+
+
+async def test_drill_by_api_exits_6_and_makes_the_store_record_the_damage(host, capsys, monkeypatch):
+    add_point(host, 0)
+    damaged = add_point(host, 1)
+    await cache_checksums(host, damaged)
+    flip_bit(damaged / "vda.raw")
+    # Signal handlers can be installed only in the main thread.
+    monkeypatch.setattr(asyncio.SelectorEventLoop, "add_signal_handler", lambda *_: None)
+    code = await asyncio.to_thread(main, ["drill", "web", *host.words[:4], "--json"])
+    assert (code, json.loads(capsys.readouterr().out)["point"]) == (exit_codes.NOT_WHOLE, damaged.name)
+    assert list((await host.place.ask("/v1/vms/web"))[2]["damaged"]) == [damaged.name]

@@ -1,0 +1,113 @@
+"""Reads a request's path, query, conditions and small bodies: text in, values or an HttpError out. Pure."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final, TypeVar
+
+import msgspec
+
+from charts_py.contract.access import http_paths
+from dwcp_runtime.consensus.api import key_encoding
+from dwcp_runtime.consensus.etcd import lease_ids
+from dwcp_runtime.process.http_error import HttpError, bad_request
+
+MOST_REVISION: Final = (1 << 63) - 1
+"""etcd's revisions have 63 bits."""
+
+_FRONT: Final = http_paths.CONSENSUS_KEYS + "/"
+_TAG: Final = re.compile(r'"(0|[1-9][0-9]{0,18})"')
+
+_Body = TypeVar("_Body")
+
+
+def path_key(target: str) -> bytes:
+    """The key that a path names. `target`: path and query as they came, as a key may be any bytes. Raises
+    HttpError."""
+    path = target.partition("?")[0]
+    if not path.startswith(_FRONT):
+        raise bad_request("the path is not in origin form", f"{_FRONT}KEY")
+    return key(path[len(_FRONT) :])
+
+
+def key(raw: str) -> bytes:
+    """The bytes of a key, of which there is at least one. Raises HttpError."""
+    found = key_encoding.decode(raw)
+    if not found:
+        raise bad_request("the key is empty", key_encoding.ALLOWED)
+    return found
+
+
+def query(target: str, *allowed: str) -> dict[str, str]:
+    """The query's values, still percent-encoded. Raises HttpError."""
+    _, mark, text = target.partition("?")
+    found: dict[str, str] = {}
+    for part in text.split("&") if mark else ():
+        name, _, value = part.partition("=")
+        if name in found or name not in allowed:
+            wrong = "given twice" if name in found else "not supported"
+            names_allowed = ", ".join(sorted(allowed)) or "no query parameters"
+            raise bad_request(f"query parameter {name[:40]!r} is {wrong}", names_allowed)
+        found[name] = value
+    return found
+
+
+def number(values: dict[str, str], name: str, *, default: int, most: int, least: int = 0) -> int:
+    """A number of the query. Raises HttpError."""
+    raw = values.get(name)
+    if raw is None:
+        return default
+    found = int(raw) if raw.isascii() and raw.isdigit() and len(raw) < 20 else -1
+    if not least <= found <= most:
+        raise bad_request(f"{name}={raw[:40]}", f"{least} to {most}")
+    return found
+
+
+def revision(values: dict[str, str]) -> int:
+    """That of the query; 0: the newest one. Raises HttpError."""
+    return number(values, "revision", default=0, most=MOST_REVISION)
+
+
+def lease(text: str) -> int:
+    """The lease that a client names. Raises HttpError."""
+    found = lease_ids.from_text(text)
+    if found is None:
+        raise bad_request(
+            f"{text[:40]!r} is not a valid lease ID",
+            f"a lease ID returned by POST {http_paths.CONSENSUS_LEASES}",
+        )
+    return found
+
+
+def body(document: bytes, kind: type[_Body], wrong: str, *, allowed: str, **more: Any) -> _Body:
+    """The JSON of a request. Raises HttpError, which says `wrong`, and where, for any other."""
+    try:
+        return msgspec.json.decode(document, type=kind)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise bad_request(f"{wrong}: {error}", allowed, **more) from None
+
+
+def expected_revision(if_match: str | None, if_none_match: str | None) -> int | None:
+    """The revision at which the key must have been written last, by a request's headers; 0: there must be no
+    such key; None: they don't say. Raises HttpError."""
+    if if_match is not None and if_none_match is not None:
+        raise _no_condition("If-Match and If-None-Match cannot be combined")
+    if if_none_match is not None:
+        if if_none_match.strip() != "*":
+            raise _no_condition(f"invalid If-None-Match header: {if_none_match:.40}")
+        return 0
+    if if_match is None:
+        return None
+    found = _TAG.fullmatch(if_match.strip())
+    if found is None:
+        raise _no_condition(f"invalid If-Match header: {if_match:.40}")
+    number = int(found[1])
+    # 0 would mean a key that isn't there.
+    if not 0 < number <= MOST_REVISION:
+        raise _no_condition(f"invalid If-Match header: {if_match:.40}: the revision is out of range")
+    return number
+
+
+def _no_condition(error: str) -> HttpError:
+    written = 'If-Match: "REVISION" to require the key\'s current revision'
+    return bad_request(error, f"{written}, or If-None-Match: * to require that the key does not exist")

@@ -1,0 +1,125 @@
+"""Which group the member is in: written down on its own disk, in the group and in the grant, and compared
+with what the grant and the others say."""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Callable
+from typing import Final
+
+from dwcp_runtime.consensus.decisions.bootstrap import DiskState, GrantState
+from dwcp_runtime.consensus.decisions.view import Timings
+from dwcp_runtime.consensus.etcd.formats import cluster_keys
+from dwcp_runtime.consensus.etcd.formats.messages import KeyValue, mod_is, put_op
+from dwcp_runtime.consensus.member.bootstrap_lock import GrantError
+from dwcp_runtime.consensus.member.local_member import OwnMember
+from dwcp_runtime.consensus.observe import Observation
+from dwcp_runtime.process import logs
+
+FENCE_SECONDS: Final = 10.0
+"""Between two looks whether the group was made anew."""
+
+_log = logs.logger("consensus")
+
+
+class GroupRecord:
+    """Of the own member's group."""
+
+    def __init__(self, own: OwnMember, *, clock: Callable[[], float] = time.monotonic) -> None:
+        self._own = own
+        self._data = own.data
+        self._clock = clock
+        self._checked_at = float("-inf")
+        self.founding = False
+        """Whether the grant is still to say that the group is founded."""
+
+    async def write(self, observation: Observation, running: Timings) -> None:
+        """After each observation, as far as something has changed. Nothing while there is no leader. Raises
+        EtcdError and DataDirError."""
+        status, view = observation.status, observation.view
+        if not status.leader:
+            return
+        listed = {}
+        if view is not None:
+            listed["voters"] = tuple(member.name for member in view.voters)
+            listed["learners"] = tuple(member.name for member in view.learners if member.name)
+        before = self._data.state()
+        state = self._data.update(
+            member_id=status.member_id,
+            cluster_id=status.cluster_id,
+            epoch=before.epoch or 1,
+            mark=observation.shared.mark or before.mark,
+            timings=running,
+            **listed,
+        )
+        if status.leader == status.member_id:
+            if observation.shared.epoch != state.epoch:
+                # A recovery has made the group from data in which the old epoch is written.
+                await self._own.etcd.put(cluster_keys.EPOCH, str(state.epoch).encode())
+            if observation.shared.mark is None:
+                state = await self._mark(state, status.cluster_id)
+        if self.founding and not status.learner:
+            await self._record_founding(state)
+
+    async def _mark(self, state: DiskState, cluster_id: int) -> DiskState:
+        """Write the mark into a group that was founded or made anew with it, or give one to a group that has
+        none. Whoever leads next at the same moment doesn't write another one."""
+        etcd = self._own.etcd
+        found = next(iter((await etcd.range(cluster_keys.GROUP)).kvs), KeyValue())
+        mark = cluster_keys.mark_in(found.value, cluster_id)
+        if mark is None:
+            mark = state.mark or state.instance or self._own.name
+            compare = [mod_is(cluster_keys.GROUP, found.mod_revision)]
+            marked = put_op(cluster_keys.GROUP, cluster_keys.mark_value(mark, cluster_id))
+            if not (await etcd.txn(compare, [marked])).succeeded:
+                # The next observation has it.
+                return state
+        return self._data.update(mark=mark)
+
+    async def _record_founding(self, state: DiskState) -> None:
+        epoch = state.epoch or 1
+        written = put_op(cluster_keys.EPOCH, str(epoch).encode())
+        await self._own.etcd.txn([mod_is(cluster_keys.EPOCH, 0)], [written])
+        grant = await self._own.grant.read()
+        self.founding = False
+        try:
+            await self._own.grant.record(
+                holder=grant.holder or state.instance or self._own.name,
+                epoch=max(epoch, grant.epoch),
+                mark=state.mark,
+            )
+        except GrantError as error:
+            # The group works without it. `outdated` notices that it is missing.
+            logs.event(_log, "bootstrap-not-recorded", level=logging.WARNING, error=str(error))
+            return
+        logs.event(_log, "bootstrap-recorded", epoch=epoch)
+
+    async def outdated(self, *, led: bool) -> bool:
+        """Whether the group was made anew without this member, so that its etcd must not go on voting: by the
+        epoch of the grant, or of the group that others are in. False without a look if the last one was a
+        moment ago.
+
+        `led`: whether the own member knows a leader. If it doesn't, or there is no grant, the others are
+        asked, too.
+        """
+        now = self._clock()
+        if now - self._checked_at < FENCE_SECONDS:
+            return False
+        self._checked_at = now
+        disk, grant = await self._own.known()
+        epoch, given = disk.epoch or 1, grant.state is GrantState.GIVEN
+        newest = grant.epoch if given else 0
+        finder = self._own.finder
+        # Strangers are asked again, so that the status doesn't speak of them for longer than they are there.
+        if not led or not given or finder.strangers:
+            group = (await finder.find(disk, grant)).own
+            newest = max(newest, group.epoch if group is not None else 0)
+        if newest > epoch:
+            logs.event(_log, "outdated", level=logging.WARNING, epoch=epoch, newest=newest)
+            return True
+        unmarked = grant.mark is None and disk.mark is not None
+        behind = given and (grant.epoch < epoch or not grant.founded or unmarked)
+        if led and (behind or grant.state is GrantState.ABSENT):
+            self.founding = True
+        return False

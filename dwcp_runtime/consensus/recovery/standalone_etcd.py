@@ -1,0 +1,71 @@
+"""An etcd that runs alone over the data of a member, so that the data can be read. Nobody else reaches it."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Final
+
+from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap
+from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS
+from dwcp_runtime.consensus.etcd.client import Contexts, EtcdClient, no_tls
+from dwcp_runtime.consensus.etcd.errors import EtcdError
+from dwcp_runtime.consensus.etcd.process import EtcdProcess, start_etcd
+from dwcp_runtime.consensus.etcd.tools import EtcdTools
+from dwcp_runtime.consensus.member.data_dir import DataDir
+from dwcp_runtime.consensus.member.options import MemberOptions
+from dwcp_runtime.consensus.member.startup import Ready, command
+from dwcp_runtime.consensus.member.trust import Trust
+from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
+
+ALONE_SECONDS: Final = 60.0
+"""How long the data may take to start alone."""
+
+
+@asynccontextmanager
+async def started(
+    data: DataDir,
+    *,
+    name: str,
+    tools: EtcdTools,
+    tls: Path | None = None,
+    contexts: Contexts = no_tls,
+    synced: bool = True,
+) -> AsyncIterator[EtcdClient]:
+    """Make the data a group of one, and give a client of it. `name` is the member's. Raises RecoveryError and
+    OSError."""
+    ports = {"peer_port": _free_port(), "client_port": _free_port(), "http_port": 0, "metrics_port": 0}
+    me = PeerAddress(name=name, ordinal=0, host="127.0.0.1", **ports)
+    options = MemberOptions(me=me, peers=PeerMap(members=(me,)), tls=tls, synced=synced)
+    cluster = {name: me.peer_url(tls=tls is not None)}
+    ready = Ready(state="existing", cluster=cluster, epoch=1, timings=DEFAULT_TIMINGS)
+    known = Trust(tls, data.trusted, hosts=[me.host]).members_at_etcd() if tls is not None else ()
+    words = command(options, ready, data=data, tools=tools, members=known, force_new=True)
+    process = await start_etcd(words, folder=data.root, pid_file=data.pid_file)
+    try:
+        async with EtcdClient(options.own_url, contexts) as etcd:
+            await _until_leading(etcd, process)
+            yield etcd
+    finally:
+        await process.stop()
+
+
+async def _until_leading(etcd: EtcdClient, process: EtcdProcess) -> None:
+    end = asyncio.get_running_loop().time() + ALONE_SECONDS
+    while process.running and asyncio.get_running_loop().time() < end:
+        try:
+            status = await etcd.status()
+            if status.leader == status.member_id and status.raft_applied >= status.raft_index:
+                return
+        except EtcdError:
+            pass
+        await asyncio.sleep(0.1)
+    raise RecoveryError(process.last_words or "timed out waiting for a leader")
+
+
+def _free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return int(server.getsockname()[1])

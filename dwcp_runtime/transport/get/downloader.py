@@ -1,0 +1,366 @@
+"""Getting a file or a folder: a transfer whose receiver opens every connection.
+
+One connection asks. When the sender wants another one, it says so by that, and this side opens it and hands
+it to a receiver as if it had been accepted.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+import shutil
+from abc import ABC, abstractmethod
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import reduce
+from pathlib import Path
+from typing import Any, Final
+
+from dwcp_runtime.encoding.inventory import DEFAULT_MAX_PAGES, Inventory
+from dwcp_runtime.encoding.pages import PAGE
+from dwcp_runtime.transport.connection.channel import Channel
+from dwcp_runtime.transport.connection.dial import Dial
+from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_greet
+from dwcp_runtime.transport.get.request import GetRequest
+from dwcp_runtime.transport.lifetime import Lifetime
+from dwcp_runtime.transport.packed_list import PackedList
+from dwcp_runtime.transport.progress import FINAL, Progress, State
+from dwcp_runtime.transport.query.server import AskServer
+from dwcp_runtime.transport.receive.receiver import Receiver
+from dwcp_runtime.transport.receive.staging import INCOMING, stage_of
+from dwcp_runtime.transport.send.combined_progress import added
+from dwcp_runtime.transport.send.retry import Retry
+from dwcp_runtime.transport.target_name import RECEIVER_FOLDER, components
+from dwcp_runtime.transport.wire.capabilities import ONE_FILE, Capability, Offer
+from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
+from dwcp_runtime.transport.wire.frames import Ask, Call, Frame, Get, Told
+
+INDEXES: Final = f"{RECEIVER_FOLDER}/older"
+"""Where the indexes of older versions lie while something is got."""
+
+SPARE_CALLS: Final = 16
+"""Connections beside the data connections: that of the transfer, and those that end while others begin."""
+
+LEAVE_SECONDS: Final = 5.0
+"""Seconds that the sender has to end the connections once all is there."""
+
+
+class Requester(ABC):
+    """Asks for something until it is there, as long as the request bears lost connections."""
+
+    what: str
+    """What messages call it."""
+    is_one_file: bool
+    """What ends the transfer of one file is why it did not come; of several the others still do."""
+
+    def __init__(self, request: GetRequest, *, dial: Dial) -> None:
+        self._request = request
+        self._dial = dial
+        self._loop = asyncio.get_running_loop()
+        self._receiver: Receiver | None = None
+        self._runs: list[Progress] = []
+        """Transfers that ended."""
+        self._channel: Channel | None = None
+        """By which it was asked."""
+        self._own_error: DwcpError | None = None
+        """What this side ended the last transfer for."""
+        self._last_error: DwcpError | None = None
+
+    @abstractmethod
+    def _question(self) -> Frame:
+        """What a new try begins with."""
+
+    @property
+    @abstractmethod
+    def _is_done(self) -> bool: ...
+
+    def _take_told(self, told: Told) -> None:  # noqa: B027 - who gets one file is told nothing
+        """What the sender says of what it sends."""
+
+    def _note_ended(self, run: Progress) -> None:
+        self._runs.append(run)
+
+    async def _get(self, receiver: Receiver) -> None:
+        """To the end. DwcpError."""
+        self._receiver = receiver
+        retry = Retry(self._request.patience, self._loop.time())
+        try:
+            while True:
+                before = self._gained
+                try:
+                    await self._ask(receiver)
+                    return
+                except DwcpError as error:
+                    if self._is_done:
+                        return
+                    self._last_error = error
+                    pause = retry.after(error, self._loop.time(), progressed=self._gained > before)
+                    await asyncio.sleep(pause)
+        finally:
+            receiver.drain()
+            await receiver.interrupt()
+            receiver.close()
+
+    @property
+    def _gained(self) -> int:
+        """Bytes that came in transfers that ended."""
+        # One that got nothing may have ended before it knew what it had.
+        return sum(run.durable - run.resumed for run in self._runs if run.wire)
+
+    async def _ask(self, receiver: Receiver) -> None:
+        """Ask once. DwcpError unless all is there."""
+        self._own_error = None
+        peer = self._request.peer
+        channel, agreement = await dial_and_greet(self._dial, Offer())
+        self._channel = channel
+        try:
+            if Capability.GET not in agreement.capabilities:
+                raise DwcpError(
+                    ErrorCode.VERSION,
+                    f"{peer} runs an older version that does not support downloads; upgrade NovaCron "
+                    "there, or send the file from there with `dwcp send`",
+                )
+            connection = FrameConnection(channel, agreement, Lane.REQUEST_FROM_SENDER)
+            await connection.send(self._question())
+            await self._answer_calls(connection, receiver)
+        finally:
+            channel.close()
+        if not self._is_done:
+            gone = DwcpError(ErrorCode.CLOSED, f"{peer} disconnected before {self.what} had arrived")
+            raise self._own_error or gone
+
+    async def _answer_calls(self, connection: FrameConnection, receiver: Receiver) -> None:
+        """Open the connections that the sender wants, until it ends the one by which it was asked."""
+        called: set[asyncio.Task[None]] = set()
+        try:
+            while (frame := await connection.next_frame()) is not None:
+                match frame:
+                    case Call(token=token) if len(called) < self._request.streams[1] + SPARE_CALLS:
+                        task = asyncio.create_task(self._open(token, receiver))
+                        called.add(task)
+                        task.add_done_callback(called.discard)
+                    case Told():
+                        self._take_told(frame)
+                    case _:
+                        pass
+            if called:
+                # The sender has ended them, too. What this side ended them for is known when they are closed.
+                await asyncio.wait(called, timeout=LEAVE_SECONDS)
+        finally:
+            for task in list(called):
+                task.cancel()
+            await asyncio.gather(*called, return_exceptions=True)
+
+    async def _open(self, token: bytes, receiver: Receiver) -> None:
+        """One connection that the sender wanted, to its end."""
+        with suppress(DwcpError):
+            channel, _ = await dial_and_greet(self._dial, Offer(), first=Call(token=token))
+            try:
+                await receiver.serve(channel, self._request.peer)
+            except DwcpError as error:
+                ended_transfer = self._runs and self._runs[-1].error == error.told
+                if self.is_one_file and ended_transfer and not error.from_peer:
+                    self._own_error = error
+            finally:
+                channel.close()
+
+
+def tidy(folder: Path, stored: Iterable[str]) -> None:
+    """Leave nothing beside the files that were `stored` but what the same command goes on with."""
+    for name in stored:
+        with suppress(OSError):
+            stage_of(folder, name).with_suffix(".done").unlink(missing_ok=True)
+    for own in (INDEXES, INCOMING, RECEIVER_FOLDER):
+        with suppress(OSError):
+            (folder / own).rmdir()
+
+
+class Getter(Requester):
+    """One file from one peer. Of an older version under its path only what changed is sent. `run` may be
+    called once."""
+
+    what = "the file"
+    is_one_file = True
+
+    def __init__(self, request: GetRequest, *, dial: Dial) -> None:
+        super().__init__(request, dial=dial)
+        self._folder = request.path.parent
+        self._stage = stage_of(self._folder, request.path.name)
+        self._indexes = self._folder / INDEXES / self._stage.name
+        self._lifetime = Lifetime()
+        self.compared = 0
+        """Bytes of the older version that were read so far, to know what need not be sent."""
+        self.comparing = False
+        """Whether it is being read."""
+
+    async def run(self) -> Progress:
+        """To the end. The outcome is in `state`, `code` and `error` of the progress; raises CancelledError
+        only. What has half arrived then waits for another getter of the same file."""
+        await self._lifetime.run(self._run())
+        return self.progress()
+
+    @property
+    def error(self) -> DwcpError | None:
+        return self._lifetime.error
+
+    async def _run(self) -> None:
+        request = self._request
+        try:
+            components(request.name, stored=True)
+            components(request.path.name)
+            self.comparing = True
+            try:
+                inventory = await self._loop.run_in_executor(None, self._compare)
+            finally:
+                self.comparing = False
+            receiver = Receiver(
+                self._folder,
+                # Nothing but this one file may come by connections to somebody who was only asked for it.
+                offer=Offer(capabilities=ONE_FILE),
+                streams=request.streams[1],
+                on_ended=self._note_ended,
+                store_as=request.path.name,
+                inventory=inventory,
+            )
+            await self._get(receiver)
+        finally:
+            if not self._stage.with_suffix(".part").exists():
+                shutil.rmtree(self._indexes, ignore_errors=True)
+            tidy(self._folder, [request.path.name] if self._is_done else [])
+
+    def _compare(self) -> Inventory:
+        """Know what the older version has, if there is one. Its index is kept."""
+        inventory = Inventory(self._folder, self._indexes)
+        with suppress(OSError):
+            # Of a larger one no page would be known.
+            if self._request.path.stat().st_blocks * 512 <= DEFAULT_MAX_PAGES * PAGE:
+                inventory.learn(self._request.path, on_progress=self._note_compared)
+        return inventory
+
+    def _note_compared(self, read: int) -> None:
+        self.compared = read
+        if not self.comparing:
+            raise InterruptedError(f"stopped after {read} bytes")
+
+    def _question(self) -> Get:
+        request = self._request
+        return Get(
+            name=request.name,
+            least_streams=request.streams[0],
+            most_streams=request.streams[1],
+            level=request.level,
+            rate=request.rate_limit or 0,
+            patience=math.ceil(request.patience),
+        )
+
+    @property
+    def _is_done(self) -> bool:
+        return any(run.state is State.DONE for run in self._runs)
+
+    def _note_ended(self, run: Progress) -> None:
+        super()._note_ended(run)
+        if run.state is State.DONE and self._channel is not None:
+            self._loop.call_later(LEAVE_SECONDS, self._channel.close)
+
+    def progress(self) -> Progress:
+        known = self._receiver.progress() if self._receiver is not None else ()
+        running = [run for run in known if run.state not in FINAL]
+        ended, elapsed = self._lifetime.ended, self._lifetime.elapsed
+        fields = self._lifetime.fields(None if running else self._last_error)
+        if running and not ended:
+            fields["state"] = State.RUNNING
+        nothing = Progress(transfer="", name="", peer=self._request.peer, direction="in", **fields)
+        seen = as_one([*self._runs, *running] or [nothing])
+        rate = seen.rate
+        if ended:
+            rate = (seen.durable - seen.resumed) / elapsed if elapsed else 0.0
+        return replace(seen, name=str(self._request.path), rate=rate, **fields)
+
+
+def as_one(runs: list[Progress]) -> Progress:
+    """The runs of one file. What one had stored is what the next one begins with."""
+    # One that got nothing may have ended before it knew what it had.
+    begun = [run.resumed for run in runs if run.resumed or run.wire]
+    return replace(reduce(added, runs), transfer=runs[-1].transfer, resumed=min(begun, default=0))
+
+
+@dataclass(kw_only=True)
+class Heard:
+    """What the sender said at the end."""
+
+    report: dict[str, Any] = field(default_factory=dict)
+    left: list[tuple[str, str]] = field(default_factory=list)
+    """Paths at the sender, and why they didn't come."""
+    changes: PackedList[tuple[str, str]] = field(default_factory=PackedList)
+    """What became of names in the folder: see `Change`."""
+    ended: bool = False
+
+
+class ManyGetter(Requester):
+    """What is in one folder there, into `request.path`, which is a folder that is there. `wishes` is how, as
+    the question `send` has it; with `deletes` the sender may remove what it doesn't have."""
+
+    what = "all files"
+    is_one_file = False
+
+    def __init__(self, request: GetRequest, wishes: dict[str, Any], *, dial: Dial) -> None:
+        super().__init__(request, dial=dial)
+        self._wishes = wishes
+        self.outcome = Heard()
+
+    async def run(self) -> Heard:
+        """To the end. DwcpError."""
+        folder = self._request.path
+        receiver = Receiver(
+            folder,
+            offer=Offer(),
+            streams=self._request.streams[1],
+            on_ended=self._note_ended,
+            inventory=Inventory(folder, folder / INDEXES),
+            super_user=bool(self._wishes.get("super")),
+        )
+        if self._wishes.get("deletes") is not None:
+            receiver.on_ask = AskServer(folder).serve
+        try:
+            await self._get(receiver)
+        finally:
+            tidy(folder, [run.name for run in self._runs if run.state is State.DONE])
+        return self.outcome
+
+    def _question(self) -> Ask:
+        # What was told at an earlier try is told again.
+        self.outcome = Heard()
+        request = self._request
+        question = {
+            "send": [request.name],
+            "streams": request.streams,
+            "level": request.level,
+            "rate": request.rate_limit,
+            "patience": request.patience,
+            **self._wishes,
+        }
+        return Ask(words=json.dumps(question))
+
+    @property
+    def _is_done(self) -> bool:
+        return self.outcome.ended
+
+    def _take_told(self, told: Told) -> None:
+        try:
+            found = json.loads(told.words)
+            self.outcome.left += [(path, reason) for path, reason in found.get("refused", ())]
+            self.outcome.changes.extend((name, change) for name, change in found.get("changes", ()))
+            self.outcome.report |= found.get("report", {})
+            self.outcome.ended |= bool(found.get("end"))
+        except (ValueError, TypeError, AttributeError) as error:
+            raise DwcpError(ErrorCode.MALFORMED, f"{self._request.peer} sent an invalid response") from error
+
+    @property
+    def arrived(self) -> int:
+        """Bytes that came so far."""
+        known = self._receiver.progress() if self._receiver else ()
+        running = [run for run in known if run.state not in FINAL]
+        return sum(run.wire for run in [*self._runs, *running])

@@ -1,0 +1,112 @@
+"""The machine on this host, under libvirt."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import time
+from contextlib import suppress
+from typing import Final
+from xml.etree import ElementTree
+
+from dwcp_runtime.vms.errors import NeverError, NotNowError
+from dwcp_runtime.vms.move.decision import Here
+from dwcp_runtime.vms.protect.domain import has_autostart
+from dwcp_runtime.vms.protect.virsh import VirshError, checked, virsh, virsh_each
+
+LOOK_SECONDS: Final = 1.0
+
+ASK_AGAIN_SECONDS: Final = 30.0
+"""A guest that is still starting hears nothing."""
+
+_WRITES: Final = re.compile(r"\.wr\.reqs=([1-9]\d*)$", re.MULTILINE)
+
+
+class LibvirtHere:
+    """`seconds` is how long the machine may take to shut down. `force` says to pull the plug then. Each
+    method may raise MachineError."""
+
+    def __init__(self, name: str, *, seconds: float, force: bool) -> None:
+        self._name = name
+        self._seconds = seconds
+        self._force = force
+
+    async def uuid(self) -> str:
+        """NeverError where there is no such machine."""
+        try:
+            return (await virsh("domuuid", self._name)).strip()
+        except VirshError as error:
+            why = (
+                "libvirt on this host has no VM with this name"
+                if "failed to get domain" in str(error)
+                else str(error)
+            )
+            raise NeverError(f"{why}. A VM that runs without libvirt must be migrated manually") from error
+
+    async def definition(self) -> str:
+        return await virsh("dumpxml", self._name, "--inactive")
+
+    async def state(self) -> Here:
+        state, info, blocks = await virsh_each(
+            ("domstate", self._name), ("dominfo", self._name), ("domstats", self._name, "--block")
+        )
+        return state_of(checked(state).strip(), checked(info), checked(blocks))
+
+    async def starts_with_host(self) -> bool:
+        return has_autostart(await virsh("dominfo", self._name))
+
+    async def start_with_host(self, wanted: bool) -> None:
+        await virsh("autostart", self._name, *([] if wanted else ["--disable"]))
+
+    async def shut_down(self) -> None:
+        """By its own way. It is off when this returns."""
+        begun = asked = time.monotonic()
+        await virsh("shutdown", self._name)
+        while await self.state() not in (Here.OFF, Here.SAVED):
+            now = time.monotonic()
+            if now - begun >= self._seconds:
+                if not self._force:
+                    raise NotNowError(
+                        f"the VM did not shut down within {self._seconds:.0f} s. Check its console. If it "
+                        "still shuts down later, start it again. Use --within to wait longer, or "
+                        "--force-off to power it off after the timeout"
+                    )
+                with suppress(VirshError):
+                    await virsh("destroy", self._name, "--graceful")
+            elif now - asked >= ASK_AGAIN_SECONDS:
+                asked = now
+                # It may have gone off since.
+                with suppress(VirshError):
+                    await virsh("shutdown", self._name)
+            await asyncio.sleep(LOOK_SECONDS)
+
+    async def show(self) -> None:
+        await virsh("start", self._name, "--paused")
+
+    async def go_on(self) -> None:
+        """Let it run, whether it is off or shown."""
+        await virsh("resume" if await self.state() is Here.SHOWN else "start", self._name)
+
+    async def end(self) -> None:
+        """While it is shown."""
+        await virsh("destroy", self._name, "--graceful")
+
+
+def exclusive_disks(definition: str) -> list[str]:
+    """Return the VM's disk files, except the read-only and shareable ones, which other VMs may use."""
+    return [
+        source.attrib["file"]
+        for disk in ElementTree.fromstring(definition).iterfind("devices/disk")
+        if disk.get("device", "disk") == "disk"
+        and {"readonly", "shareable"}.isdisjoint(each.tag for each in disk)
+        for source in disk.iterfind("source[@file]")
+    ]
+
+
+def state_of(state: str, info: str, blocks: str) -> Here:
+    """By what libvirt says to `domstate`, `dominfo` and `domstats --block`."""
+    if state == "shut off":
+        return Here.SAVED if re.search(r"^Managed save: +yes", info, re.MULTILINE) else Here.OFF
+    if state == "paused" and not _WRITES.search(blocks):
+        return Here.SHOWN
+    return Here.RUNS if state in ("running", "idle", "in shutdown") else Here.HELD

@@ -1,0 +1,178 @@
+"""A libvirt domain as its XML describes it, and the XML that asks for a view of it. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Final
+from xml.etree import ElementTree
+from xml.etree.ElementTree import Element, SubElement
+
+from dwcp_runtime.vms.protect.disk_identity import Layer
+
+BITMAP: Final = "changes"
+
+VARIABLES: Final = "the UEFI variables"
+TPM: Final = "the TPM state"
+"""For people."""
+
+_WITH_LISTS: Final = 3
+"""The first version of qcow2 that has them: https://www.qemu.org/docs/master/interop/qcow2.html."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class DomainDisk:
+    name: str
+    remembers: bool
+    """Whether libvirt can list what changes on it: only on qcow2, and not on files of its first versions."""
+    path: str | None = None
+    """Its file or device on this host, if it has one."""
+    encrypted: bool = False
+    """Whether libvirt decrypts it for the guest."""
+    backing: tuple[Layer, ...] = ()
+    """Its backing images, from top to bottom."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Domain:
+    number: int
+    name: str
+    uuid: str
+    disks: tuple[DomainDisk, ...]
+    has_threads: bool
+    variables: str | None = None
+    """The file with the variables of its UEFI."""
+    has_tpm: bool = False
+    """Whether libvirt keeps the state of a TPM for it."""
+    missing: tuple[str, ...] = ()
+    """What else it keeps, and why that can't be copied."""
+    display_password: bool = False
+
+
+def domain(xml: str) -> Domain:
+    """The domain of `virsh dumpxml`. Drives whose medium can be taken out are not among its disks."""
+    root = ElementTree.fromstring(xml)
+    variables, no_variables = _variables(root.find("os/nvram"))
+    has_tpm, no_tpm = _tpm(root.find("devices/tpm"))
+    disks = [each for each in root.iterfind("devices/disk") if each.get("device", "disk") in ("disk", "lun")]
+    return Domain(
+        number=int(root.get("id", "-1")),
+        name=root.findtext("name", ""),
+        uuid=root.findtext("uuid", ""),
+        disks=tuple(_disk(each) for each in disks),
+        has_threads=any(
+            each.get("iothread") or each.find("iothreads") is not None
+            for each in root.iterfind("devices//driver")
+        ),
+        variables=variables,
+        has_tpm=has_tpm,
+        missing=tuple(why for why in (no_variables, no_tpm) if why),
+        display_password=any(each.get("passwd") for each in root.iterfind("devices/graphics")),
+    )
+
+
+def _variables(nvram: Element | None) -> tuple[str | None, str | None]:
+    """The file, or why it can't be copied."""
+    if nvram is None:
+        return None, None
+    source = nvram.find("source")
+    path = (nvram.text or "").strip() if source is None else source.get("file")
+    if not path or nvram.get("format", "raw") != "raw":
+        return None, f"{VARIABLES}: they are not stored in a raw file"
+    return path, None
+
+
+def _tpm(tpm: Element | None) -> tuple[bool, str | None]:
+    backend = None if tpm is None else tpm.find("backend")
+    if backend is None:
+        return False, None
+    if backend.get("type") != "emulator":
+        return False, f"{TPM}: the VM uses the host's TPM"
+    if backend.get("version", "2.0") != "2.0" or list(backend.iterfind("encryption")):
+        return False, f"{TPM}: the TPM is version 1.2, or its state is encrypted with a libvirt secret"
+    if backend.find("source") is not None:
+        return False, f"{TPM}: it is stored in a custom location"
+    return True, None
+
+
+def without(found: Domain, patterns: Iterable[str]) -> Domain:
+    """The same without the disks whose names fit one of the shell patterns."""
+    kept = [each for each in found.disks if not any(fnmatchcase(each.name, one) for one in patterns)]
+    return replace(found, disks=tuple(kept))
+
+
+def _disk(disk: Element) -> DomainDisk:
+    target, driver = disk.find("target"), disk.find("driver")
+    assert target is not None
+    remembers = driver is not None and driver.get("type") == "qcow2" and disk.find("readonly") is None
+    return DomainDisk(
+        name=target.get("dev", ""),
+        remembers=remembers,
+        path=_path(disk),
+        encrypted=any(True for _ in disk.iter("encryption")),
+        backing=tuple(_backing(disk)),
+    )
+
+
+def _path(image: Element) -> str | None:
+    source = image.find("source")
+    return None if source is None else source.get("file") or source.get("dev")
+
+
+def _backing(disk: Element) -> Iterator[Layer]:
+    """The XML of a running domain lists the whole chain, and ends it with an empty element."""
+    return map(_layer, disk.iterfind(".//backingStore[source]"))
+
+
+def _layer(image: Element) -> Layer:
+    parts = [part for child in image if child.tag != "backingStore" for part in child.iter()]
+    source = " ".join(f"{part.tag}{sorted(part.attrib.items())}" for part in parts)
+    return Layer(source=source, path=_path(image))
+
+
+def file_layer(path: str, image_format: str) -> Layer:
+    """Describe a backing file as the XML of a running domain would."""
+    image = Element("backingStore")
+    SubElement(image, "format", type=image_format)
+    SubElement(image, "source", file=path)
+    return _layer(image)
+
+
+def has_autostart(info: str) -> bool:
+    """Parse the output of `virsh dominfo`."""
+    return re.search(r"^Autostart: +enable", info, re.MULTILINE) is not None
+
+
+def is_old_qcow2(header: bytes) -> bool:
+    """Whether a file begins so that has no room for such a list: `compat: 0.10` of `qemu-img info`."""
+    return header[:4] == b"QFI\xfb" and int.from_bytes(header[4:8]) < _WITH_LISTS
+
+
+def backup(
+    disks: Sequence[DomainDisk], *, socket: Path, scratch: Mapping[str, Path], since: Mapping[str, str]
+) -> str:
+    """`since` maps disks to the checkpoints since which their changes are wanted."""
+    root = Element("domainbackup", mode="pull")
+    SubElement(root, "server", transport="unix", socket=str(socket))
+    found = SubElement(root, "disks")
+    for disk in disks:
+        how = {"backupmode": "full"}
+        if disk.name in since:
+            how = {"backupmode": "incremental", "incremental": since[disk.name], "exportbitmap": BITMAP}
+        shown = SubElement(found, "disk", {"name": disk.name, "backup": "yes", "type": "file", **how})
+        shown.set("exportname", disk.name)
+        SubElement(shown, "scratch", file=str(scratch[disk.name]))
+    return ElementTree.tostring(root, encoding="unicode")
+
+
+def checkpoint(disk: str, name: str, *, redefine: bool = False) -> str:
+    """A checkpoint that tracks the writes to one disk. libvirt requires a creation time to redefine one."""
+    root = Element("domaincheckpoint")
+    SubElement(root, "name").text = name
+    if redefine:
+        SubElement(root, "creationTime").text = "1"
+    SubElement(SubElement(root, "disks"), "disk", name=disk, checkpoint="bitmap", bitmap=name)
+    return ElementTree.tostring(root, encoding="unicode")

@@ -1,0 +1,70 @@
+"""Ensures that a VM that is shut off gets one final recovery point, and no more until its disks change."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+import msgspec
+
+from dwcp_runtime.process.synced_file import write_synced
+from dwcp_runtime.vms.errors import NoPointDueError
+from dwcp_runtime.vms.protect.state_directory import companion_file, move_note, moved_marker
+
+
+@dataclass(frozen=True, kw_only=True)
+class _LastSync:
+    uuid: str | None
+    version: str | None
+    """Identifies the state of the shut-off VM that the receiver has. None if the VM was running."""
+
+
+class FinalPoint:
+    """The state for the VM and receiver of the file `digests`. With `force`, a recovery point is created even
+    if the VM is unchanged."""
+
+    def __init__(self, digests: Path, *, force: bool = False) -> None:
+        self._directory = digests.parent
+        self._path = companion_file(digests, "final")
+        self._force = force
+
+    def was_replicated(self, uuid: str) -> bool:
+        last = self._read()
+        return last is not None and last.uuid == uuid
+
+    def note_running(self, uuid: str | None) -> None:
+        self._write(_LastSync(uuid=uuid, version=None))
+        if uuid is not None:
+            moved_marker(self._directory, uuid).unlink(missing_ok=True)
+
+    def note_migrated(self, uuid: str) -> None:
+        """libvirt forgets why a VM is shut off when it restarts, so the migration is recorded here."""
+        moved_marker(self._directory, uuid).touch()
+
+    def check_not_migrated(self, uuid: str) -> None:
+        """Disks that a migration left behind must not replace the recovery points of the running VM."""
+        if move_note(self._directory, uuid).exists():
+            raise NoPointDueError("the VM is not running, and `dwcp move` is migrating it")
+        if moved_marker(self._directory, uuid).exists():
+            raise NoPointDueError("the VM is not running here, because it has migrated to another host")
+
+    @contextmanager
+    def once(self, uuid: str | None, version: str) -> Iterator[None]:
+        """Wrap the sync of a shut-off VM. Raises NoPointDueError if such a sync has succeeded before."""
+        current = _LastSync(uuid=uuid, version=version)
+        if self._read() == current and not self._force:
+            raise NoPointDueError("the VM is not running, and has not changed since its final recovery point")
+        yield
+        self._write(current)
+
+    def _read(self) -> _LastSync | None:
+        try:
+            return msgspec.json.decode(self._path.read_bytes(), type=_LastSync)
+        except (OSError, ValueError):
+            return None
+
+    def _write(self, last: _LastSync) -> None:
+        if self._read() != last:
+            write_synced(self._path, msgspec.json.encode(last))

@@ -1,0 +1,172 @@
+"""QEMU's guest agent, at the socket of its port: freezes the file systems of a guest and thaws them.
+
+The commands: https://www.qemu.org/docs/master/interop/qemu-ga-ref.html.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import secrets
+import socket
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any, Final
+
+from dwcp_runtime.vms.errors import NotNowError
+from dwcp_runtime.vms.protect.host_resources import last_will, saying
+
+PORT: Final = "org.qemu.guest_agent.0"
+
+SYNC_SECONDS: Final = 2.0
+"""An agent that runs answers at once."""
+
+FREEZE_SECONDS: Final = 5.0
+"""What the guest has written must reach its disks before. Meanwhile some of its programs wait already."""
+
+THAW_SECONDS: Final = 30.0
+"""A guest that has frozen late thaws late, too."""
+
+FROZEN_BY_OTHERS: Final = "another program has frozen the guest's file systems and may thaw them at any time"
+
+_DELIMITER: Final = b"\xff"
+_STATUS: Final = "guest-fsfreeze-status"
+_FREEZE: Final = "guest-fsfreeze-freeze"
+_THAW: Final = "guest-fsfreeze-thaw"
+
+
+@asynccontextmanager
+async def frozen(path: Path) -> AsyncIterator[str | None]:
+    """During the block the file systems of the guest are frozen, or it gets the reason why not. They are
+    thawed in any case, also if this process is killed, unless others froze them."""
+    try:
+        async with asyncio.timeout(SYNC_SECONDS):
+            agent = await _Agent.connect(path)
+    except TimeoutError:
+        yield "the guest agent does not respond"
+        return
+    except OSError as error:
+        yield f"cannot connect to the guest agent: {error.strerror or error}"
+        return
+    try:
+        # Nobody else can speak to the agent until this connection ends.
+        if why := await agent.hindrance():
+            yield why
+            return
+        with last_will(saying([_message(_THAW)]), output=agent.file):
+            try:
+                yield await agent.freeze()
+            finally:
+                await asyncio.shield(agent.thaw())
+    finally:
+        agent.close()
+
+
+async def answered(port: socket.socket) -> None:
+    """Wait until the agent answers, however long its guest takes to start. OSError if the socket
+    is closed."""
+    (await _Agent.connect(port)).close()
+
+
+class _Agent:
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._reader = reader
+        self._writer = writer
+        self._unanswered = 0
+
+    @classmethod
+    async def connect(cls, port: Path | socket.socket) -> _Agent:
+        """Waits for as long as the agent doesn't answer, or another program speaks to it. OSError."""
+        if isinstance(port, Path):
+            reader, writer = await asyncio.open_unix_connection(str(port))
+        else:
+            reader, writer = await asyncio.open_unix_connection(sock=port)
+        try:
+            # The delimiter ends what another program left half said, in both directions.
+            number = secrets.randbelow(1 << 30)
+            writer.write(_DELIMITER + _message("guest-sync-delimited", id=number).encode() + b"\n")
+            while json.loads(await _after_delimiter(reader)).get("return") != number:
+                pass
+        except BaseException:
+            writer.close()
+            raise
+        return cls(reader, writer)
+
+    @property
+    def file(self) -> int:
+        found: int = self._writer.get_extra_info("socket").fileno()
+        return found
+
+    async def hindrance(self) -> str | None:
+        """Why it must neither be frozen nor thawed."""
+        try:
+            async with asyncio.timeout(SYNC_SECONDS):
+                answer = await self._do(_STATUS)
+        except (TimeoutError, OSError):
+            return "the guest agent did not report whether the file systems are frozen"
+        if "error" in answer:
+            return _refused(answer)
+        return None if answer.get("return") == "thawed" else FROZEN_BY_OTHERS
+
+    async def freeze(self) -> str | None:
+        """Why it isn't frozen, None if it is."""
+        try:
+            async with asyncio.timeout(FREEZE_SECONDS):
+                answer = await self._do(_FREEZE)
+        except TimeoutError:
+            return f"the guest did not freeze its file systems within {FREEZE_SECONDS:.0f} s"
+        except OSError as error:
+            return f"lost the connection to the guest agent: {error.strerror or error}"
+        if "error" in answer:
+            return _refused(answer)
+        return None if answer.get("return") else "the guest has no file system that can be frozen"
+
+    async def thaw(self) -> None:
+        """NotNowError if it doesn't say that it did."""
+        try:
+            async with asyncio.timeout(THAW_SECONDS):
+                await self._do(_THAW)
+        except (TimeoutError, OSError) as error:
+            raise NotNowError(
+                "the guest agent did not confirm that it thawed the file systems; check that the VM still "
+                "works"
+            ) from error
+
+    async def _do(self, command: str) -> dict[str, Any]:
+        """The answer to this command, which comes after those that nobody waited for."""
+        self._writer.write(_message(command).encode() + b"\n")
+        self._unanswered += 1
+        answer: dict[str, Any] = {}
+        while self._unanswered:
+            line = await self._reader.readline()
+            if not line:
+                raise _closed()
+            answer = json.loads(line)
+            self._unanswered -= 1
+        return answer
+
+    def close(self) -> None:
+        self._writer.close()
+
+
+async def _after_delimiter(reader: asyncio.StreamReader) -> bytes:
+    try:
+        await reader.readuntil(_DELIMITER)
+    except asyncio.IncompleteReadError:
+        raise _closed() from None
+    if not (line := await reader.readline()):
+        raise _closed()
+    return line
+
+
+def _refused(answer: dict[str, Any]) -> str:
+    return f"the guest agent returned an error: {answer['error'].get('desc', answer['error'])}"
+
+
+def _closed() -> OSError:
+    return ConnectionResetError(None, "it closed the connection")
+
+
+def _message(command: str, **arguments: Any) -> str:
+    return json.dumps({"execute": command} | ({"arguments": arguments} if arguments else {}))

@@ -1,0 +1,286 @@
+"""A disk read over NBD on a unix socket: its bytes, and what is known of its blocks.
+
+The protocol: https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md. Of it, what QEMU speaks: the
+fixed newstyle handshake, structured replies, one request at a time on a connection.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import struct
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from dwcp_runtime.vms.errors import NotNowError
+
+ALLOCATION: Final = "base:allocation"
+"""The context that tells holes and zeros."""
+
+ZERO: Final = 2
+"""Its flag for what is zero."""
+
+DIRTY: Final = 1
+"""The flag of a bitmap's context: written to since the bitmap began."""
+
+ANSWER_SECONDS: Final = 60.0
+"""A disk that takes longer for one answer is as good as gone."""
+
+MOST_READ: Final = 32 << 20
+"""Bytes of one request: QEMU refuses more."""
+
+READS_AT_A_TIME: Final = 2
+"""Connections to a disk. More would keep it busier than its machine likes."""
+
+_MOST_STATUS: Final = 2 << 30
+"""Bytes that one question covers. Lengths are 32 bits on the wire."""
+
+_DROPPED_BYTES: Final = 1 << 20
+
+_GREETING: Final = b"NBDMAGICIHAVEOPT"
+_FIXED_NEWSTYLE: Final = 1
+_NO_ZEROES: Final = 2
+
+_OPTION: Final = struct.Struct(">8sII")
+_OPTION_REPLY: Final = struct.Struct(">QIII")
+_OPTION_REPLY_MAGIC: Final = 0x3E889045565A9
+_GO: Final = 7
+_STRUCTURED_REPLY: Final = 8
+_SET_META_CONTEXT: Final = 10
+_ACKNOWLEDGED: Final = 1
+_INFORMATION: Final = 3
+_META_CONTEXT: Final = 4
+_REFUSED: Final = 1 << 31
+_EXPORT_INFORMATION: Final = 0
+
+_REQUEST: Final = struct.Struct(">IHHQQI")
+_REQUEST_MAGIC: Final = 0x25609513
+_READ: Final = 0
+_FLUSH: Final = 3
+_BLOCK_STATUS: Final = 7
+
+_SIMPLE: Final = struct.Struct(">IQ")
+_SIMPLE_MAGIC: Final = 0x67446698
+"""An answer without content may be a simple one: an error or 0, and the request's number."""
+
+_CHUNK: Final = struct.Struct(">HHQI")
+_CHUNK_MAGIC: Final = 0x668E33EF
+_DONE: Final = 1
+_NOTHING: Final = 0
+_DATA: Final = 1
+_ZEROS: Final = 2
+_STATUS: Final = 5
+_ERROR: Final = 1 << 15
+
+
+class NbdError(NotNowError):
+    """The server refused, broke the protocol, or is gone; the message says why."""
+
+
+@dataclass(frozen=True)
+class Extent:
+    start: int
+    length: int
+    flags: int
+
+
+class Connection:
+    """One connection to one export. One thread at a time may use it."""
+
+    def __init__(self, path: Path, export: str, *, contexts: Sequence[str] = ()) -> None:
+        """NbdError if the server has no such export, or doesn't know one of the contexts."""
+        self._socket = socket.socket(socket.AF_UNIX)
+        self._socket.settimeout(ANSWER_SECONDS)
+        self._requests = 0
+        self.size = 0
+        self._contexts: dict[str, int] = {}
+        try:
+            with self._lost():
+                self._socket.connect(str(path))
+            self._greet()
+            if contexts:
+                self._ask_for(export, contexts)
+            for kind, content in self._option(_GO, _text(export) + struct.pack(">H", 0)):
+                if kind == _INFORMATION and struct.unpack_from(">H", content)[0] == _EXPORT_INFORMATION:
+                    (self.size,) = struct.unpack_from(">Q", content, 2)
+        except BaseException:
+            self._socket.close()
+            raise
+
+    def _greet(self) -> None:
+        if self._receive(len(_GREETING)) != _GREETING:
+            raise NbdError("the server did not send a supported NBD greeting")
+        (flags,) = struct.unpack(">H", self._receive(2))
+        if not flags & _FIXED_NEWSTYLE or not flags & _NO_ZEROES:
+            raise NbdError("the NBD server is too old")
+        self._send(struct.pack(">I", _FIXED_NEWSTYLE | _NO_ZEROES))
+        for kind, _ in self._option(_STRUCTURED_REPLY, b""):
+            if kind != _ACKNOWLEDGED:
+                raise NbdError("the NBD server does not support structured replies")
+
+    def _option(self, option: int, data: bytes) -> Iterator[tuple[int, bytes]]:
+        self._send(_OPTION.pack(b"IHAVEOPT", option, len(data)) + data)
+        while True:
+            magic, answered, kind, length = _OPTION_REPLY.unpack(self._receive(_OPTION_REPLY.size))
+            if magic != _OPTION_REPLY_MAGIC or answered != option:
+                raise NbdError("the NBD server sent an unexpected reply")
+            content = self._receive(length)
+            if kind & _REFUSED:
+                why = content.decode(errors="replace") or f"error {kind & ~_REFUSED}"
+                raise NbdError(f"the NBD server refused the request: {why}")
+            yield kind, content
+            if kind == _ACKNOWLEDGED:
+                return
+
+    def _ask_for(self, export: str, contexts: Sequence[str]) -> None:
+        question = _text(export) + struct.pack(">I", len(contexts)) + b"".join(map(_text, contexts))
+        for kind, content in self._option(_SET_META_CONTEXT, question):
+            if kind == _META_CONTEXT:
+                (number,) = struct.unpack_from(">I", content)
+                self._contexts[content[4:].decode()] = number
+        if missing := set(contexts) - set(self._contexts):
+            raise NbdError(f"the NBD export {export} does not provide {', '.join(sorted(missing))}")
+
+    def read(self, offset: int, into: memoryview) -> None:
+        for start in range(0, len(into), MOST_READ):
+            part = into[start : start + MOST_READ]
+            self._request(_READ, offset + start, len(part))
+            filled = 0
+            for kind, length in self._chunks():
+                if kind == _DATA:
+                    (at,) = struct.unpack(">Q", self._receive(8))
+                    count = length - 8
+                    self._receive_into(_within(part, at - offset - start, count))
+                elif kind == _ZEROS:
+                    at, count = struct.unpack(">QI", self._receive(12))
+                    _within(part, at - offset - start, count)[:] = bytes(count)
+                else:
+                    raise NbdError(f"the NBD server sent reply type {kind} for a read")
+                filled += count
+            if filled != len(part):
+                raise NbdError(f"the NBD server sent {filled} of {len(part)} bytes")
+
+    def status(self, context: str, start: int, length: int) -> Iterator[Extent]:
+        """What a context says of `length` bytes from `start` on, in order and without gaps."""
+        number, end = self._contexts[context], start + length
+        while start < end:
+            self._request(_BLOCK_STATUS, start, min(end - start, _MOST_STATUS))
+            found: list[Extent] = []
+            for kind, size in self._chunks():
+                content = self._receive(size)
+                if kind != _STATUS or size < 12 or size % 8 != 4:
+                    raise NbdError("the NBD server sent an invalid block status")
+                if struct.unpack_from(">I", content)[0] != number:
+                    continue
+                for count, flags in struct.iter_unpack(">II", content[4:]):
+                    count = min(count, end - start)
+                    found.append(Extent(start, count, flags))
+                    start += count
+            if not any(each.length for each in found):
+                raise NbdError("the NBD server sent no block status")
+            yield from found
+
+    def flush(self) -> None:
+        self._request(_FLUSH, 0, 0)
+        for kind, _ in self._chunks():
+            raise NbdError(f"the NBD server sent reply type {kind} for a flush")
+
+    def _request(self, kind: int, offset: int, length: int) -> None:
+        self._requests += 1
+        self._send(_REQUEST.pack(_REQUEST_MAGIC, 0, kind, self._requests, offset, length))
+
+    def _chunks(self) -> Iterator[tuple[int, int]]:
+        """Kind and length of each part of an answer; its content is to be read before the next one."""
+        failure = None
+        flags = 0
+        while not flags & _DONE:
+            (magic,) = struct.unpack(">I", self._receive(4))
+            if magic == _SIMPLE_MAGIC:
+                number, request = _SIMPLE.unpack(self._receive(_SIMPLE.size))
+                flags, kind, length = _DONE, _NOTHING, 0
+                failure = self._refusal(number, "") if number else None
+            else:
+                flags, kind, request, length = _CHUNK.unpack(self._receive(_CHUNK.size))
+            if magic not in (_CHUNK_MAGIC, _SIMPLE_MAGIC) or request != self._requests:
+                raise NbdError("the NBD server violated the protocol")
+            if kind & _ERROR:
+                content = self._receive(length)
+                number, words = struct.unpack_from(">IH", content)
+                failure = self._refusal(number, content[6 : 6 + words].decode(errors="replace"))
+            elif kind != _NOTHING:
+                yield kind, length
+        if failure is not None:
+            raise failure
+
+    def _refusal(self, number: int, reason: str) -> NbdError:
+        return NbdError(f"cannot read the disk: {reason or os.strerror(number)}")
+
+    def _receive(self, count: int) -> bytes:
+        buffer = bytearray(count)
+        self._receive_into(memoryview(buffer))
+        return bytes(buffer)
+
+    def _receive_into(self, into: memoryview) -> None:
+        with self._lost():
+            while into:
+                got = self._socket.recv_into(into)
+                if not got:
+                    raise NbdError("the NBD server closed the connection")
+                into = into[got:]
+
+    def _send(self, data: bytes) -> None:
+        with self._lost():
+            self._socket.sendall(data)
+
+    @contextmanager
+    def _lost(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            raise NbdError(f"lost the connection to the NBD server: {error.strerror or error}") from error
+
+    def is_served(self) -> bool:
+        """Whether the server is still there."""
+        self._socket.settimeout(0)
+        try:
+            return self._socket.recv(1, socket.MSG_PEEK) != b""
+        except BlockingIOError:
+            return True
+        except OSError:
+            return False
+
+    def wait_ended(self, seconds: float) -> bool:
+        """Whether the server ends within this time. What it still answers is dropped."""
+        self._socket.settimeout(seconds)
+        try:
+            while self._socket.recv(_DROPPED_BYTES):
+                pass
+        except ConnectionError:
+            return True
+        except OSError:
+            return False
+        return True
+
+    def close(self) -> None:
+        self._socket.close()
+
+
+async def connect(path: Path, export: str, contexts: Sequence[str]) -> tuple[Connection, ...]:
+    return tuple(
+        [await asyncio.to_thread(Connection, path, export, contexts=contexts) for _ in range(READS_AT_A_TIME)]
+    )
+
+
+def _text(words: str) -> bytes:
+    encoded = words.encode()
+    return struct.pack(">I", len(encoded)) + encoded
+
+
+def _within(part: memoryview, start: int, count: int) -> memoryview:
+    if start < 0 or count < 0 or start + count > len(part):
+        raise NbdError("the NBD server sent data outside the requested range")
+    return part[start : start + count]

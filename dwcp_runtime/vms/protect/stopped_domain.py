@@ -1,0 +1,210 @@
+"""Creates the final recovery point of a libvirt domain that is shut off, from its disk images.
+
+`dwcp move` starts such a domain paused instead. Replication must not do that, because `virsh start` would
+fail in the meantime.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import Final
+from xml.etree import ElementTree
+from xml.etree.ElementTree import Element
+
+from blake3 import blake3
+
+from dwcp_runtime.vms.errors import AwayError, NotNowError, ShutOffError, UnreadableWhileOffError
+from dwcp_runtime.vms.protect import domain as domains
+from dwcp_runtime.vms.protect import offline_image
+from dwcp_runtime.vms.protect.disk_identity import QemuProcess, bitmap_name, fingerprint
+from dwcp_runtime.vms.protect.final_point import FinalPoint
+from dwcp_runtime.vms.protect.host_resources import alone
+from dwcp_runtime.vms.protect.libvirt import LibvirtMachine, firmware_state
+from dwcp_runtime.vms.protect.offline_image import Image, UnreadableImageError
+from dwcp_runtime.vms.protect.point_in_time import View, ViewedDisk
+from dwcp_runtime.vms.protect.qcow2_header import read_header
+from dwcp_runtime.vms.protect.virsh import checked, virsh, virsh_each
+
+_POLL_SECONDS: Final = 2.0
+
+_SHUT_OFF: Final = "shut off ("
+
+_FAILURES: Final = ("crashed", "failed", "daemon")
+"""Reasons for being shut off that no administrator chose. Such a VM is not marked as stopped, so that it
+becomes overdue and a failover starts it."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Stopped:
+    domain: domains.Domain
+    definition: str
+    autostart: bool
+    reason: str
+    """Why it is shut off, in the words of `virsh domstate --reason`."""
+    chains: Mapping[str, Sequence[Image]]
+    version: str
+    """Changes with the disks and the definition."""
+
+
+class DomainWithFinalPoint:
+    """A libvirt domain that can be replicated both while it runs and while it is shut off."""
+
+    def __init__(self, running: LibvirtMachine, final: FinalPoint) -> None:
+        self._running = running
+        self._final = final
+
+    @asynccontextmanager
+    async def view(self, mark: str, *, since: str | None) -> AsyncIterator[View]:
+        async with AsyncExitStack() as stack:
+            try:
+                view = await stack.enter_async_context(self._running.view(mark, since=since))
+                self._final.note_running(view.uuid)
+            except ShutOffError:
+                view = await self._stopped_view(stack, since)
+            yield view
+
+    async def _stopped_view(self, stack: AsyncExitStack, since: str | None) -> View:
+        vm = await self._inspect()
+        stack.enter_context(alone(vm.domain.uuid))
+        stack.enter_context(self._final.once(vm.domain.uuid, vm.version))
+        disks = []
+        for disk in vm.domain.disks:
+            chain = vm.chains[disk.name]
+            with _reading(disk.name):
+                if vm.reason == "unknown" and chain[0].path.is_block_device():
+                    raise UnreadableImageError(
+                        "another host may be writing to this block device, and libvirt has no record of "
+                        "the VM shutting down on this host"
+                    )
+                mark = None if since is None else self._running.prefix + since
+                bitmap = await asyncio.to_thread(_usable_bitmap, mark, disk.name, chain)
+                connections = await stack.enter_async_context(offline_image.exported(chain, bitmap))
+            changes = offline_image.bitmap_context(bitmap) if bitmap else None
+            disks.append(
+                ViewedDisk(name=disk.name, connections=connections, changes=changes, remembers=disk.remembers)
+            )
+        unclean = f"the VM is off, but libvirt does not report a clean shutdown (reason: {vm.reason})"
+        return View(
+            instant=datetime.now(UTC),
+            uuid=vm.domain.uuid,
+            disks=tuple(disks),
+            hypervisor="libvirt",
+            definition=vm.definition,
+            not_frozen_why=None if vm.reason == "shutdown" else unclean,
+            given_up=partial(self._wait_for_change, vm),
+            kept=await asyncio.to_thread(firmware_state, vm.domain, without_tpm=self._running.without_tpm),
+            display_password=vm.domain.display_password,
+            stopped=vm.reason not in _FAILURES,
+            autostart=vm.autostart,
+            check_unchanged=partial(self._check_unchanged, vm),
+        )
+
+    async def _inspect(self) -> _Stopped:
+        name = self._running.name
+        state, info, shown, secure, definition = await virsh_each(
+            ("domstate", name, "--reason"),
+            ("dominfo", name),
+            ("dumpxml", name),
+            ("dumpxml", name, "--security-info"),
+            ("dumpxml", name, "--migratable"),
+        )
+        if not checked(state).strip().startswith(_SHUT_OFF):
+            raise AwayError("the VM was started during the sync of its final recovery point")
+        reason = checked(state).strip().removeprefix(_SHUT_OFF).removesuffix(")")
+        xml = secure if isinstance(secure, str) else checked(shown)
+        domain = domains.without(domains.domain(xml), self._running.without)
+        if reason == "migrated":
+            self._final.note_migrated(domain.uuid)
+        self._final.check_not_migrated(domain.uuid)
+        if not domain.disks:
+            raise AwayError("the VM is not running, and has no disk to replicate")
+        chains, versions = {}, []
+        for disk in domain.disks:
+            with _reading(disk.name):
+                chains[disk.name] = await _chain(xml, disk.name)
+                versions.append(await asyncio.to_thread(offline_image.version, chains[disk.name][0].path))
+        autostart = domains.has_autostart(checked(info))
+        facts = [checked(definition), autostart, list(chains), versions]
+        return _Stopped(
+            domain=domain,
+            definition=checked(definition),
+            autostart=autostart,
+            reason=reason,
+            chains=chains,
+            version=blake3(json.dumps(facts).encode()).hexdigest(16),
+        )
+
+    async def _check_unchanged(self, vm: _Stopped) -> None:
+        if (await self._inspect()).version != vm.version:
+            raise NotNowError("the VM is shut off, but its disks or definition changed during the sync")
+
+    async def _wait_for_change(self, vm: _Stopped) -> str:
+        """Raises instead of returning, which keeps the error's class and so the exit code."""
+        while True:
+            await asyncio.sleep(_POLL_SECONDS)
+            await self._check_unchanged(vm)
+
+
+@contextmanager
+def _reading(disk: str) -> Iterator[None]:
+    try:
+        yield
+    except (UnreadableImageError, OSError) as error:
+        raise UnreadableWhileOffError(
+            f"the VM is not running, and its disk {disk} cannot be read for a final recovery point: {error}"
+        ) from error
+
+
+async def _chain(xml: str, disk: str) -> list[Image]:
+    elements = ElementTree.fromstring(xml).iterfind("devices/disk")
+    element: Element | None = next(
+        each for each in elements if each.find(f"target[@dev='{disk}']") is not None
+    )
+    declared = []
+    # An empty <backingStore/> ends the chain.
+    while element is not None and len(element):
+        declared.append(await _image(element))
+        element = element.find("backingStore")
+    return await asyncio.to_thread(offline_image.backing_chain, declared, is_complete=element is not None)
+
+
+async def _image(element: Element) -> Image:
+    """Parse a <disk> or <backingStore>."""
+    source = element.find("source")
+    kind = element.find("driver" if element.tag == "disk" else "format")
+    if source is None or element.get("type") not in ("file", "block", "volume"):
+        raise UnreadableImageError("it is not a file or block device on this host")
+    if any(element.find(path) is not None for path in ("encryption", "source/encryption", "source/slices")):
+        raise UnreadableImageError("libvirt decrypts it, or uses only a slice of its image")
+    path = source.get("file") or source.get("dev") or ""
+    if element.get("type") == "volume":
+        try:
+            found = await virsh(
+                "vol-path", "--pool", source.get("pool", ""), "--vol", source.get("volume", "")
+            )
+        except NotNowError as error:
+            raise UnreadableImageError(str(error)) from error
+        path = found.strip()
+    return Image(path=Path(path), format="raw" if kind is None else kind.get("type", "raw"))
+
+
+def _usable_bitmap(mark: str | None, disk: str, chain: Sequence[Image]) -> str | None:
+    """Return the bitmap of the last sync of the running VM, if QEMU saved it and the backing files are the
+    same: see `disk_identity`."""
+    top, *backing = chain
+    if mark is None or top.format != "qcow2":
+        return None
+    files = frozenset((status.st_dev, status.st_ino) for status in (each.path.stat() for each in backing))
+    layers = [domains.file_layer(str(each.path), each.format) for each in backing]
+    name = bitmap_name(mark, disk, fingerprint(layers, QemuProcess(run="shut off", open_files=files)))
+    try:
+        return name if read_header(top.path).bitmaps.get(name) else None
+    except ValueError as error:
+        raise UnreadableImageError(str(error)) from error

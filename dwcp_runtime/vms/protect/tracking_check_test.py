@@ -1,0 +1,122 @@
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from dwcp_runtime.encoding.block_digest import digest, zero_digest
+from dwcp_runtime.encoding.digest_table import DigestTable
+from dwcp_runtime.transport.wire.limits import MIN_BLOCK
+from dwcp_runtime.vms.errors import NotNowError
+from dwcp_runtime.vms.protect.disk_source import KnownBlocks, Memory
+from dwcp_runtime.vms.protect.nbd import ALLOCATION, ZERO, Extent
+from dwcp_runtime.vms.protect.point_in_time import ViewedDisk
+from dwcp_runtime.vms.protect.protector_test import BLOCKS, QUIET, Machine, copy, protector
+from dwcp_runtime.vms.protect.tracking_check import (
+    PERIOD_SECONDS,
+    Mismatch,
+    Position,
+    batches,
+    compare_slices,
+    slice_length,
+)
+from dwcp_runtime.vms.recovery_points.store_layout import newest
+
+DAY = 24 * 3600
+TWO_TIB = 2 << 20
+"""In blocks of 1 MiB."""
+
+
+@pytest.mark.parametrize("blocks", [1, 1000, TWO_TIB])
+@pytest.mark.parametrize(
+    ("elapsed", "interval"), [(60, 60), (600, 1), (DAY, DAY), (DAY, None), (10 * DAY, 10 * DAY)]
+)
+def test_slices_cover_disk_within_period(blocks, elapsed, interval):
+    assert slice_length(blocks, elapsed=elapsed, interval=interval) * (PERIOD_SECONDS // elapsed) >= blocks
+
+
+@pytest.mark.parametrize(("elapsed", "mebibytes"), [(60, 49), (365 * DAY, 2913), (0, 1), (-DAY, 1)])
+def test_slice_is_bounded_after_outage_or_clock_change(elapsed, mebibytes):
+    assert slice_length(TWO_TIB, elapsed=elapsed, interval=60) == mebibytes
+
+
+def test_slice_wraps_around_end_of_disk():
+    assert list(batches(90, 80, blocks=100)) == [range(90, 100), range(64), range(64, 70)]
+    assert list(batches(250, 1, blocks=100)) == [range(50, 51)]
+
+
+@pytest.mark.parametrize("content", [b"", b"{", b'{"at": "x"}'])
+def test_damaged_position_restarts_at_first_block(tmp_path, content):
+    (tmp_path / "position").write_bytes(content)
+    assert Position.read(tmp_path / "position") == Position()
+
+
+class EmptyDisk:
+    size = 3 * MIN_BLOCK
+
+    def status(self, context, start, length):
+        yield Extent(start, length, ZERO if context == ALLOCATION else 0)
+
+
+async def test_untracked_discard_is_found_without_reading():
+    digests = DigestTable.of(2 * zero_digest(MIN_BLOCK) + digest(b"data"))
+    known = {"vda": KnownBlocks(size=EmptyDisk.size, block_size=MIN_BLOCK, digests=digests)}
+    disks = [ViewedDisk(name="vda", connections=(EmptyDisk(),), changes="changes")]
+    _, mismatch = await compare_slices(
+        disks, known, Position(at=0), now=PERIOD_SECONDS, interval=PERIOD_SECONDS
+    )
+    assert mismatch == Mismatch(disk="vda", offset=2 * MIN_BLOCK)
+
+
+async def test_untracked_write_is_found_by_later_process_and_all_disks_are_repaired(ends, tmp_path):
+    machine, mismatches = Machine(vda=3 * MIN_BLOCK + 5, vdb=BLOCKS * MIN_BLOCK), []
+    reports = replace(QUIET, mismatch=mismatches.append)
+    await copy(machine, ends, tmp_path)
+    machine.disks["vda"][-1] ^= 1
+    machine.disks["vdb"][-1] ^= 1
+    for block in range(3):
+        process = protector(machine, ends, tmp_path, reports=reports)
+        copied = await process.copy()
+        assert process.checked_blocks == 2
+        assert (machine.were_read, copied.written, mismatches) == ({block}, 0, [])
+    await copy(machine, ends, tmp_path, reports=reports)
+    assert mismatches == [Mismatch(disk="vda", offset=3 * MIN_BLOCK)]
+    assert (await copy(machine, ends, tmp_path, reports=reports)).written == 0
+    assert len(mismatches) == 1
+
+
+async def test_tracked_write_in_slice_is_no_mismatch(ends, tmp_path):
+    machine = Machine(vda=BLOCKS * MIN_BLOCK)
+    await copy(machine, ends, tmp_path)
+    machine.write("vda", 0)
+    assert (await copy(machine, ends, tmp_path)).written == MIN_BLOCK
+
+
+async def test_digests_are_discarded_before_full_comparison_begins(ends, tmp_path, monkeypatch):
+    machine = Machine(vda=BLOCKS * MIN_BLOCK)
+    await copy(machine, ends, tmp_path)
+    machine.disks["vda"][0] ^= 1
+
+    async def killed(_):
+        raise asyncio.CancelledError
+
+    monkeypatch.setattr("dwcp_runtime.vms.protect.protector.PointSender.run", killed)
+    with pytest.raises(asyncio.CancelledError):
+        await copy(machine, ends, tmp_path)
+    assert not Memory.read(tmp_path / "memory").known
+
+
+async def test_unreadable_slice_fails_sync(ends, tmp_path):
+    machine = Machine(vda=BLOCKS * MIN_BLOCK)
+    await copy(machine, ends, tmp_path)
+    machine.breaks_at = 0
+    with pytest.raises(NotNowError, match="cannot read disk vda"):
+        await copy(machine, ends, tmp_path)
+
+
+async def test_compare_all_repairs_untracked_write_and_sends_only_that_block(ends, tmp_path):
+    machine = Machine(vda=BLOCKS * MIN_BLOCK)
+    await copy(machine, ends, tmp_path)
+    machine.disks["vda"][-1] ^= 1
+    copied = await replace(protector(machine, ends, tmp_path), compare_all=True).copy()
+    assert newest(ends.folder, "web-1").disk("vda").read_bytes() == machine.disks["vda"]
+    assert copied.progress.wire < 2 * MIN_BLOCK

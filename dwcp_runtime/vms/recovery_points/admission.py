@@ -1,0 +1,48 @@
+"""Decide whether an arriving record can be stored. No I/O."""
+
+from __future__ import annotations
+
+from dwcp_runtime.transport.wire.limits import MAX_BLOCK, MAX_BLOCKS, MIN_BLOCK
+from dwcp_runtime.vms.config_limits import check_definition
+from dwcp_runtime.vms.hardware import DefinitionError
+from dwcp_runtime.vms.recovery_points import limits
+from dwcp_runtime.vms.recovery_points.record import Record, RecordError
+
+
+def check_size(size: int) -> None:
+    """Raise RecordError if a record of this announced size is too large to receive."""
+    if size > limits.MAX_RECORD_BYTES:
+        raise RecordError(
+            f"the recovery point record has {size} bytes, but the limit is {limits.MAX_RECORD_BYTES}; "
+            "reduce the size of the VM's configuration"
+        )
+
+
+def check_record(record: Record, *, sent_as: str) -> None:
+    """Raise RecordError unless `record` is within the limits and describes the VM named `sent_as`."""
+    if record.vm != sent_as:
+        raise RecordError(
+            f"the recovery point record describes VM {record.vm[:80]!r}, but it was sent for {sent_as!r}; "
+            "send recovery points with `dwcp protect`"
+        )
+    if len(record.disks) > limits.MAX_DISKS:
+        raise RecordError(
+            f"the VM has {len(record.disks)} disks, but the limit is {limits.MAX_DISKS}; exclude some disks "
+            "from replication"
+        )
+    if len(record.state) > limits.MAX_STATE_FILES:
+        raise RecordError(
+            f"the recovery point has {len(record.state)} state files, but the limit is "
+            f"{limits.MAX_STATE_FILES}"
+        )
+    for disk in record.disks:
+        # Verification allocates one block, and a digest for each block.
+        if not MIN_BLOCK <= disk.block_size <= MAX_BLOCK or disk.size > disk.block_size * MAX_BLOCKS:
+            raise RecordError(
+                f"disk {disk.name} has an invalid block size: expected at most {MAX_BLOCKS} blocks of "
+                f"{MIN_BLOCK} to {MAX_BLOCK} bytes"
+            )
+    try:
+        check_definition(record.hypervisor, record.definition)
+    except DefinitionError as error:
+        raise RecordError(str(error)) from error

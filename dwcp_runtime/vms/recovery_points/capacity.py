@@ -1,0 +1,122 @@
+"""The free space of a replica store, and what a VM's retention costs on a file system without reflinks."""
+
+from __future__ import annotations
+
+import errno
+import os
+import shutil
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import astuple, dataclass
+from pathlib import Path
+
+import msgspec
+
+from dwcp_runtime.vms.recovery_points.retention import has_reflinks, told
+from dwcp_runtime.vms.recovery_points.store_layout import Point, blocks_file, newest_of
+
+
+@dataclass(frozen=True, kw_only=True)
+class VolumeUsage:
+    """Bytes of a file system. Blocks that are reserved for root count as neither used nor free."""
+
+    used: int
+    free: int
+
+    @property
+    def total(self) -> int:
+        return self.used + self.free
+
+
+@dataclass(frozen=True)
+class RetentionCost:
+    """An upper bound for the space that one VM needs if each recovery point is a full copy."""
+
+    point_bytes: int
+    """Space that the latest recovery point takes."""
+    keep: int
+    """Recovery points that the sender asks for."""
+    history: int
+    """Additional recovery points that the store's own retention policy can keep."""
+    available_bytes: int
+    """Free space, plus the space that the VM's recovery points take now."""
+
+    @property
+    def required_bytes(self) -> int:
+        """Includes one more recovery point, because the oldest is removed after the next one is complete."""
+        return self.point_bytes * (self.keep + self.history + 1)
+
+    @property
+    def fits(self) -> bool:
+        return self.required_bytes <= self.available_bytes
+
+    @property
+    def max_keep(self) -> int:
+        """The highest `--keep` that fits, or 0 if none does."""
+        return max(0, self.available_bytes // max(1, self.point_bytes) - self.history - 1)
+
+    def describe(self, size: Callable[[int], str]) -> str:
+        """One sentence for operators. `size` formats a number of bytes."""
+        cost = (
+            f"the replica store's file system has no reflinks, so each recovery point takes up to "
+            f"{size(self.point_bytes)}, and retaining {self.keep + self.history} needs up to "
+            f"{size(self.required_bytes)} ({size(self.available_bytes)} available)"
+        )
+        if self.fits:
+            return cost
+        lower = f"use `--keep {self.max_keep}` or lower, " if self.max_keep else ""
+        shorten = "shorten the store's retention policy, " if self.history else ""
+        return f"retention does not fit: {cost}; {lower}{shorten}enlarge the volume or use XFS"
+
+    def encode(self) -> bytes:
+        """The wire format: a JSON array of the four fields."""
+        return msgspec.json.encode(astuple(self))
+
+    @classmethod
+    def decode(cls, data: bytes) -> RetentionCost | None:
+        """None if `data` is invalid. Ignores elements that a later version appends."""
+        with suppress(ValueError, TypeError):
+            return cls(*msgspec.json.decode(data, type=list[int])[:4])
+        return None
+
+
+def volume_usage(directory: Path) -> VolumeUsage:
+    """Raises OSError."""
+    usage = shutil.disk_usage(directory)
+    return VolumeUsage(used=usage.used, free=usage.free)
+
+
+def require_space(file: int, needed: int) -> None:
+    """Raise ENOSPC before a copy into the open `file` fills the volume and makes other transfers fail too."""
+    volume = os.fstatvfs(file)
+    if needed > volume.f_bavail * volume.f_frsize:
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+
+def retention_cost(folder: Path, points: Sequence[Point]) -> RetentionCost | None:
+    """The cost for the VM with these `points`. None if the file system has reflinks, where the cost depends
+    on the rate of change, or if the VM has no good recovery point."""
+    with suppress(OSError):
+        if not has_reflinks(folder) and (latest := newest_of(points)) is not None:
+            policy = told(folder)
+            return RetentionCost(
+                point_bytes=_allocated_bytes([latest]),
+                keep=latest.record.keep,
+                history=policy.keep_hourly + (policy.keep_daily or 0) + policy.keep_weekly,
+                available_bytes=volume_usage(folder).free
+                + _allocated_bytes(point for point in points if not point.late),
+            )
+    return None
+
+
+def _allocated_bytes(points: Iterable[Point]) -> int:
+    """Space that the disks and their digests take. A file with several hard links counts once."""
+    by_inode = {}
+    for point in points:
+        for disk in point.record.disks:
+            for path in (point.disk(disk.name), point.path / blocks_file(disk.name)):
+                # Retention may have removed the recovery point in the meantime.
+                with suppress(FileNotFoundError):
+                    status = path.stat()
+                    by_inode[status.st_ino] = status.st_blocks * 512
+    return sum(by_inode.values())

@@ -1,0 +1,58 @@
+"""The retention that a sender requests before its recovery point is complete. No I/O.
+
+`--keep` is part of the record, but the record arrives last, and a full replica store never receives it. With
+the RETENTION capability, the sender therefore also puts it into the name of each file:
+
+    recovery-points/VM/next[@UUID]+keep=N+start=DIGEST/DISK.raw
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Final
+
+from blake3 import blake3
+
+from dwcp_runtime.vms.recovery_points.failover_state import FIRST, Noted
+from dwcp_runtime.vms.recovery_points.vm_config import Starts
+
+_MAX_KEEP: Final = 999_999_999
+_IN_NAME: Final = re.compile(r"([^/]+/[^/]+/[^/+]+)\+keep=([1-9][0-9]{0,8})\+start=([0-9a-f]{32})(/[^/]+)")
+
+
+@dataclass(frozen=True, kw_only=True)
+class RetentionRequest:
+    keep: int
+    start_digest: str
+    """Digest of the VM's latest failover ID. The ID itself is a secret, and file names appear in logs."""
+
+    @classmethod
+    def of(cls, keep: int, starts: Starts) -> RetentionRequest:
+        """The request of a VM whose definition contains the failover IDs `starts`."""
+        return cls(keep=min(keep, _MAX_KEEP), start_digest=_digest(starts))
+
+    def add_to(self, name: str) -> str:
+        """Add the request to the name of a disk or record."""
+        directory, _, file = name.rpartition("/")
+        return f"{directory}+keep={self.keep}+start={self.start_digest}/{file}"
+
+    def is_diverged(self, failovers: Noted) -> bool | None:
+        """Whether the sender's recovery point will be stored as diverged. None if its failover ID is unknown
+        here, so that only the record can decide."""
+        for starts in ((), *((start,) for start in failovers.sides.known)):
+            if _digest(starts) == self.start_digest:
+                return failovers.with_copy(starts)[1]
+        return None
+
+
+def split_request(name: str) -> tuple[str, RetentionRequest | None]:
+    """Return the name without its request, and the request if the name has one."""
+    match = _IN_NAME.fullmatch(name)
+    if match is None:
+        return name, None
+    return match[1] + match[4], RetentionRequest(keep=int(match[2]), start_digest=match[3])
+
+
+def _digest(starts: Starts) -> str:
+    return blake3((starts[-1] if starts else FIRST).encode()).hexdigest(16)

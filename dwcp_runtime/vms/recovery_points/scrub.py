@@ -1,0 +1,340 @@
+"""Verify all stored recovery points in the background, within an I/O budget."""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
+from enum import StrEnum
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract.settings.dwcp import Scrub
+from dwcp_runtime.encoding.block_digest import DIGEST_BYTES
+from dwcp_runtime.process import logs
+from dwcp_runtime.vms.recovery_points import scrub_state
+from dwcp_runtime.vms.recovery_points.block_check import (
+    BAD_DIGESTS,
+    WINDOW_BYTES,
+    Window,
+    all_bad_blocks,
+    has_valid_digests,
+    mismatch,
+)
+from dwcp_runtime.vms.recovery_points.extents import file_key
+from dwcp_runtime.vms.recovery_points.record import Disk, PointsError, state_of
+from dwcp_runtime.vms.recovery_points.scrub_state import Position, ScrubState
+from dwcp_runtime.vms.recovery_points.store_layout import (
+    Point,
+    blocks_file,
+    forget_gone,
+    handles,
+    machine,
+    points,
+)
+from dwcp_runtime.vms.recovery_points.verification import (
+    file_damage,
+    mark_bad_blocks,
+    mark_damaged,
+    record_verification,
+)
+
+POLL_SECONDS: Final = 15.0
+"""How often the scrubber looks for new work."""
+
+_POLL_FACTOR: Final = 50
+"""In a large store it looks less often, so that looking takes at most 2% of the time."""
+
+RETRY_SECONDS: Final = 600.0
+"""A job that fails waits this long, so that it neither delays other VMs nor floods the log."""
+
+SAVE_SECONDS: Final = 60.0
+"""How often a pass saves its position. A restart repeats at most this much work."""
+
+_MIN_READ_BYTES: Final = 4096
+"""The storage reads at least a page, so a smaller read costs as much of the budget."""
+
+_BURST_SECONDS: Final = 0.1
+"""How much unused budget carries over. It makes up for sleeps that take longer than requested."""
+
+_log = logs.logger("points")
+
+
+@dataclass(frozen=True, kw_only=True)
+class ScrubPolicy:
+    bytes_per_second: int
+    """The read budget for all VMs together."""
+    interval: timedelta
+    """From the start of a VM's pass to the start of its next one."""
+
+    @classmethod
+    def of(cls, settings: Scrub | None) -> ScrubPolicy:
+        settings = settings or Scrub()
+        return cls(
+            bytes_per_second=settings.mib_per_second << 20, interval=timedelta(days=settings.interval_days)
+        )
+
+
+class _Kind(StrEnum):
+    LATEST = "latest"
+    """Verify the latest recovery point after its files changed. A failover needs it, so it has no budget."""
+    HISTORY = "history"
+    """Verify the other recovery points whose files changed."""
+    PASS = "pass"
+    """The periodic pass over all recovery points."""
+
+
+@dataclass(kw_only=True)
+class _Job:
+    steps: Iterator[None]
+    bytes_read: int
+    """The job that has read the least goes next, which shares the budget equally."""
+
+
+class _ClosedError(Exception):
+    """Aborts a read when the scrubber is closed."""
+
+
+class Scrubber:
+    """Scrubs the recovery points below `folder`. Call `start`, and later `close`.
+
+    Attributes:
+        policy: May be replaced at any time.
+        bytes_read: The total that has been read so far.
+    """
+
+    def __init__(
+        self, folder: Path, policy: ScrubPolicy, *, now: Callable[[], datetime] = lambda: datetime.now(UTC)
+    ) -> None:
+        self.policy = policy
+        self.bytes_read = 0
+        self._folder = folder
+        self._now = now
+        self._jobs: dict[tuple[str, _Kind], _Job] = {}
+        self._retry_at: dict[tuple[str, _Kind], float] = {}
+        self._unsaved: dict[str, ScrubState] = {}
+        """States that are newer than their files, for example because the volume is full."""
+        self._throttled = True
+        self._budget_free_at = 0.0
+        self._closed = threading.Event()
+
+    def start(self) -> None:
+        threading.Thread(target=self._run, name="scrub", daemon=True).start()
+
+    def close(self) -> None:
+        """Stop before the next read. The pass resumes from its saved position after a restart."""
+        self._closed.set()
+
+    def _run(self) -> None:
+        while not self._closed.is_set():
+            began = time.monotonic()
+            try:
+                self.plan()
+            except OSError as error:
+                logs.event(_log, "scrub-failed", level=logging.WARNING, error=str(error))
+            pause = min(POLL_SECONDS, self.policy.interval.total_seconds())
+            until = began + max(pause, _POLL_FACTOR * (time.monotonic() - began))
+            while time.monotonic() < until and self.step():
+                pass
+            self._closed.wait(until - time.monotonic())
+
+    def plan(self) -> None:
+        """Add a job for all work that is due. Raises OSError if the VMs cannot be listed."""
+        vms = handles(self._folder)
+        forget_gone(self._folder, vms)
+        self._unsaved = {vm: state for vm, state in self._unsaved.items() if vm in vms}
+        self._retry_at = {key: at for key, at in self._retry_at.items() if at > time.monotonic()}
+        least = min((job.bytes_read for job in self._jobs.values()), default=0)
+        for vm in vms:
+            try:
+                for kind, steps in self._due(vm):
+                    if (vm, kind) not in self._retry_at:
+                        self._jobs.setdefault((vm, kind), _Job(steps=steps, bytes_read=least))
+            except Exception as error:
+                self._failed((vm, _Kind.PASS), error)
+
+    def _due(self, vm: str) -> Iterator[tuple[_Kind, Iterator[None]]]:
+        stored = points(self._folder, vm)
+        latest = next((point for point in reversed(stored) if not point.late and not point.is_damaged), None)
+        if latest is not None and _changed_disks([latest]):
+            yield _Kind.LATEST, self._verify_latest(vm)
+        if _changed_disks(stored):
+            yield _Kind.HISTORY, self._verify_history(vm)
+        if stored and self._state(vm).pass_is_due(stored, self.policy.interval, self._now()):
+            yield _Kind.PASS, self._pass(vm)
+
+    def step(self) -> bool:
+        """Check one window for the job whose turn it is. Return False if there is nothing to do."""
+        if not self._jobs or self._closed.is_set():
+            return False
+        key = min(self._jobs, key=lambda each: (each[1] is not _Kind.LATEST, self._jobs[each].bytes_read))
+        job, before = self._jobs[key], self.bytes_read
+        self._throttled = key[1] is not _Kind.LATEST
+        try:
+            next(job.steps)
+        except (StopIteration, _ClosedError):
+            del self._jobs[key]
+        except Exception as error:
+            del self._jobs[key]
+            self._failed(key, error)
+        job.bytes_read += self.bytes_read - before
+        return True
+
+    def _failed(self, key: tuple[str, _Kind], error: Exception) -> None:
+        if key not in self._retry_at:
+            self._retry_at[key] = time.monotonic() + RETRY_SECONDS
+            logs.event(_log, "disk-not-read", level=logging.WARNING, vm=key[0], error=str(error))
+
+    def _spend(self, count: int) -> None:
+        """Wait until the budget allows a read of `count` bytes."""
+        count, now = max(count, _MIN_READ_BYTES), time.monotonic()
+        self.bytes_read += count
+        if self._throttled:
+            start = max(self._budget_free_at, now - _BURST_SECONDS)
+            self._budget_free_at = start + count / self.policy.bytes_per_second
+        if self._closed.wait(self._budget_free_at - now if self._throttled else 0):
+            raise _ClosedError
+
+    def _verify_latest(self, vm: str) -> Iterator[None]:
+        """Verify recovery points from the latest one backwards until one is intact."""
+        for point in reversed(points(self._folder, vm)):
+            if not point.late and not point.is_damaged:
+                yield from self._verify_disks(_changed_disks([point]))
+                if any(each.path == point.path and not each.damage() for each in points(self._folder, vm)):
+                    return
+
+    def _verify_history(self, vm: str) -> Iterator[None]:
+        """The disks are listed at the first step, when the latest recovery point has been verified."""
+        yield from self._verify_disks(_changed_disks(points(self._folder, vm)))
+
+    def _verify_disks(self, disks: Sequence[tuple[Point, Disk]]) -> Iterator[None]:
+        """Verify whole disks. Hard links to a disk that was found intact are not read again."""
+        intact: set[tuple[Disk, Hashable]] = set()
+        for point, disk in disks:
+            # Retention may delete a recovery point at any time.
+            with suppress(FileNotFoundError, PointsError):
+                path, bad = point.disk(disk.name), list[int]()
+                state, key = state_of(path), (disk, path.stat().st_ino)
+                damage = file_damage(point, disk, state)
+                if damage is None and key not in intact:
+                    for bad in all_bad_blocks(point, disk, self._spend):
+                        if bad:
+                            break
+                        yield
+                if not record_verification(self._folder, point, disk, state, damage=damage, bad_blocks=bad):
+                    intact.add(key)
+                    logs.event(_log, "disk-read", vm=point.vm, point=point.path.name, disk=disk.name)
+            yield
+
+    def _pass(self, vm: str) -> Iterator[None]:
+        state, saved_at = self._state(vm), time.monotonic()
+        position = state.position
+        if position is None or position.started_at > self._now():
+            position = Position(started_at=self._now())
+            self._save(vm, replace(state, position=position))
+            # A read error may have been temporary, so damage is checked again once per interval.
+            long_ago = position.started_at - self.policy.interval
+            yield from self._verify_disks(_marked_before(points(self._folder, vm), long_ago))
+        names = {disk.name for point in points(self._folder, vm) for disk in point.record.disks}
+        for name in sorted(each for each in names if each >= position.disk):
+            for offset in self._scrub_disk(vm, name, position.offset if name == position.disk else 0):
+                self._unsaved[vm] = replace(state, position=replace(position, disk=name, offset=offset))
+                if time.monotonic() - saved_at >= SAVE_SECONDS:
+                    self._save(vm, self._unsaved[vm])
+                    saved_at = time.monotonic()
+                yield
+        self._save(vm, ScrubState(verified_at=position.started_at, finished_at=self._now()))
+        logs.event(_log, "vm-scrubbed", vm=vm, started=position.started_at.isoformat())
+
+    def _scrub_disk(self, vm: str, name: str, offset: int) -> Iterator[int]:
+        """Check a disk in all recovery points from `offset` on, and yield the offset after each window."""
+        if offset == 0:
+            yield from self._check_digests(self._trusted(vm, name))
+        window = Window(offset, offset + WINDOW_BYTES, self._spend)
+        while disks := [each for each in self._trusted(vm, name) if each[1].size > window.start]:
+            complete = self._check(window, disks)
+            window = window.following() if complete else Window(window.start, window.end, self._spend)
+            yield window.start
+
+    def _check_digests(self, disks: Sequence[tuple[Point, Disk]]) -> Iterator[int]:
+        """Check the block digests against the record. The windows then check the blocks against them."""
+        valid: set[tuple[Disk, Hashable]] = set()
+        for point, disk in disks:
+            key = disk, file_key(point.path / blocks_file(disk.name))
+            if key[1] is not None and key in valid:
+                continue
+            self._spend(disk.size // disk.block_size * DIGEST_BYTES)
+            if has_valid_digests(point, disk):
+                valid.add(key)
+            else:
+                with suppress(PointsError):
+                    mark_damaged(self._folder, point, disk, BAD_DIGESTS)
+            yield 0
+
+    def _check(self, window: Window, disks: Sequence[tuple[Point, Disk]]) -> bool:
+        """Check a window in these recovery points, the latest first, and mark the damaged ones.
+
+        Return False if the latest was deleted before it was checked: its successors have unchecked data.
+        """
+        bad_blocks: dict[int, set[int]] = {}
+        checked: set[Path] = set()
+        complete = True
+        for point, disk in disks:
+            try:
+                bad = window.bad_blocks(point, disk)
+            except FileNotFoundError:
+                bad, complete = [], complete and point is not disks[0][0]
+                damage = file_damage(point, disk, state_of(point.disk(disk.name)))
+            else:
+                damage = mismatch(disk, bad[0]) if bad else None
+                checked.add(point.path)
+            if bad:
+                bad_blocks.setdefault(disk.block_size, set()).update(bad)
+            if damage is not None:
+                with suppress(PointsError):
+                    mark_damaged(self._folder, point, disk, damage)
+        vm, name = disks[0][0].vm, disks[0][1].name
+        for block_size, blocks in bad_blocks.items():
+            # Recovery points that arrived meanwhile may have inherited the damage.
+            mark_bad_blocks(self._folder, vm, name, sorted(blocks), block_size, checked=checked)
+        return complete
+
+    def _trusted(self, vm: str, name: str) -> list[tuple[Point, Disk]]:
+        """Return a disk in each recovery point in which it counts as intact, the latest first."""
+        return [
+            (point, disk)
+            for point in reversed(points(self._folder, vm))
+            for disk in point.record.disks
+            if disk.name == name and name not in point.damage() and not point.needs_verification(name)
+        ]
+
+    def _state(self, vm: str) -> ScrubState:
+        return self._unsaved.get(vm) or scrub_state.read(machine(self._folder, vm))
+
+    def _save(self, vm: str, state: ScrubState) -> None:
+        self._unsaved[vm] = state
+        with suppress(OSError):
+            scrub_state.write(machine(self._folder, vm), state)
+            del self._unsaved[vm]
+
+
+def _changed_disks(stored: Sequence[Point]) -> list[tuple[Point, Disk]]:
+    return [
+        (point, disk)
+        for point in reversed(stored)
+        for disk in point.record.disks
+        if point.needs_verification(disk.name)
+    ]
+
+
+def _marked_before(stored: Sequence[Point], limit: datetime) -> list[tuple[Point, Disk]]:
+    return [
+        (point, disk)
+        for point in reversed(stored)
+        for disk in point.record.disks
+        if point.is_marked_damaged(disk.name) and (point.sealed.disks[disk.name].read_at or limit) <= limit
+    ]

@@ -1,0 +1,88 @@
+"""The progress of a VM's scrub, and the time at which each recovery point was last verified.
+
+A scrub pass walks through the VM's disks once, and checks each window in all recovery points that exist at
+that moment. A recovery point that arrives later takes each block either from one that was checked or from the
+source. The start of the last complete pass therefore holds for all recovery points, including future ones.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import Annotated, Final, Literal, TypeAlias
+
+import msgspec
+from msgspec import Meta
+
+from dwcp_runtime.process.synced_file import write_synced
+from dwcp_runtime.vms.recovery_points.store_layout import Point
+
+FILE: Final = "scrub.json"
+
+OVERDUE_AFTER_INTERVALS: Final = 3
+"""As for replication. A pass that takes a whole interval leaves data unread for up to two."""
+
+_Time: TypeAlias = Annotated[datetime, Meta(tz=True)]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Position:
+    """How far a pass has come. It takes the disks in the order of their names."""
+
+    started_at: _Time
+    disk: str = ""
+    offset: Annotated[int, Meta(ge=0)] = 0
+
+
+@dataclass(frozen=True, kw_only=True)
+class ScrubState:
+    format: Literal[1] = 1
+    verified_at: _Time | None = None
+    """The start of the last complete pass."""
+    finished_at: _Time | None = None
+    """The end of that pass."""
+    position: Position | None = None
+    """The pass in progress."""
+
+    def pass_is_due(self, points: Iterable[Point], interval: timedelta, now: datetime) -> bool:
+        """Return whether to scrub now. Damage that was found outside a pass starts one, to find the rest."""
+        if self.position is not None or self.verified_at is None or self.finished_at is None:
+            return True
+        return not now - interval < self.verified_at <= now or any(
+            disk.damage is not None and disk.read_at is not None and self.finished_at < disk.read_at <= now
+            for point in points
+            for disk in point.sealed.disks.values()
+        )
+
+
+def read(home: Path) -> ScrubState:
+    """Read the state in a VM's directory. If it is missing or invalid, the VM counts as never scrubbed."""
+    try:
+        return msgspec.json.decode((home / FILE).read_bytes(), type=ScrubState)
+    except (OSError, ValueError):
+        return ScrubState()
+
+
+def write(home: Path, state: ScrubState) -> None:
+    """Raises OSError."""
+    write_synced(home / FILE, msgspec.json.encode(state))
+
+
+def verified_at(point: Point, now: datetime) -> datetime | None:
+    """Return the time since which all data of a recovery point has been verified, or None if it has not."""
+    return oldest_verification([point], read(point.path.parents[point.late]), now)
+
+
+def oldest_verification(points: Iterable[Point], state: ScrubState, now: datetime) -> datetime | None:
+    """Return the time since which all data of these recovery points of one VM has been verified."""
+    times = []
+    for point in points:
+        for name, disk in point.sealed.disks.items():
+            # A time in the future comes from a wrong clock and proves nothing.
+            known = [each for each in (state.verified_at, disk.read_at) if each is not None and each <= now]
+            if not known or disk.damage is not None or point.needs_verification(name):
+                return None
+            times.append(max(known))
+    return min(times, default=None)

@@ -1,0 +1,213 @@
+"""The boot order, disk order, serial numbers and autostart survive a failover between any two hypervisors."""
+
+import json
+import re
+import shlex
+from dataclasses import replace
+from pathlib import PurePosixPath
+from xml.etree import ElementTree
+
+import pytest
+
+from dwcp_runtime.vms.hardware import VIRTIO_SCSI, DefinitionError, Wishes
+from dwcp_runtime.vms.start.disks import sharing_lost
+from dwcp_runtime.vms.start.targets import Place, hardware, recipe
+from dwcp_runtime.vms.start.targets_test import copy
+from tests.fakes.hypervisor_tools import check_object
+
+MAC = "52:54:00:11:22:33"
+
+# The same VM on each hypervisor: a data disk, then the boot disk, on virtio-scsi. The network boots second.
+LIBVIRT = f"""<domain type='qemu'><name>web-1</name><memory unit='MiB'>64</memory>
+<os><type arch='x86_64' machine='pc-q35-6.2'>hvm</type></os><features><acpi/></features><devices>
+<disk type='file'><source file='/old/a'/><target dev='sda' bus='scsi'/><serial>ROOT</serial><boot order='1'/>
+  <address type='drive' controller='0' bus='0' target='0' unit='10'/></disk>
+<disk type='file'><source file='/old/b'/><target dev='sdb' bus='scsi'/><serial>DATA</serial><shareable/>
+  <address type='drive' controller='0' bus='0' target='0' unit='2'/></disk>
+<controller type='scsi' index='0' model='virtio-scsi'/>
+<interface type='user'><mac address='{MAC}'/><model type='e1000'/><boot order='2'/></interface>
+</devices></domain>"""
+QEMU = f"""qemu-system-x86_64 -m 64 -machine q35 -machine usb=off -cpu Nehalem -boot strict=on
+-drive file=/old/a,if=none,id=a -drive file=/old/b,if=none,id=b -device virtio-scsi-pci,id=hba
+-device scsi-hd,bus=hba.0,drive=b,id=data,serial=DATA,share-rw=on
+-device scsi-hd,bus=hba.0,drive=a,id=root,serial=ROOT,bootindex=0
+-netdev user,id=n -device e1000,netdev=n,mac={MAC},bootindex=7"""
+PROXMOX = f"""boot: order=ide2;scsi10;net0
+ide2: none,media=cdrom
+kvm: 0
+machine: q35
+memory: 64
+net0: e1000={MAC},bridge=vmbr0,firewall=1
+scsi10: local-lvm:vm-101-disk-0,serial=ROOT
+scsi2: local-lvm:vm-101-disk-1,serial=DATA
+scsihw: virtio-scsi-single
+"""
+KUBEVIRT_DOMAIN = {
+    "memory": {"guest": "64Mi"},
+    "devices": {
+        "disks": [
+            {"name": "data", "lun": {"bus": "scsi"}, "serial": "DATA", "shareable": True},
+            {"name": "root", "disk": {"bus": "scsi"}, "serial": "ROOT", "bootOrder": 1},
+        ],
+        "interfaces": [{"name": "lan", "model": "e1000", "macAddress": MAC, "bootOrder": 2}],
+    },
+}
+SOURCES = {
+    "libvirt": (LIBVIRT, "sda", "sdb"),
+    "qemu": (json.dumps(QEMU.split()), "root", "data"),
+    "proxmox": (PROXMOX, "scsi10", "scsi2"),
+    "kubevirt": (json.dumps({"spec": {"template": {"spec": {"domain": KUBEVIRT_DOMAIN}}}}), "root", "data"),
+}
+"""The VM configuration, the boot disk and the data disk."""
+
+PAIRS = [(kind, place) for kind in SOURCES for place in Place]
+
+
+def source(kind, changes=None, **fields):
+    """Return a recovery point of the VM. `changes` are replacements in its configuration."""
+    definition, *disks = SOURCES[kind]
+    for old, new in (changes or {}).items():
+        assert old in definition
+        definition = definition.replace(old, new)
+    point = copy("", *disks, hypervisor=kind)
+    return replace(point, record=replace(point.record, **{"definition": definition} | fields))
+
+
+def here_document(commands):
+    begin = next(at for at, line in enumerate(commands) if line.startswith("cat >"))
+    return "\n".join(commands[begin + 1 : commands.index("END_OF_FILE")])
+
+
+def target(point, place):
+    """Return the hardware that the script creates, and the file that each of its disks is made from."""
+    commands = recipe(place, point, Wishes()).commands
+    text = "\n".join(commands).replace("\\\n", "")
+    if place is Place.LIBVIRT:
+        definition = here_document(commands)
+        files = {
+            disk.find("target").get("dev"): PurePosixPath(disk.find("source").get("file")).stem
+            for disk in ElementTree.fromstring(definition).iter("disk")
+        }
+    elif place is Place.KUBEVIRT:
+        *volumes, machine = json.loads(here_document(commands))["items"]
+        assert all(map(check_object, [*volumes, machine]))
+        definition, files = json.dumps(machine), {disk.name: disk.name for disk in point.record.disks}
+    elif place is Place.QEMU:
+        definition = json.dumps(shlex.split(text[text.rindex("\nqemu-") : text.rindex("\n)")]))
+        files = {disk.name: disk.name for disk in point.record.disks}
+    else:
+        options = re.findall(r" --(\w+) (\S+)", text[text.index("qm create") :])
+        definition = "".join(f"{name}: {value}\n" for name, value in options)
+        # Proxmox VE stores the MAC address as the value of the model.
+        definition = re.sub("['\"]", "", definition).replace(",macaddr=", "=")
+        files = dict(re.findall(r"(\w+): .*/(\w+)\.qcow2", definition))
+    disks = tuple(replace(point.record.disks[0], name=name) for name in files)
+    return hardware(replace(point.record, hypervisor=place, definition=definition, disks=disks)), files
+
+
+def boot_order(found, files):
+    devices = [(disk.boot_index, files[disk.name]) for disk in found.disks]
+    devices += [(nic.boot_index, nic.mac) for nic in found.nics]
+    return [name for _, name in sorted(each for each in devices if each[0] is not None)]
+
+
+@pytest.mark.parametrize(("kind", "place"), PAIRS)
+def test_disk_order_serials_controller_and_boot_order_are_kept(kind, place):
+    _, root, data = SOURCES[kind]
+    point = source(kind)
+    found, files = target(point, place)
+    assert [(files[disk.name], disk.serial, disk.bus, disk.scsi_controller) for disk in found.disks] == [
+        (data, "DATA", "scsi", VIRTIO_SCSI),
+        (root, "ROOT", "scsi", VIRTIO_SCSI),
+    ]
+    assert boot_order(found, files) == [root, MAC]
+
+
+@pytest.mark.parametrize(("kind", "place"), [pair for pair in PAIRS if pair[0] != "proxmox"])
+def test_shared_disk_is_reported(kind, place):
+    found = recipe(place, source(kind), Wishes())
+    assert sharing_lost(SOURCES[kind][2]) in found.lost
+    assert "<shareable" not in found.text("")
+
+
+@pytest.mark.parametrize("place", Place)
+def test_legacy_proxmox_boot_disk_is_kept(place):
+    found, files = target(source("proxmox", {"order=ide2;scsi10;net0": "c\nbootdisk: scsi10"}), place)
+    assert boot_order(found, files) == ["scsi10"]
+
+
+@pytest.mark.parametrize("place", Place)
+def test_vm_that_booted_only_from_a_cd_boots_from_its_disks(place):
+    found, files = target(source("proxmox", {"ide2;scsi10;net0": "ide2"}), place)
+    assert boot_order(found, files) == ["scsi2", "scsi10"]
+
+
+@pytest.mark.parametrize("place", Place)
+def test_default_lsi_controller_of_proxmox_is_kept_or_reported(place):
+    point = source("proxmox", {"scsihw: virtio-scsi-single\n": ""})
+    controllers = {disk.scsi_controller for disk in target(point, place)[0].disks}
+    is_reported = any("lsi53c895a controller" in each for each in recipe(place, point, Wishes()).lost)
+    expected = ({VIRTIO_SCSI}, True) if place is Place.KUBEVIRT else ({"lsi53c895a"}, False)
+    assert (controllers, is_reported) == expected
+
+
+@pytest.mark.parametrize("place", Place)
+def test_kubevirt_usb_disk_is_kept_or_moved_to_sata(place):
+    point = source("kubevirt", {'"lun": {"bus": "scsi"}': '"disk": {"bus": "usb"}'})
+    buses = {disk.serial: disk.bus for disk in target(point, place)[0].disks}
+    is_reported = "the usb bus of disk data (it is attached to sata)" in recipe(place, point, Wishes()).lost
+    assert (buses["DATA"], is_reported) == (("sata", True) if place is Place.PROXMOX else ("usb", False))
+
+
+def test_serial_that_the_target_would_refuse_is_reported():
+    point = source("kubevirt", {"DATA": "D" * 21})
+    assert [disk.serial for disk in target(point, Place.PROXMOX)[0].disks] == [None, "ROOT"]
+    assert "the serial number of disk data" in recipe(Place.PROXMOX, point, Wishes()).lost
+
+
+@pytest.mark.parametrize("place", Place)
+@pytest.mark.parametrize("firewall", ["0", "1"])
+def test_proxmox_firewall_rules_are_reported_if_an_interface_uses_them(place, firewall):
+    lost = recipe(place, source("proxmox", {"firewall=1": f"firewall={firewall}"}), Wishes()).lost
+    assert any(each.startswith("the firewall rules for net0") for each in lost) == (firewall == "1")
+
+
+ENABLES = {Place.LIBVIRT: "\nvirsh autostart ", Place.PROXMOX: '\nqm set "$number" --onboot 1'}
+
+
+@pytest.mark.parametrize("place", [*ENABLES, Place.QEMU])
+@pytest.mark.parametrize(
+    ("point", "autostart"),
+    [
+        *((source("libvirt", autostart=value), value) for value in (True, False, None)),
+        (source("proxmox", {"kvm: 0": "onboot: 1"}, autostart=None), True),
+        (source("proxmox", autostart=None), False),
+        (source("qemu", autostart=None), False),
+        (source("kubevirt", autostart=None), None),
+    ],
+)
+def test_autostart_is_kept_or_reported(place, point, autostart):
+    found = recipe(place, point, Wishes())
+    is_reported = any(each.startswith("autostart") for each in found.lost)
+    if place is Place.QEMU:
+        assert is_reported == bool(autostart)
+    else:
+        assert (ENABLES[place] in found.text(""), is_reported) == (bool(autostart), autostart is None)
+
+
+def many_disks(bus, count):
+    names = [f"d{index}" for index in range(count)]
+    devices = {"disks": [{"name": name, "disk": {"bus": bus}} for name in names]}
+    spec = {"domain": KUBEVIRT_DOMAIN | {"devices": devices}}
+    return copy(json.dumps({"spec": {"template": {"spec": spec}}}), *names, hypervisor="kubevirt")
+
+
+@pytest.mark.parametrize("place", Place)
+def test_thirty_scsi_disks_keep_their_order(place):
+    found, files = target(many_disks("scsi", 30), place)
+    assert [files[disk.name] for disk in found.disks] == [f"d{index}" for index in range(30)]
+
+
+def test_more_disks_than_proxmox_has_slots_for_are_refused():
+    with pytest.raises(DefinitionError, match="more disks than the target supports"):
+        recipe(Place.PROXMOX, many_disks("scsi", 40), Wishes())

@@ -1,0 +1,465 @@
+"""The definition of a libvirt machine, for another host and for the disks of a copy.
+
+The elements: https://libvirt.org/formatdomain.html.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+from xml.etree import ElementTree
+from xml.etree.ElementTree import Element, SubElement
+
+from dwcp_runtime.vms.config_limits import number
+from dwcp_runtime.vms.hardware import (
+    VARIABLES,
+    VIRTIO_SCSI,
+    Boot,
+    DefinitionError,
+    HardDisk,
+    Hardware,
+    Nic,
+    Wishes,
+    file_here,
+    qemu_program,
+)
+from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
+from dwcp_runtime.vms.recovery_points.store_layout import thin_file
+from dwcp_runtime.vms.start import domain_allowlist
+from dwcp_runtime.vms.start.disks import sharing_lost
+from dwcp_runtime.vms.start.start_script import TPM_LOST, VARIABLES_LOST, Recipe
+
+_BOUND_TO_THE_HOST: Final = ("hostdev", "filesystem", "redirdev", "shmem", "lease")
+_OWN_SHARE: Final = ("cputune", "numatune", "resource")
+"""Processors, memory nodes and control groups by their names there."""
+
+_BYTES: Final = {
+    "b": 1,
+    "bytes": 1,
+    "KB": 10**3,
+    "MB": 10**6,
+    "GB": 10**9,
+    "TB": 10**12,
+    **dict.fromkeys(("M", "MiB"), 2**20),
+    **dict.fromkeys(("G", "GiB"), 2**30),
+    **dict.fromkeys(("T", "TiB"), 2**40),
+}
+"""By libvirt's names of units; any other one is KiB."""
+
+_NETWORKS: Final = frozenset({"network", "bridge", "direct"})
+
+_THIS_HOST: Final = frozenset({"127.0.0.1", "::1", "localhost"})
+
+_BUSES: Final = frozenset({"virtio", "scsi", "sata", "ide", "nvme", "usb"})
+
+SCSI_MODELS: Final = {
+    VIRTIO_SCSI: "virtio-scsi",
+    "lsi53c895a": "lsilogic",
+    "megasas": "lsisas1078",
+    "mptsas1068": "lsisas1068",
+    "pvscsi": "vmpvscsi",
+}
+"""libvirt's names for QEMU's SCSI controllers."""
+
+DEFAULT_X86_PROCESSOR: Final = "qemu64"
+
+
+def adapted(
+    name: str,
+    definition: str,
+    disks: Sequence[str],
+    folder: str,
+    wishes: Wishes,
+    recipe: Recipe,
+    *,
+    state: Collection[str] = (),
+    password: str | None = None,
+) -> str:
+    """The copy's disks lie in `folder`. `recipe` gets what is to be looked at before it runs. `state` is what
+    the copy has beside disks, `password` the new one of the displays. DefinitionError."""
+    root = parse(definition)
+    devices = _devices(root)
+    root.attrib.pop("id", None)
+    # The script looks for a machine of this name before it defines one.
+    _remove(root, "seclabel", "name")
+    named = Element("name")
+    named.text = name
+    root.insert(0, named)
+    for device in devices:
+        _remove(device, "alias")
+    _set_disks(devices, disks, folder, recipe)
+    _set_networks(devices, wishes.network, recipe)
+    _set_processor(root, wishes.processor, recipe)
+    recipe.lost += [device.tag for device in _remove(devices, *_BOUND_TO_THE_HOST)]
+    if TPM not in state and _remove(devices, "tpm"):
+        recipe.lost.append(TPM_LOST)
+    for channel in devices.findall("channel"):
+        # libvirt finds a path of its own.
+        _remove(channel, "source")
+    for port in (each for kind in ("serial", "console", "parallel") for each in devices.findall(kind)):
+        _set_port(port, folder, recipe)
+    for backend in devices.iterfind("rng/backend[@model='random']"):
+        backend.text = "/dev/urandom"
+    for sound in devices.findall("audio"):
+        if sound.get("type") != "spice":
+            sound.attrib.update(type="none")
+            sound[:] = []
+    _set_displays(devices, recipe)
+    _set_share(root, recipe)
+    # It lies elsewhere with another distribution, and libvirt knows where.
+    emulators = _remove(devices, "emulator")
+    recipe.lost += [f"emulator {each.text}" for each in emulators if not qemu_program(each.text or "")]
+    _set_firmware(root, folder, recipe, has_variables=NVRAM in state)
+    # Last, so that nothing passes by it.
+    recipe.lost += domain_allowlist.take(root, folder)
+    if password is not None:
+        for graphics in devices.findall("graphics"):
+            graphics.set("passwd", password)
+    ElementTree.indent(root)
+    return ElementTree.tostring(root, encoding="unicode") + "\n"
+
+
+def parse(definition: str) -> Element:
+    """Return the root element of domain XML. Raises DefinitionError."""
+    try:
+        root = ElementTree.fromstring(definition)
+    except (ElementTree.ParseError, ValueError) as error:
+        raise DefinitionError(f"the VM configuration is not valid libvirt domain XML: {error}") from None
+    if root.tag != "domain":
+        raise DefinitionError(
+            f"the VM configuration is not libvirt domain XML: its root element is <{root.tag}>"
+        )
+    for name in ("os", "devices"):
+        # libvirt reads them all.
+        if len(root.findall(name)) > 1:
+            raise DefinitionError(f"the VM configuration has more than one <{name}> element")
+    if (kind := root.get("type", "kvm")) not in ("kvm", "qemu"):
+        raise DefinitionError(f"the VM configuration is for {kind}, but only KVM and QEMU are supported")
+    return root
+
+
+def _devices(root: Element) -> Element:
+    found = root.find("devices")
+    if found is None:
+        raise DefinitionError("the VM configuration has no <devices> element")
+    return found
+
+
+def _remove(parent: Element, *names: str) -> list[Element]:
+    found = [each for name in names for each in parent.findall(name)]
+    _discard(parent, found)
+    return found
+
+
+def _discard(parent: Element, children: Sequence[Element]) -> None:
+    """Remove the children in linear time, which `Element.remove` does not."""
+    unwanted = set(children)
+    parent[:] = [each for each in parent if each not in unwanted]
+
+
+def _set_disks(devices: Element, disks: Sequence[str], folder: str, recipe: Recipe) -> None:
+    missing, skipped = set(disks), []
+    for disk in devices.findall("disk"):
+        target = disk.find("target")
+        name = "" if target is None else target.get("dev", "")
+        if name in missing:
+            missing.remove(name)
+            _set_disk(disk, f"{folder}/{thin_file(name)}")
+            # libvirt refuses to share a qcow2 image.
+            if _remove(disk, "shareable"):
+                recipe.lost.append(sharing_lost(name))
+        elif disk.get("device") in ("cdrom", "floppy"):
+            disk.set("type", "file")
+            if _remove(disk, "source"):
+                recipe.lost.append(f"the removable medium in {name}")
+            _remove(disk, "backingStore")
+        else:
+            skipped.append(disk)
+            recipe.lost.append(f"disk {name} (not replicated)")
+    if missing:
+        raise _no_disk(missing)
+    _discard(devices, skipped)
+    has_scsi_disk = devices.find("disk/target[@bus='scsi']") is not None
+    if has_scsi_disk and devices.find("controller[@type='scsi']") is None:
+        SubElement(devices, "controller", {"type": "scsi", "index": "0", "model": SCSI_MODELS[VIRTIO_SCSI]})
+
+
+def _no_disk(missing: set[str]) -> DefinitionError:
+    return DefinitionError(f"the VM configuration has no disk {', '.join(sorted(missing))}")
+
+
+def _set_disk(disk: Element, path: str) -> None:
+    disk.attrib.clear()
+    disk.attrib.update(type="file", device="disk")
+    _remove(disk, "source", "backingStore", "mirror", "auth", "encryption", "transient")
+    driver = disk.find("driver")
+    if driver is None:
+        driver = SubElement(disk, "driver")
+    driver.attrib.update(name="qemu", type="qcow2")
+    disk.insert(1, Element("source", {"file": path}))
+
+
+def _network(nic: Element) -> str:
+    source = nic.find("source")
+    return " ".join([nic.get("type", ""), *([] if source is None else list(source.attrib.values())[:1])])
+
+
+def _is_elsewhere(nic: Element) -> bool:
+    """Whether another host can have its network: no socket, and no device that one machine has alone."""
+    source = nic.find("source")
+    alone = source is not None and source.get("mode") == "passthrough"
+    return nic.get("type") in _NETWORKS and not alone
+
+
+def _set_networks(devices: Element, wish: str | None, recipe: Recipe) -> None:
+    for nic in devices.findall("interface"):
+        if nic.get("type") == "user":
+            continue
+        was, now = _network(nic), "the same"
+        _remove(nic, "target")
+        new = wish
+        if new is None and not _is_elsewhere(nic):
+            # Sockets and devices of the old host.
+            new = "user"
+        if new is not None:
+            _remove(nic, "source", "virtualport", "script")
+            nic.set("type", "user" if new == "user" else "network")
+            now = new if new == "user" else f"network {new}"
+            if new != "user":
+                nic.insert(0, Element("source", {"network": new}))
+        change = "&network=NAME (see `virsh net-list`), or &network=user for outbound connections only"
+        recipe.differs("network", was=was, now=now, change=change)
+
+
+def _set_processor(root: Element, wish: str | None, recipe: Recipe) -> None:
+    """The model of the old host may be newer than what this one has."""
+    old = root.find("cpu")
+    if old is None:
+        return
+    if wish is None and old.get("mode", "custom") != "custom":
+        _set_features(old, recipe)
+        return
+    was = old.findtext("model") or old.get("mode") or "libvirt's default"
+    at, topology = list(root).index(old), old.find("topology")
+    root.remove(old)
+    new = processor_element(wish, was=old.findtext("model"), emulated=root.get("type") == "qemu")
+    if new is not None:
+        if topology is not None:
+            new.append(topology)
+        root.insert(at, new)
+    recipe.differs("CPU model", was=was, now=wish or "the host's model", change="&cpu=MODEL")
+
+
+def processor_element(wish: str | None, *, was: str | None, emulated: bool) -> Element | None:
+    """Return the `<cpu>` of the target VM, or None for QEMU's default. `was` is the source VM's model."""
+    if wish is not None:
+        element = Element("cpu", {"mode": "custom"})
+        SubElement(element, "model").text = wish
+        return element
+    if not emulated:
+        return Element("cpu", {"mode": "host-model"})
+    # An emulated CPU has no host model, and the default lacks features that the guest may depend on.
+    return None if was in (None, DEFAULT_X86_PROCESSOR) else Element("cpu", {"mode": "maximum"})
+
+
+def _set_features(processor: Element, recipe: Recipe) -> None:
+    """It is that of whatever host it runs on, which may lack what the old one had."""
+    needed = [each for each in processor.findall("feature") if each.get("policy", "require") == "require"]
+    for each in needed:
+        each.set("policy", "optional")
+    if needed:
+        names = ", ".join(each.get("name", "") for each in needed)
+        recipe.differs("CPU features", was=f"{names} required", now="optional", change="&cpu=MODEL")
+
+
+def _set_port(port: Element, folder: str, recipe: Recipe) -> None:
+    """What the machine says goes to `folder`, or where libvirt wants it."""
+    source = port.find("source")
+    written = [(log, "file") for log in port.findall("log")]
+    if port.get("type") == "file" and source is not None:
+        written.append((source, "path"))
+    elif (kind := port.get("type", "pty")) not in ("stdio", "null", "vc"):
+        if kind not in ("pty", "unix", "pipe", "dev"):
+            recipe.lost.append(f"{port.tag} {kind}")
+        port.set("type", "pty")
+        port.attrib.pop("tty", None)
+        _remove(port, "source", "protocol")
+    for each, key in written:
+        each.set(key, f"{folder}/{file_here(each.get(key, ''), f'{port.tag}.log')}")
+
+
+def _set_displays(devices: Element, recipe: Recipe) -> None:
+    """Only this host reaches it, whoever did before."""
+    for graphics in devices.findall("graphics"):
+        listens = [graphics, *graphics.findall("listen")]
+        told = {address for each in listens if (address := each.get("listen") or each.get("address"))}
+        graphics.attrib.pop("listen", None)
+        _remove(graphics, "listen")
+        for address in sorted(told - _THIS_HOST):
+            recipe.lost.append(
+                f"remote access to the graphical console on {address} (it now listens on localhost)"
+            )
+
+
+def _set_share(root: Element, recipe: Recipe) -> None:
+    """Another host has other processors and memory nodes."""
+    found = _remove(root, *_OWN_SHARE)
+    found += [each for each in root.findall("vcpu") if each.attrib.pop("cpuset", None)]
+    for backing in root.findall("memoryBacking"):
+        found += _remove(backing, "hugepages", "locked")
+    if found:
+        recipe.lost.append(
+            "host-specific tuning (CPU pinning, NUMA placement, huge pages, locked memory, cgroups)"
+        )
+
+
+def _set_firmware(root: Element, folder: str, recipe: Recipe, *, has_variables: bool) -> None:
+    """libvirt finds the firmware of this host. A kernel has to be in `folder`."""
+    system = root.find("os")
+    if system is None:
+        return
+    for name in ("kernel", "initrd"):
+        for each in system.findall(name):
+            each.text = f"{folder}/{file_here(each.text or '', name)}"
+            recipe.needs.append(each.text)
+    loader = system.find("loader")
+    if _is_uefi(system):
+        system.set("firmware", "efi")
+        features = system.find("firmware")
+        if features is None:
+            features = SubElement(system, "firmware")
+        if features.find("feature[@name='secure-boot']") is None:
+            # libvirt turns it on unless it is told.
+            secure = "no" if loader is None else loader.get("secure", "no")
+            SubElement(features, "feature", {"enabled": secure, "name": "secure-boot"})
+    _remove(system, "loader")
+    had_variables = _remove(system, "nvram")
+    if has_variables and _is_uefi(system):
+        # Not where libvirt would have them: those there may be of another machine that had this name.
+        SubElement(system, "nvram").text = f"{folder}/{VARIABLES}"
+    elif had_variables:
+        # The old ones stayed there. libvirt makes new ones.
+        recipe.lost.append(VARIABLES_LOST)
+
+
+def _is_uefi(system: Element) -> bool:
+    loader = system.find("loader")
+    return system.get("firmware") == "efi" or (loader is not None and loader.get("type") == "pflash")
+
+
+def hardware(definition: str, disks: Sequence[str]) -> Hardware:
+    """What the machine is made of, for other hypervisors. DefinitionError."""
+    root = parse(definition)
+    devices = _devices(root)
+    system = root.find("os")
+    if system is None:
+        system = Element("os")
+    kind, kernel = system.find("type"), system.findtext("kernel")
+    machine = kind.get("machine", "") if kind is not None else ""
+    boot = None
+    if kernel:
+        words = system.findtext("cmdline") or ""
+        boot = Boot(kernel=kernel, first_files=system.findtext("initrd"), words=words)
+    found = Hardware(
+        mebibytes=_mebibytes(root),
+        processors=number(root.findtext("vcpu", "1")),
+        processor=root.findtext("cpu/model"),
+        emulated=root.get("type") == "qemu",
+        architecture=kind.get("arch", "x86_64") if kind is not None else "x86_64",
+        chipset="q35" if "q35" in machine else "pc" if machine.startswith("pc") or not machine else machine,
+        uefi=_is_uefi(system),
+        secure_boot=system.find("loader[@secure='yes']") is not None
+        or system.find("firmware/feature[@name='secure-boot'][@enabled='yes']") is not None,
+        disks=_disks(devices, disks),
+        nics=tuple(map(_nic, devices.findall("interface"))),
+        boot=boot,
+    )
+    if devices.find("*/boot") is None:
+        found = _with_boot_devices(found, [each.get("dev", "") for each in system.findall("boot")] or ["hd"])
+    return replace(found, disks=_in_address_order(found.disks, devices))
+
+
+def _disk_elements(devices: Element) -> dict[str, Element]:
+    """Return the disks by target name. If a name occurs twice, the first disk counts."""
+    found: dict[str, Element] = {}
+    for disk in devices.findall("disk"):
+        found.setdefault(_attribute(disk, "target", "dev"), disk)
+    return found
+
+
+def _attribute(parent: Element, child: str, name: str, default: str = "") -> str:
+    element = parent.find(child)
+    return default if element is None else element.get(name, default)
+
+
+def _disks(devices: Element, names: Sequence[str]) -> tuple[HardDisk, ...]:
+    elements, wanted = _disk_elements(devices), set(names)
+    if unknown := wanted - elements.keys():
+        raise _no_disk(unknown)
+    models = {model: name for name, model in SCSI_MODELS.items()}
+    controllers = {
+        each.get("index", "0"): models.get(each.get("model", "lsilogic"), VIRTIO_SCSI)
+        for each in devices.findall("controller[@type='scsi']")
+    }
+    return tuple(_disk(name, disk, controllers) for name, disk in elements.items() if name in wanted)
+
+
+def _disk(name: str, disk: Element, controllers: Mapping[str, str]) -> HardDisk:
+    bus = _attribute(disk, "target", "bus", "virtio")
+    return HardDisk(
+        name=name,
+        bus=bus if bus in _BUSES else "sata",
+        scsi_controller=controllers.get(_attribute(disk, "address", "controller", "0"), VIRTIO_SCSI),
+        serial=disk.findtext("serial") or None,
+        shareable=disk.find("shareable") is not None,
+        boot_index=_boot_index(disk),
+    )
+
+
+def _boot_index(device: Element) -> int | None:
+    order = _attribute(device, "boot", "order")
+    return number(order) if order else None
+
+
+def _with_boot_devices(found: Hardware, kinds: Sequence[str]) -> Hardware:
+    """Apply the `<boot dev=...>` elements of `<os>`. Each one selects the next device of its kind."""
+    disks, nics = ([at for at, each in enumerate(kinds) if each == kind] for kind in ("hd", "network"))
+    disk_order, nic_order = dict(enumerate(disks)), dict(enumerate(nics))
+    return replace(
+        found,
+        disks=tuple(replace(disk, boot_index=disk_order.get(at)) for at, disk in enumerate(found.disks)),
+        nics=tuple(replace(nic, boot_index=nic_order.get(at)) for at, nic in enumerate(found.nics)),
+    )
+
+
+def _in_address_order(disks: Sequence[HardDisk], devices: Element) -> tuple[HardDisk, ...]:
+    """Sort the disks of each bus by address. A guest ignores the target names by which libvirt sorts them."""
+    elements = _disk_elements(devices)
+
+    def address(disk: HardDisk) -> list[tuple[int, str]]:
+        keys = ("controller", "bus", "slot", "function", "target", "unit")
+        values = [_attribute(elements[disk.name], "address", key) for key in keys]
+        # This orders decimal numbers and padded hexadecimal numbers alike.
+        return [(len(value), value) for value in values]
+
+    buses = {disk.bus for disk in disks}
+    queues = {bus: iter(sorted((disk for disk in disks if disk.bus == bus), key=address)) for bus in buses}
+    return tuple(next(queues[disk.bus]) for disk in disks)
+
+
+def _nic(nic: Element) -> Nic:
+    mac, model = nic.find("mac"), nic.find("model")
+    return Nic(
+        network=_network(nic),
+        mac=None if mac is None else mac.get("address"),
+        model="virtio" if model is None else model.get("type", "virtio"),
+        boot_index=_boot_index(nic),
+    )
+
+
+def _mebibytes(root: Element) -> int:
+    memory = root.find("memory")
+    if memory is None:
+        raise DefinitionError("the VM configuration has no <memory> element")
+    return max(1, number(memory.text or "") * _BYTES.get(memory.get("unit", "KiB"), 2**10) >> 20)

@@ -1,0 +1,121 @@
+"""A machine of libvirt that runs before its disks are here: what it reads comes from the copy where it lies,
+and all of it follows while it runs. What it writes goes to its own disks from the begin."""
+
+from __future__ import annotations
+
+import shlex
+from typing import Final
+from uuid import NAMESPACE_URL, uuid5
+from xml.etree.ElementTree import Element, SubElement, fromstring, indent, tostring
+
+from charts_py.contract.access import http_paths
+from dwcp_runtime.vms.recovery_points.record import Disk
+from dwcp_runtime.vms.recovery_points.store_layout import thin_file
+from dwcp_runtime.vms.start.start_script import Copy, comment
+
+_READ_AHEAD: Final = 3_670_016
+"""Bytes. Over a long way a disk follows several times faster by it than by QEMU's own."""
+
+_PLACE: Final = ("SCHEME", "HOST", "PORT")
+
+
+def behind(definition: str, copy: Copy, folder: str) -> str:
+    """The definition with the copy behind each of its disks."""
+    root = fromstring(definition)
+    files = {f"{folder}/{thin_file(disk.name)}": thin_file(disk.name) for disk in copy.record.disks}
+    for disk in root.iterfind("devices/disk"):
+        source, driver = disk.find("source"), disk.find("driver")
+        name = None if source is None else files.get(source.get("file", ""))
+        if name is None or driver is None:
+            continue
+        # The store may be away for a while: the machine waits then, and sees no error.
+        driver.attrib.update(error_policy="stop", rerror_policy="stop")
+        # libvirt quotes it itself.
+        path = f"{http_paths.API_VMS}/{copy.vm}/points/{copy.record.place}/{name}"
+        disk.insert(2, _store(path.lstrip("/"), _secret(copy)))
+    indent(root)
+    return tostring(root, encoding="unicode") + "\n"
+
+
+def _store(path: str, secret: str) -> Element:
+    store = Element("backingStore", {"type": "network"})
+    SubElement(store, "format", {"type": "qcow2"})
+    source = SubElement(store, "source", {"protocol": "@SCHEME@", "name": path})
+    SubElement(source, "host", {"name": "@HOST@", "port": "@PORT@"})
+    right = SubElement(source, "auth", {"username": "any"})
+    # libvirt has no other type for the web.
+    SubElement(right, "secret", {"type": "iscsi", "usage": secret})
+    SubElement(source, "readahead", {"size": str(_READ_AHEAD)})
+    SubElement(source, "timeout", {"seconds": "30"})
+    SubElement(store, "backingStore")
+    return store
+
+
+def _secret(copy: Copy) -> str:
+    return f"novacron-{copy.short}-{copy.record.place}"
+
+
+def place(file: str) -> list[str]:
+    """Write the address of the API into the domain XML. `file` is a quoted path."""
+    return [
+        "SCHEME=${API%%://*} HOST=${API#*://} PORT=80",
+        '[ "$SCHEME" = http ] || PORT=443',
+        'case "$HOST" in *:*[0-9]) PORT=${HOST##*:} HOST=${HOST%:*} ;; esac',
+        " ".join(["sed -i", *(f'-e "s|@{each}@|${each}|"' for each in _PLACE), file]),
+    ]
+
+
+def checks() -> list[str]:
+    """What the host must have beside libvirt."""
+    lacking = shlex.quote("QEMU's HTTP block driver: install qemu-block-extra or qemu-block-curl")
+    return [f"""! qemu-img info "$API" 2>&1 | grep -q 'Unknown protocol' || lacks {lacking}"""]
+
+
+def prepare(copy: Copy) -> list[str]:
+    """Make disks that are empty yet, and let libvirt show the right to the copy."""
+    usage = f"<usage type='iscsi'><target>{_secret(copy)}</target></usage>"
+    secret = f"<secret ephemeral='no' private='yes'><uuid>{_uuid(copy)}</uuid>{usage}</secret>"
+    return [
+        *comment("Check the recovery point first. The disks cannot be verified once the VM writes to them."),
+        'sums=$(ask -fsS "$COPY/SHA256SUMS-qcow2.txt")',
+        """if echo "$sums" | grep -q '^0000000000000000'; then""",
+        '  echo "$sums" >&2',
+        "  exit 1",
+        "fi",
+        *(line for disk in copy.record.disks for line in _empty_disk(disk)),
+        f"echo {shlex.quote(secret)} | virsh secret-define /dev/stdin > /dev/null",
+        *comment("Pass the token on standard input because all users can see command lines."),
+        f'printf %s "$RIGHT" | virsh secret-set-value --plain --file /dev/stdin {_uuid(copy)} > /dev/null',
+    ]
+
+
+def _empty_disk(disk: Disk) -> list[str]:
+    name, size = thin_file(disk.name), -(-disk.size // 512) * 512
+    return [
+        f'qemu-img create -q -f qcow2 -u -F qcow2 -b "$COPY/{name}" "$WORK/{name}" {size}',
+        f"discard {name}",
+        f'put "$WORK/{name}" {name}',
+    ]
+
+
+def _uuid(copy: Copy) -> str:
+    """The same each time, so that a second try replaces what the first one left."""
+    return str(uuid5(NAMESPACE_URL, f"{copy.path}/{copy.record.place}"))
+
+
+def follow(copy: Copy, uuid: str) -> list[str]:
+    """Stream the disks to this host while the VM runs."""
+    lines = comment(
+        "The VM is running while its disks are copied in the background. Until that finishes, the VM pauses "
+        "whenever the replica store is unreachable. If the script is interrupted, run the remaining lines "
+        "in the directory that holds the disks."
+    )
+    for disk in copy.record.disks:
+        file = thin_file(disk.name)
+        behind = shlex.quote(f"/{copy.record.place}/{file}")
+        lines += [
+            f"while virsh dumpxml {uuid} | grep -qF {behind}; do",
+            f'  virsh blockpull --wait {uuid} "$PWD/{file}" || sleep 5',
+            "done",
+        ]
+    return [*lines, f"virsh secret-undefine {_uuid(copy)} > /dev/null"]

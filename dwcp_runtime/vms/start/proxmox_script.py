@@ -1,0 +1,125 @@
+"""Shell commands that create and start a VM on Proxmox VE, and that can be repeated after any interruption.
+
+`qm create` refuses nothing but a VM ID that is in use, so the script marks its VM in the description and
+looks for that mark first. The mark ends with the VM ID, because a clone inherits the description.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
+
+from dwcp_runtime.vms.recovery_points import proxmox_config
+from dwcp_runtime.vms.recovery_points.vm_config import in_words, uuid_of
+from dwcp_runtime.vms.start.ownership import digest
+from dwcp_runtime.vms.start.start_script import NOT_STARTED, ONLY_LOOKED, Copy, command, comment
+
+_MARK: Final = "novacron:failover="
+_INCOMPLETE: Final = "novacron:incomplete"
+"""A line of the description until the VM has all of its disks."""
+
+_MAX_NOTES: Final = 7000
+"""Proxmox VE allows 8,192 characters, and the marks need up to 800."""
+
+_SET_LAST: Final = ("boot", "protection")
+"""A boot order may name only existing devices, and protection would prevent removing an incomplete VM."""
+
+
+def _vm_key(copy: Copy) -> str:
+    return digest(copy.identity, copy.vm)
+
+
+def _failover_id(copy: Copy) -> str:
+    return copy.starts[-1] if copy.starts else digest(copy.record.place)
+
+
+def _stored(line: str) -> str:
+    """Return a line of the description as it appears in a configuration file."""
+    return "#" + line.replace(":", "%3A")
+
+
+def find_vm(copy: Copy) -> list[str]:
+    """Set `number` to the VM from an earlier run, if any. Exit if another failover has created the VM."""
+    mark = _stored(f"{_MARK}{_vm_key(copy)}")
+    return [
+        *comment("Wait for any other run of this script, then look for a VM from an earlier run."),
+        'exec 9< "$WORK"',
+        "flock 9",
+        'mkdir -p "$WORK"',
+        'pve="${DWCP_PROXMOX_ROOT-}/etc/pve"',
+        '[ -d "$pve/qemu-server" ] || { echo "This host does not run Proxmox VE." >&2; exit 1; }',
+        "number=",
+        'for config in "$pve"/nodes/*/qemu-server/*.conf; do',
+        '  [ -e "$config" ] || continue',
+        "  id=${config##*/} && id=${id%.conf}",
+        rf"""  failover=$(sed -n "s/^{mark}\\.\\([0-9a-f]*\\)@$id\$/\\1/p" "$config")""",
+        '  [ -n "$failover" ] || continue',
+        f'  [ "$failover" = {_failover_id(copy)} ] || {{',
+        '    echo "Another failover script has already created this VM as VM $id ($config)." \\',
+        '      "Run that script again, or remove the VM with qm destroy $id if you do not need it." >&2',
+        "    exit 1",
+        "  }",
+        '  [ -e "$pve/qemu-server/$id.conf" ] || {',
+        '    echo "This script has already created VM $id on another node ($config). Run it there." >&2',
+        "    exit 1",
+        "  }",
+        "  number=$id",
+        "done",
+    ]
+
+
+def create_vm(
+    copy: Copy, *, download: Iterable[str], options: Mapping[str, str], volumes: Mapping[str, str], notes: str
+) -> Iterator[str]:
+    """Create the VM, or complete the one that `find_vm` found.
+
+    Args:
+        download: Commands that check the host and download the files that `volumes` import.
+        options: Unquoted values for `qm`, by option name.
+        volumes: Quoted values for `qm`, by slot.
+    """
+    first = {name: value for name, value in options.items() if name not in (*_SET_LAST, "onboot")}
+    last = [shlex.join([f"--{name}", options[name]]) for name in _SET_LAST if name in options]
+    _, *arguments = command([["qm"], *([f"--{name}", value] for name, value in first.items())])
+    mark = f'{_MARK}{_vm_key(copy)}.{_failover_id(copy)}@"$number"'
+    yield "incomplete=yes"
+    yield (
+        f"""[ -z "$number" ] || incomplete=$(sed -n '/^{_stored(_INCOMPLETE)}$/p' """
+        '"$pve/qemu-server/$number.conf")'
+    )
+    # Not indented, because quoted values may span several lines.
+    yield 'if [ -n "$incomplete" ]; then'
+    yield from download
+    yield 'if [ -z "$number" ]; then'
+    yield "number=$(pvesh get /cluster/nextid)"
+    yield f"qm create \"$number\" --description '{_INCOMPLETE}\n'{mark}" + (" \\" if arguments else "")
+    yield from arguments
+    yield "fi"
+    yield 'settings=$(qm config "$number")'
+    yield 'has() { case "\n$settings" in *"\n$1: "*) ;; *) return 1 ;; esac; }'
+    yield from (f'has {slot} || qm set "$number" --{slot} {value}' for slot, value in volumes.items())
+    yield f"qm set \"$number\" {' '.join(last)} --description {_description(copy, notes)}'\n'{mark}"
+    yield "fi"
+    yield ONLY_LOOKED
+
+
+def _description(copy: Copy, notes: str) -> str:
+    """Return the quoted lines by which `dwcp protect` recognizes the VM and its failovers."""
+    lines = [notes[:_MAX_NOTES]] if notes else []
+    lines += [in_words(copy.starts)] if copy.starts else []
+    if uuid := uuid_of(copy.record):
+        return shlex.quote("\n".join([*lines, proxmox_config.is_machine(uuid[:36])])) + '"$number"'
+    return shlex.quote("\n".join(lines))
+
+
+def start_vm(copy: Copy, *, autostart: bool) -> Iterator[str]:
+    yield NOT_STARTED
+    if copy.stays_off:
+        yield 'echo "The VM was shut off at this recovery point. To start it, run: qm start $number"'
+        return
+    yield 'status=$(qm status "$number")'
+    yield from comment("The VM must not inherit the lock.")
+    yield """[ "$status" != 'status: stopped' ] || qm start "$number" 9<&-"""
+    if autostart:
+        yield 'qm set "$number" --onboot 1'

@@ -1,0 +1,165 @@
+"""Build the QEMU command line for a VM's hardware, for a standalone QEMU and for test failovers. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from dwcp_runtime.vms.hardware import NIC_MODELS, SCSI_CONTROLLERS, Hardware, Wishes
+from dwcp_runtime.vms.qemu_options import joined
+from dwcp_runtime.vms.recovery_points.record import Record
+from dwcp_runtime.vms.recovery_points.state_files import NVRAM
+from dwcp_runtime.vms.recovery_points.store_layout import thin_file
+from dwcp_runtime.vms.start.disks import IDE_PORTS, Attachment, DiskSupport, attachments
+from dwcp_runtime.vms.start.ownership import digest
+
+USB_PORTS: Final = 15
+"""The most that one xHCI controller has."""
+
+DISKS: Final = DiskSupport(
+    buses={"virtio": None, "scsi": None, "sata": None, "nvme": None, "ide": IDE_PORTS, "usb": USB_PORTS},
+    scsi_controllers=SCSI_CONTROLLERS,
+)
+
+_OVMF: Final = "/usr/share/OVMF/OVMF"
+_BUILDS: Final = {131_072: "", 540_672: "_4M"}
+"""By the size of their variables. Each build silently ignores variables of another size."""
+
+_MAX_NODE_NAME: Final = 31
+_MAX_DEFAULT_DEVICE_ID: Final = 20
+"""Recent versions of QEMU refuse a longer serial number for a SCSI disk unless it has its own device ID."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Variables:
+    """A file with a VM's UEFI variables."""
+
+    file: str
+    size: int
+
+
+def variables_in(record: Record, file: str) -> Variables | None:
+    """Return the recovery point's variables as `file`, or None if no known firmware can read them."""
+    sizes = [each.size for each in record.state if each.name == NVRAM and each.size in _BUILDS]
+    return Variables(file=file, size=sizes[0]) if sizes else None
+
+
+def needed_files(found: Hardware, variables: Variables | None = None) -> list[str]:
+    """Return the files that `machine_words` names and that are not in a recovery point."""
+    return [*_firmware_files(found, variables), *(found.boot.files if found.boot else [])]
+
+
+def _has_secure_boot(found: Hardware) -> bool:
+    return found.uefi and found.secure_boot and "q35" in found.chipset
+
+
+def _firmware_files(found: Hardware, variables: Variables | None) -> list[str]:
+    """Return the firmware code, followed by a template for the variables if one is needed."""
+    if not found.uefi:
+        return []
+    code, template = (".secboot", ".ms") if _has_secure_boot(found) else ("", "")
+    if variables is None:
+        return [f"{_OVMF}_CODE_4M{code}.fd", f"{_OVMF}_VARS_4M{template}.fd"]
+    return [f"{_OVMF}_CODE{_BUILDS[variables.size]}{code}.fd"]
+
+
+def _firmware(found: Hardware, variables: Variables | None) -> Iterator[list[str]]:
+    code, *templates = _firmware_files(found, variables)
+    flash = {"if": "pflash", "format": "raw"}
+    if _has_secure_boot(found):
+        yield ["-machine", "smm=on", "-global", "driver=cfi.pflash01,property=secure,value=on"]
+    yield ["-drive", joined(flash | {"readonly": "on", "file": code})]
+    # With a snapshot, QEMU opens the template read-only and discards what the VM writes.
+    own = {"snapshot": "on", "file": templates[0]} if variables is None else {"file": variables.file}
+    yield ["-drive", joined(flash | own)]
+
+
+def _downloaded_disk(disk: str, node: str) -> list[str]:
+    file = {"driver": "qcow2", "node-name": node, "file.driver": "file"}
+    return ["-blockdev", joined(file | {"file.filename": thin_file(disk)})]
+
+
+def _bridge_or_user(bridge: str | None) -> dict[str, str]:
+    return {"type": "user"} if bridge is None or bridge == "user" else {"type": "bridge", "br": bridge}
+
+
+def machine_words(
+    name: str,
+    found: Hardware,
+    wishes: Wishes,
+    *,
+    variables: Variables | None = None,
+    drive: Callable[[str, str], list[str]] = _downloaded_disk,
+    network: Callable[[int], dict[str, str]] | None = None,
+) -> Iterator[list[str]]:
+    """Yield the program, then its options in groups.
+
+    Args:
+        found: Hardware whose disks fit `DISKS`.
+        drive: Takes the name of a disk and a node name, and returns the options that open the disk.
+        network: Takes the index of a network interface, and returns the keys of its `-netdev`.
+    """
+    yield [f"qemu-system-{found.architecture}"]
+    yield ["-name", joined({"guest": name})]
+    yield ["-machine", found.chipset]
+    # Emulation also where the host has nothing faster.
+    yield ["-accel", "tcg"] if found.emulated else ["-accel", "kvm", "-accel", "tcg"]
+    yield ["-cpu", wishes.processor or "max"]
+    yield ["-m", str(found.mebibytes), "-smp", str(found.processors)]
+    yield ["-nodefaults", "-display", "none", "-serial", "stdio"]
+    # As under libvirt and Proxmox VE, the firmware tries only the devices in the boot order.
+    yield ["-boot", "strict=on"]
+    if found.uefi:
+        yield from _firmware(found, variables)
+    if found.boot is not None:
+        first = [] if found.boot.first_files is None else ["-initrd", found.boot.first_files]
+        yield ["-kernel", found.boot.kernel, *first, "-append", found.boot.words]
+    for each in attachments(found.disks):
+        controller, device = _disk_devices(each, found.chipset)
+        if controller and each.port == 0:
+            yield ["-device", joined(controller, "driver")]
+        disk, node = each.disk, f"disk-{each.disk.name}"
+        if len(node) > _MAX_NODE_NAME:
+            node = f"disk.{digest(disk.name)}"
+        yield drive(disk.name, node)
+        # An ID must begin with a letter. Disk names have no dots, so IDs with one are free.
+        ids = {"drive": node, "id": disk.name if disk.name[0].isalpha() else f"disk.{disk.name}"}
+        serial = {} if disk.serial is None else {"serial": disk.serial}
+        keys = {"driver": device["driver"]} | ids | device | serial | _boot_index(disk.boot_index)
+        yield ["-device", joined(keys, "driver")]
+    for number, nic in enumerate(found.nics):
+        backend = _bridge_or_user(wishes.network) if network is None else network(number)
+        model = nic.model_among({*NIC_MODELS, "virtio-net-device"})
+        card = {"driver": "virtio-net-pci" if model == "virtio" else model, "netdev": f"net{number}"}
+        mac = {} if nic.mac is None else {"mac": nic.mac}
+        yield ["-netdev", joined(backend | {"id": f"net{number}"}, "type")]
+        yield ["-device", joined(card | mac | _boot_index(nic.boot_index), "driver")]
+
+
+def _boot_index(index: int | None) -> dict[str, str]:
+    return {} if index is None else {"bootindex": str(index)}
+
+
+def _disk_devices(attached: Attachment, chipset: str) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the keys of the disk's controller, which are empty if it is built in, and those of the disk."""
+    disk, port = attached.disk, attached.port
+    name = f"{disk.bus}.hba{attached.controller}"
+    match disk.bus:
+        case "scsi":
+            device = {"driver": "scsi-hd", "bus": f"{name}.0", "scsi-id": str(port)}
+            if disk.serial is not None and len(disk.serial) > _MAX_DEFAULT_DEVICE_ID:
+                device["device_id"] = disk.serial
+            return {"driver": disk.scsi_controller, "id": name}, device
+        case "sata" if "q35" in chipset and attached.controller == 0:
+            return {}, {"driver": "ide-hd", "bus": f"ide.{port}"}
+        case "sata":
+            return {"driver": "ahci", "id": name}, {"driver": "ide-hd", "bus": f"{name}.{port}"}
+        case "ide":
+            return {}, {"driver": "ide-hd", "bus": f"ide.{port // 2}", "unit": str(port % 2)}
+        case "usb":
+            controller = {"driver": "qemu-xhci", "id": name, "p2": str(USB_PORTS), "p3": str(USB_PORTS)}
+            return controller, {"driver": "usb-storage", "bus": f"{name}.0", "port": str(port + 1)}
+        case "nvme":
+            return {}, {"driver": "nvme", "serial": disk.name}
+    return {}, {"driver": "virtio-blk-pci"}

@@ -1,0 +1,264 @@
+"""What somebody reads and then runs: shell commands that mean what they say, however a machine is called."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+from urllib.parse import quote
+
+from charts_py.contract.access import http_paths
+from charts_py.contract.program.terminal import line
+from dwcp_runtime.vms.hardware import Difference, shortened
+from dwcp_runtime.vms.recovery_points.record import Record, StateFile
+from dwcp_runtime.vms.recovery_points.store_layout import encoded, tag, thin_file
+from dwcp_runtime.vms.recovery_points.vm_config import Starts, uuid_of
+from dwcp_runtime.vms.start import ownership
+
+KERNEL_LOST: Final = "direct kernel boot (the VM boots from its disks)"
+
+VARIABLES_LOST: Final = "UEFI variables (the VM boots from the first disk that it finds)"
+TPM_LOST: Final = "TPM state, such as disk encryption keys (have the recovery keys ready)"
+SECURE_BOOT_LOST: Final = "Secure Boot (the VM starts with it turned off)"
+OTHER_SETTINGS_LOST: Final = "all other settings of the source VM"
+
+MISSING_HEADER: Final = "This host lacks:"
+"""Released versions of `dwcp recover` and `dwcp move` look for this line."""
+
+_CHECKSUM_FAILED: Final = (
+    "A disk in $PWD does not match this recovery point. To download it again, remove the disks marked FAILED "
+    "and run the script again. If that fails too, the recovery point is damaged: request the script for an "
+    "older one with &point=NAME."
+)
+
+_DISK_DAMAGED: Final = (
+    "$1 is damaged in this recovery point. Request the script for an older one with &point=NAME."
+)
+
+_REPLACE_UNVERIFIED: Final = "Replace an unverified download of another recovery point. No VM has used it."
+
+_END: Final = "END_OF_FILE"
+
+ONLY_LOOKED: Final = '[ "${UNTIL-}" != looked ] || exit 0'
+"""Whoever sets `UNTIL=looked` learns what the host lacks, and nothing is fetched."""
+
+NOT_STARTED: Final = '[ "${UNTIL-}" != defined ] || exit 0'
+"""With `UNTIL=defined` all is there afterwards, and the machine is off."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Copy:
+    record: Record
+    vm: str
+    """What the paths of the API call the machine. Its host may have called it otherwise."""
+    api: str
+    """Where the API is reached, such as `https://api.example`."""
+    right: str
+    """A token for this copy alone, of letters, digits, `.`, `_` and `-`."""
+    starts: Starts = ()
+    """The marks that the machine gets, the new one at the end. None: it gets none."""
+    stays_off: bool = False
+    """Define the VM without starting it, because it was shut off at this recovery point."""
+
+    @property
+    def state(self) -> Mapping[str, StateFile]:
+        """What it has beside its disks."""
+        return {each.name: each for each in self.record.state}
+
+    @property
+    def short(self) -> str:
+        """The machine's name as that of a file, without a sign that anything takes for its own."""
+        return encoded(self.vm)
+
+    @property
+    def identity(self) -> str:
+        """The VM's UUID, or its name if it has none."""
+        return uuid_of(self.record) or self.vm
+
+    @property
+    def disk_files(self) -> list[str]:
+        return [thin_file(disk.name) for disk in self.record.disks]
+
+    @property
+    def path(self) -> str:
+        return f"{http_paths.API_VMS}/{quote(self.vm, safe='')}"
+
+    def script(self, *lines: str) -> list[str]:
+        """All in one piece: the first command that fails is the last one, and the shell around it stays."""
+        return [
+            "(",
+            "set -eu",
+            *comment("This URL must reach the regional API from this host, over a trusted connection."),
+            f"API={shlex.quote(self.api)}",
+            f'COPY="$API{self.path}/points/{self.record.place}"',
+            *comment(
+                "This token gives access to this recovery point only, for 24 hours. curl reads it from "
+                "standard input because all users can see command lines."
+            ),
+            f"RIGHT={self.right}",
+            "ask() {",
+            '  curl -g -K - "$@" <<END_OF_OPTIONS',
+            'header = "Authorization: Bearer $RIGHT"',
+            "END_OF_OPTIONS",
+            "}",
+            *lines,
+            ")",
+        ]
+
+    def enter_directory(self, folder: str) -> list[str]:
+        """Create `folder` if necessary, change to it, and set up the VM's work directory in it."""
+        # A name may begin with what programs take for an option.
+        place = shlex.quote(f"./{folder}" if folder.startswith("-") else folder)
+        own = f'find {place} -prune -type d -user "$(id -u)" ! -perm -020 ! -perm -002'
+        unsafe = (
+            f"{folder} is a symbolic link, belongs to another user, or is writable by other users. "
+            "Choose another directory."
+        )
+        return [
+            *comment("Only this user may read the disks."),
+            "umask 077",
+            f"mkdir -p -m 711 {place}",
+            f'[ -n "$({own})" ] || {{',
+            f"  echo {shlex.quote(unsafe)} >&2",
+            "  exit 1",
+            "}",
+            f"cd {place}",
+            *comment(
+                "The script builds its files in WORK and records each one that it moves into place. It never "
+                "replaces or deletes any other file in this directory."
+            ),
+            f'WORK="$PWD/{ownership.work_directory(self.identity)}"',
+            'mkdir -p "$WORK"',
+            """trap 'rm -f -- "$WORK/domain.xml"; rmdir "$WORK" 2> /dev/null || :' EXIT""",
+            *ownership.FUNCTIONS.splitlines(),
+        ]
+
+    def download(self) -> list[str]:
+        """Download all disks as thin qcow2 into the current directory, and verify them."""
+        return [
+            *comment("Let the replica store compute the checksums during the download."),
+            'ask -s -o /dev/null "$COPY/SHA256SUMS-qcow2.txt" &',
+            *comment("An interrupted download resumes only if the content, identified by $2, is the same."),
+            "get() {",
+            *(f"  {each}" for each in comment(_REPLACE_UNVERIFIED)),
+            '  if [ -e "$WORK/$1.unverified" ] && [ "$(cat "$WORK/$1.unverified")" != "$2" ]; then',
+            '    discard "$1"',
+            '    rm -f -- "$WORK/$1".*.part',
+            "  fi",
+            '  ! is_ours "$1" || return 0',
+            '  echo "$2" > "$WORK/$1.unverified"',
+            '  part="$WORK/$1.$2.part"',
+            "  for try in 1 2 3 4 5 6 7 8 9; do",
+            r"""    status=$(ask -fC - -H "If-Range: \"$2\"" -w '%{http_code}' -o "$part" "$COPY/$1") &&""",
+            '      put "$part" "$1" && return',
+            *(f"    {each}" for each in comment("Exit code 33 means that curl cannot resume. Start over.")),
+            '    [ $? != 33 ] || rm "$part"',
+            '    [ "$status" != 409 ] || {',
+            f'      echo "{_DISK_DAMAGED}" >&2',
+            "      return 1",
+            "    }",
+            "    sleep 5",
+            "  done",
+            "  return 1",
+            "}",
+            *(f"get {thin_file(disk.name)} {tag(disk)}" for disk in self.record.disks),
+            'ask -fsS "$COPY/SHA256SUMS-qcow2.txt" | sha256sum -c || {',
+            *(
+                f"  {each}"
+                for each in comment("Have the replica store check whether its own data is damaged.")
+            ),
+            """  ask -s "$COPY/SHA256SUMS-qcow2.txt?reread=true" | grep ' is damaged: ' >&2 || :""",
+            f'  echo "{_CHECKSUM_FAILED}" >&2',
+            "  exit 1",
+            "}",
+            'rm -f -- "$WORK"/*.unverified',
+        ]
+
+    def take_over(self, *, marked: bool = False) -> list[str]:
+        """`marked` says whether the machine has its marks, by which its own copies are known."""
+        said = {"point": self.record.place} | ({"start": self.starts[-1]} if marked and self.starts else {})
+        return [
+            *comment("Commit the failover, so that the source VM cannot replace any recovery points."),
+            f"""ask -fsS -d '{json.dumps(said)}' "$API{self.path}/takeover\"""",
+        ]
+
+
+@dataclass(kw_only=True)
+class Recipe:
+    """The commands that start a machine, and what is to be known before."""
+
+    commands: Sequence[str] = ()
+    differences: list[Difference] = field(default_factory=list)
+    needs: list[str] = field(default_factory=list)
+    """What has to be there and is no part of the copy."""
+    lost: list[str] = field(default_factory=list)
+    """What isn't taken over from the old host."""
+    writes: list[str] = field(default_factory=list)
+    """Logs, sockets and other files that a standalone QEMU creates in the VM's directory."""
+
+    def differs(self, what: str, *, was: str, now: str, change: str) -> None:
+        self.differences.append(Difference(what=what, was=shortened(was), now=shortened(now), change=change))
+
+    def text(self, first: str) -> str:
+        """All of it as a script that explains itself. `first` has to be true before."""
+        lines = comment(f"BEFORE YOU RUN THIS SCRIPT: {first}")
+        if self.differences or self.needs or self.lost:
+            lines += ["#", *comment("Also review the following:")]
+        for each in self.differences:
+            lines += comment(f"- {each}. To change it, add {each.change}.")
+        for need in self.needs:
+            lines += comment(f"- Required on the target: {need}")
+        for lost in self.lost:
+            lines += comment(f"- Not restored: {lost}")
+        return "\n".join([*lines, "", *self.commands]) + "\n"
+
+
+def comment(text: str, width: int = 110) -> list[str]:
+    words, lines = line(text).split(" "), ["#"]
+    for word in words:
+        if len(lines[-1]) + len(word) + 1 > width and lines[-1] != "#":
+            lines.append("#")
+        lines[-1] += f" {word}"
+    return [each.rstrip() for each in lines]
+
+
+def command(words: Iterable[Sequence[str]]) -> list[str]:
+    """One command: the first words, then each group on a line of its own."""
+    first, *more = [" ".join(map(shlex.quote, group)) for group in words]
+    lines = [first, *(f"  {each}" for each in more)]
+    return [*(f"{each} \\" for each in lines[:-1]), lines[-1]]
+
+
+def file(path: str, content: str) -> list[str]:
+    """Write `content`, unexpanded, to `path`. The shell expands `path`, so the caller must quote it."""
+    end, lines = _END, content.splitlines()
+    taken = set(lines)
+    while end in taken:
+        end += "_"
+    return [f"cat > {path} <<'{end}'", *lines, end]
+
+
+def found_first(needs: Sequence[str], checks: Iterable[str] = ()) -> list[str]:
+    """Look for files that the machine needs, and run `checks`, which say `lacks WORDS`. All that is missing
+    is told at once, and then nothing is fetched."""
+    return [
+        *comment("Check the prerequisites before downloading anything."),
+        "missing=",
+        "lacks() {",
+        '  missing="$missing- $1',
+        '"',
+        "}",
+        *(f"""[ -e {shlex.quote(name)} ] || lacks {_place(name)}""" for name in needs),
+        *checks,
+        '[ -z "$missing" ] || {',
+        f"""  printf '{MISSING_HEADER}\\n%s' "$missing" >&2""",
+        "  exit 1",
+        "}",
+        ONLY_LOOKED,
+    ]
+
+
+def _place(name: str) -> str:
+    return shlex.quote(name) if name.startswith("/") else f'"$PWD/"{shlex.quote(name)}'

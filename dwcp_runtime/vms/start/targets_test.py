@@ -1,0 +1,388 @@
+import json
+import re
+import shutil
+import subprocess
+from dataclasses import replace
+from datetime import UTC, datetime
+from xml.etree import ElementTree
+
+import pytest
+
+from dwcp_runtime.vms.hardware import DefinitionError, Wishes
+from dwcp_runtime.vms.recovery_points.record import Disk, Record, StateFile
+from dwcp_runtime.vms.start.start_script import VARIABLES_LOST, Copy, comment
+from dwcp_runtime.vms.start.targets import Place, hardware, recipe
+
+NIC = ["-netdev", "bridge,id=n,br=br0", "-device", "virtio-net-pci,netdev=n,mac=52:54:00:11:22:33"]
+QEMU = ["qemu-system-x86_64", "-accel", "kvm", "-m", "2G", "-smp", "cores=2,sockets=2", "-machine", "q35"]
+LIBVIRT = """<domain type='kvm' id='3' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
+  <name>web</name><memory unit='GiB'>2</memory><vcpu>4</vcpu>
+  <os firmware='efi'><type arch='x86_64' machine='pc-q35-8.2'>hvm</type>
+    <nvram template='/usr/share/vars.fd'>/old/web_VARS.fd</nvram></os>
+  <cpu mode='custom' match='exact'><model>Skylake-Server</model><topology sockets='2' cores='2'/></cpu>
+  <devices><emulator>/usr/libexec/qemu-kvm</emulator>
+    <disk type='network' device='disk'><driver name='qemu' type='qcow2' discard='unmap'/>
+      <auth username='x'/><source protocol='rbd' name='old/a'/><backingStore type='file'/>
+      <target dev='vda' bus='scsi'/></disk>
+    <disk type='file' device='disk'><source file='/old/skipped'/><target dev='vdz' bus='virtio'/></disk>
+    <disk type='file' device='cdrom'><source file='/old/cd.iso'/><target dev='sda' bus='sata'/></disk>
+    <interface type='bridge'><mac address='52:54:00:11:22:33'/><source bridge='br0'/>
+      <model type='virtio'/></interface>
+    <hostdev mode='subsystem' type='pci'/>
+    <channel type='unix'><source mode='bind' path='/run/old'/><target type='virtio'/></channel>
+  </devices><seclabel type='dynamic'/><qemu:commandline><qemu:arg value='-x'/></qemu:commandline></domain>"""
+
+PROXMOX = """#ask ann
+#novacron%3Astart=11111111111111111111111111111111
+agent: 1
+args: -device old
+bios: ovmf
+boot: order=ide2;scsi0;net0
+cores: 2
+cpu: x86-64-v3
+efidisk0: local-lvm:vm-101-disk-1,efitype=4m,size=4M
+hostpci0: 0000:01:00
+ide2: local:iso/debian.iso,media=cdrom
+machine: pc-q35-9.2+pve1
+memory: 2048
+name: web
+net0: virtio=52:54:00:11:22:33,bridge=vmbr1,tag=5
+scsi0: local-lvm:vm-101-disk-0,discard=on,iothread=1,mbps_rd=9,size=32G
+scsihw: virtio-scsi-single
+serial0: /dev/ttyS0
+smbios1: uuid=5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11
+sockets: 2
+vmgenid: c773c261-d800-4348-9f5d-167fadd53cf8
+"""
+KUBEVIRT = {
+    "kind": "VirtualMachine",
+    "spec": {
+        "template": {
+            "spec": {
+                "architecture": "amd64",
+                "networks": [{"name": "lan", "multus": {"networkName": "office"}}],
+                "domain": {
+                    "cpu": {"cores": 2, "sockets": 2, "threads": 1, "model": "host-model"},
+                    "memory": {"guest": "2Gi"},
+                    "machine": {"type": "pc-q35-rhel9.6.0"},
+                    "firmware": {"bootloader": {"efi": {"secureBoot": False}}},
+                    "devices": {
+                        "disks": [{"name": "root", "disk": {"bus": "scsi"}}, {"name": "cd", "cdrom": {}}],
+                        "interfaces": [{"name": "lan", "bridge": {}, "macAddress": "52:54:00:11:22:33"}],
+                    },
+                },
+            }
+        }
+    },
+}
+FIRST = {"proxmox": "scsi0", "kubevirt": "root"}
+"""What a first disk is called."""
+
+
+def copy(definition, *disks, hypervisor="qemu", vm="web-1"):
+    found = Record(
+        vm=vm,
+        instant=datetime(2026, 12, 22, 6, 25, 37, 123000, UTC),
+        host="host-1",
+        hypervisor=hypervisor,
+        definition=json.dumps(definition) if hypervisor == "qemu" else definition,
+        frozen=True,
+        keep=3,
+        autostart=False,
+        disks=tuple(
+            Disk(name=disk, size=4096, block_size=4096, root="0" * 64)
+            for disk in disks or [FIRST.get(hypervisor, "vda")]
+        ),
+    )
+    return Copy(record=found, vm=vm, api="https://api.example", right="novacron.ann.copy-1")
+
+
+def words(definition, *disks, **wishes):
+    """The command line that starts it, as a shell reads it."""
+    text = "\n".join(recipe(Place.QEMU, copy(definition, *disks), Wishes(**wishes)).commands)
+    command = text[text.rindex("\nqemu-") + 1 : text.rindex("\n)")]
+    printed = subprocess.run(["sh", "-c", f"printf '%s\\n' {command}"], capture_output=True, text=True)
+    return printed.stdout.splitlines()
+
+
+THIN = "driver=qcow2,node-name=a,file.driver=file,file.filename=vda.qcow2"
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (["-blockdev", "driver=qcow2,node-name=a,file.driver=file,file.filename=/x"], ["-blockdev", THIN]),
+        (
+            [
+                "-blockdev",
+                '{"driver": "qcow2", "node-name": "a", "file": {"driver": "file"}, "discard": "unmap"}',
+            ],
+            ["-blockdev", f"{THIN},discard=unmap"],
+        ),
+        (
+            ["-blockdev", "file,node-name=f,filename=/x", "-blockdev", "qcow2,node-name=a,file=f,backing=b"],
+            ["-blockdev", THIN],
+        ),
+        (
+            ["-drive", "file=/a,,b.qcow2,format=qcow2,if=none,id=a,cache=none"],
+            ["-drive", "file=vda.qcow2,format=qcow2,if=none,id=a,cache=none"],
+        ),
+    ],
+)
+def test_the_disks_of_a_command_line_become_those_of_the_copy(before, after):
+    device = ["-device", "virtio-blk-pci,drive=a,id=vda"]
+    assert words([*QEMU, *before, *device]) == [*QEMU, *after, *device]
+
+
+@pytest.mark.parametrize(
+    ("before", "disk", "after"),
+    [
+        (["-hda", "/x"], "ide0-hd0", "file=ide0-hd0.qcow2,format=qcow2,index=0,media=disk"),
+        (["/x"], "disk0", "file=disk0.qcow2,format=qcow2,index=0,media=disk"),
+        (["-drive", "file=/x,if=virtio"], "virtio0", "file=virtio0.qcow2,format=qcow2,if=virtio"),
+    ],
+)
+def test_a_disk_without_an_id_is_found_by_the_name_that_qemu_gives_it(before, disk, after):
+    assert words([*QEMU, *before], disk) == [*QEMU, "-drive", after]
+
+
+def test_what_belonged_to_the_old_host_lies_in_the_folder_of_the_copy_or_is_named():
+    before = ["-qmp", "unix:/run/web.qmp,server=on", "-pidfile", "/run/web.pid", "-daemonize", "-S"]
+    chardev = "socket,path=/run/agent,server=on,wait=off,id=agent"
+    line = [*QEMU, "-hda", "/x", *before, "-chardev", chardev, "-kernel", "/boot/linux", "-append", "-x 'y'"]
+    assert words(line)[len(QEMU) + 2 :] == [
+        *("-qmp", "unix:web.qmp,server=on", "-pidfile", "web.pid"),
+        *("-chardev", "socket,path=agent,server=on,wait=off,id=agent"),
+        *("-kernel", "linux", "-append", "-x 'y'"),
+    ]
+    assert recipe(Place.QEMU, copy(line), Wishes()).needs == ["linux"]
+
+
+def test_network_and_cpu_model_are_told_of_and_changed_by_a_word():
+    line = [*QEMU, "-hda", "/x", "-cpu", "Skylake-Server", *NIC]
+    found = recipe(Place.QEMU, copy(line), Wishes())
+    assert [(each.what, each.was, each.now) for each in found.differences] == [
+        ("CPU model", "Skylake-Server", "Skylake-Server"),
+        ("network", "bridge br0", "the same"),
+    ]
+    assert "bridge,id=n,br=br7" in words(line, network="br7")
+    changed = words(line, network="user", processor="max")
+    assert "user,id=n" in changed
+    assert changed[changed.index("-cpu") + 1] == "max"
+
+
+def domain(definition=LIBVIRT, hypervisor="libvirt", **wishes):
+    found = recipe(Place.LIBVIRT, copy(definition, hypervisor=hypervisor), Wishes(**wishes))
+    lines = list(found.commands)
+    begin = next(at for at, line in enumerate(lines) if line.startswith("cat >"))
+    return found, ElementTree.fromstring("\n".join(lines[begin + 1 : lines.index("END_OF_FILE")]))
+
+
+def test_a_definition_of_libvirt_gets_the_disks_of_the_copy_and_loses_what_bound_it_to_its_host():
+    found, root = domain()
+    disk, cd = root.findall("devices/disk")
+    assert disk.get("type") == "file"
+    assert disk.find("source").attrib == {"file": "/var/lib/libvirt/images/web-1/vda.qcow2"}
+    assert disk.find("driver").attrib == {"name": "qemu", "type": "qcow2", "discard": "unmap"}
+    assert [each.tag for each in disk] == ["driver", "source", "target"]
+    assert cd.find("source") is None
+    assert root.find("cpu").get("mode") == "host-model"
+    assert root.find("cpu/topology") is not None
+    # Not libvirt's default path, which may hold the variables of another VM with this name.
+    assert root.findtext("os/nvram").startswith("/var/lib/libvirt/images/web-1/nvram.fd.start-")
+    assert not [
+        tag for tag in ("devices/hostdev", "devices/emulator", "seclabel") if root.find(tag) is not None
+    ]
+    assert root.find("devices/channel/source") is None
+    assert [each.what for each in found.differences] == ["network", "CPU model"]
+    assert found.lost == [
+        "disk vdz (not replicated)",
+        "the removable medium in sda",
+        "hostdev",
+        VARIABLES_LOST,
+        "qemu:commandline",
+    ]
+
+
+@pytest.mark.parametrize("place", Place)
+def test_a_disk_that_was_left_out_is_named_wherever_the_machine_starts(place):
+    found = recipe(place, copy(LIBVIRT, hypervisor="libvirt"), Wishes(storage="fast"))
+    assert found.lost.count("disk vdz (not replicated)") == 1
+
+
+def test_a_definition_of_libvirt_is_mapped_to_another_network_model_and_folder():
+    _, root = domain(network="lan", processor="Nehalem", folder="/srv/vms")
+    assert root.find("devices/interface").get("type") == "network"
+    assert root.find("devices/interface/source").attrib == {"network": "lan"}
+    assert root.findtext("cpu/model") == "Nehalem"
+    assert root.find("devices/disk/source").get("file") == "/srv/vms/vda.qcow2"
+    _, root = domain(network="user")
+    assert root.find("devices/interface").get("type") == "user"
+
+
+MACHINES = {
+    "qemu": (
+        [*QEMU, "-drive", "file=/x,if=none,id=a", "-device", "scsi-hd,drive=a,id=vda", *NIC],
+        "bridge br0",
+        None,
+    ),
+    "libvirt": (LIBVIRT, "bridge br0", "Skylake-Server"),
+    "proxmox": (PROXMOX, "bridge vmbr1", "x86-64-v3"),
+    "kubevirt": (json.dumps(KUBEVIRT), "office", None),
+}
+"""The same machine under each hypervisor, with its network and its model of processor."""
+MAC = "52:54:00:11:22:33"
+SAYS = {
+    Place.QEMU: ("-m 2048 -smp 4", "-machine q35", "-device scsi-hd,drive=disk-", "-netdev user,id=net0"),
+    Place.LIBVIRT: ('<memory unit="MiB">2048<', "<vcpu>4<", 'machine="q35"', 'dev="sda" bus="scsi"'),
+    Place.KUBEVIRT: ('"guest": "2048Mi"', '"cores": 4', '"bus": "scsi"'),
+    Place.PROXMOX: ("--memory 2048", "--cores 4", "--machine q35", "--scsi0 local-lvm:0,import-from="),
+}
+
+
+@pytest.mark.parametrize(
+    ("hypervisor", "place"), [(each, place) for each in MACHINES for place in Place if each != place]
+)
+def test_a_machine_has_what_it_had_under_each_other_hypervisor(hypervisor, place):
+    definition, network, processor = MACHINES[hypervisor]
+    of = copy(definition, hypervisor=hypervisor)
+    found = recipe(place, of, Wishes())
+    text = found.text("")
+    assert [
+        each for each in (MAC, f"{of.record.disks[0].name}.qcow2", *SAYS[place]) if each not in text
+    ] == []
+    assert ("network", network) in [(each.what, each.was) for each in found.differences]
+    assert (hardware(of.record).processor, hardware(of.record).uefi) == (processor, hypervisor != "qemu")
+
+
+def test_a_cluster_gets_a_volume_for_each_disk_and_a_machine_that_has_them():
+    of = copy(LIBVIRT, hypervisor="libvirt", vm="Web 1")
+    found = recipe(Place.KUBEVIRT, of, Wishes(storage="fast", network="lan"))
+    lines = list(found.commands)
+    begin = next(at for at, line in enumerate(lines) if line.startswith("cat > web-1.json"))
+    volume, machine = json.loads("\n".join(lines[begin + 1 : lines.index("END_OF_FILE")]))["items"]
+    source = volume["spec"]["source"]["http"]
+    assert source["url"] == "@API@/v1/vms/Web%201/points/20261222T062537.123Z/vda.qcow2"
+    assert volume["spec"]["storage"] == {
+        "resources": {"requests": {"storage": "4096"}},
+        "storageClassName": "fast",
+    }
+    spec = machine["spec"]["template"]["spec"]
+    assert spec["volumes"] == [{"name": "vda", "dataVolume": {"name": volume["metadata"]["name"]}}]
+    assert spec["networks"] == [{"name": "net0", "multus": {"networkName": "lan"}}]
+    assert spec["domain"]["memory"] == {"guest": "2048Mi"}
+    assert [each.what for each in found.differences] == ["storage class", "network", "CPU model"]
+
+
+def test_a_host_with_proxmox_gets_the_disks_into_its_storage():
+    found = recipe(Place.PROXMOX, copy(LIBVIRT, hypervisor="libvirt"), Wishes(storage="ceph"))
+    text = "\n".join(found.commands)
+    assert "--net0 virtio,macaddr=52:54:00:11:22:33,bridge=vmbr0" in text
+    assert "--efidisk0 ceph:1,efitype=4m,pre-enrolled-keys=0" in text
+    assert 'qm set "$number" --scsi0 ceph:0,import-from="$PWD/vda.qcow2"' in text
+
+
+def test_a_machine_of_proxmox_has_the_same_configuration_at_another_host_and_nothing_of_the_old_one():
+    found = recipe(Place.PROXMOX, copy(PROXMOX, hypervisor="proxmox"), Wishes())
+    text = "\n".join(found.commands).replace(" \\\n ", "")
+    assert (
+        "--agent 1 --bios ovmf --cores 2 --cpu x86-64-v3 --machine pc-q35-9.2+pve1 --memory 2048 --name web "
+        "--net0 virtio=52:54:00:11:22:33,bridge=vmbr1,tag=5 --scsihw virtio-scsi-single "
+        "--smbios1 uuid=5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11 --sockets 2\n"
+    ) in text
+    assert 'local-lvm:0,import-from="$PWD/scsi0.qcow2",discard=on,iothread=1\n' in text
+    assert "--boot 'order=scsi0;net0' " in text
+    assert "the bridge vmbr1: create it" in text
+    assert [each.partition(":")[0] for each in found.lost] == ["args", "hostpci0", "ide2", "serial0"]
+
+
+@pytest.mark.parametrize(
+    ("size", "gets", "lost"),
+    [
+        (540_672, """0,efitype=4m,pre-enrolled-keys=0,import-from="$PWD/nvram.state""", False),
+        (131_072, """0,efitype=2m,pre-enrolled-keys=0,import-from="$PWD/nvram.state""", False),
+        (4096, "1,efitype=4m,pre-enrolled-keys=0\n", True),
+    ],
+)
+def test_uefi_under_proxmox_gets_the_variables_that_its_firmware_can_read(size, gets, lost):
+    of = copy(PROXMOX, hypervisor="proxmox")
+    nvram = StateFile(name="nvram", size=size, sha256="0" * 64)
+    found = recipe(Place.PROXMOX, replace(of, record=replace(of.record, state=(nvram,))), Wishes())
+    assert f'qm set "$number" --efidisk0 local-lvm:{gets}' in "\n".join(found.commands)
+    assert (VARIABLES_LOST in found.lost) == lost
+
+
+@pytest.mark.parametrize(
+    ("model", "in_a_cluster", "with_proxmox"),
+    [
+        ("virtio", "virtio", "virtio"),
+        ("virtio-non-transitional", "virtio", "virtio"),
+        ("igb", "igb", "e1000"),
+        ("vmxnet3", "e1000", "vmxnet3"),
+    ],
+)
+def test_a_network_card_that_a_hypervisor_lacks_becomes_the_nearest_one(model, in_a_cluster, with_proxmox):
+    of = copy(LIBVIRT.replace("<model type='virtio'/>", f"<model type='{model}'/>"), hypervisor="libvirt")
+    assert f'"model": "{in_a_cluster}"' in "\n".join(recipe(Place.KUBEVIRT, of, Wishes()).commands)
+    assert f"--net0 {with_proxmox},mac" in "\n".join(recipe(Place.PROXMOX, of, Wishes()).commands)
+
+
+@pytest.mark.parametrize("place", list(Place))
+@pytest.mark.parametrize(
+    ("hypervisor", "definition"),
+    [
+        ("qemu", [*QEMU, "-hda", "/x"]),
+        ("libvirt", LIBVIRT),
+        ("proxmox", PROXMOX.replace("ask ann", "it's $(id)")),
+    ],
+)
+def test_every_script_can_be_read_by_a_shell_whatever_a_machine_is_called(place, hypervisor, definition):
+    vm = """it's "$(touch x)" `id` \\ !! %s END_OF_FILE"""
+    text = recipe(place, copy(definition, hypervisor=hypervisor, vm=vm), Wishes()).text("it must be off")
+    for shell in filter(shutil.which, ("sh", "bash")):
+        done = subprocess.run([shell, "-n"], input=text, text=True, capture_output=True)
+        assert (done.returncode, done.stderr) == (0, "")
+
+
+@pytest.mark.parametrize(
+    ("hypervisor", "definition"),
+    [
+        ("qemu", []),
+        ("qemu", [1]),
+        ("libvirt", "no xml"),
+        ("libvirt", "<network/>"),
+        ("libvirt", "<domain/>"),
+        ("libvirt", LIBVIRT.replace("vda", "vdb")),
+        ("proxmox", ""),
+        ("proxmox", PROXMOX.replace("scsi0", "scsi1")),
+        ("kubevirt", "[]"),
+        ("kubevirt", '{"spec": {"template": {"spec": {"domain": {}}}}}'),
+    ],
+)
+def test_a_definition_that_can_t_be_used_is_an_error_in_words(hypervisor, definition):
+    for place in Place:
+        with pytest.raises(DefinitionError, match=r"^the VM configuration "):
+            recipe(place, copy(definition, hypervisor=hypervisor), Wishes())
+
+
+def test_a_command_line_without_the_disk_is_an_error_in_words():
+    with pytest.raises(DefinitionError, match="has no disk vda"):
+        recipe(Place.QEMU, copy(QEMU), Wishes())
+
+
+@pytest.mark.parametrize(
+    "option",
+    [
+        ["-pflash", "/usr/share/OVMF/OVMF_VARS.fd"],
+        ["-drive", "if=pflash,file=/usr/share/OVMF/OVMF_VARS.fd,readonly=off"],
+        ["-blockdev", "file,node-name=f,filename=/usr/share/OVMF/OVMF_VARS.fd", "-machine", "pflash0=f"],
+    ],
+)
+def test_firmware_files_of_the_host_are_read_only(option):
+    (drive,) = (word for word in words([*QEMU, "-hda", "/x", *option]) if "OVMF_VARS" in word)
+    assert re.findall("read-?only=(\\w+)", drive) == ["on"]
+
+
+def test_a_comment_stays_one_whatever_is_in_it():
+    assert comment("a\nrm -r /\r\x1b[2J") == ["# a\\nrm -r /\\r\\x1b[2J"]
+    assert comment("word " * 60)[1].startswith("# word")

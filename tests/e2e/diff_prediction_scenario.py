@@ -1,0 +1,133 @@
+"""Compare the effects that `novacron diff` predicts with what a real API server does.
+
+Every update is a dry run. The API server responds with the object that it would store, and controllers
+replace pods exactly when the pod template in that object differs from the current one.
+"""
+
+from __future__ import annotations
+
+import json
+import random
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from charts_py.contract.manifest import ObjectId
+from charts_py.review.fields import at
+from charts_py.review.git_tree import ChangedFile
+from charts_py.review.model import Effect
+from charts_py.review.review import verdicts
+from tests.e2e.kubectl import CommandError, Kubectl, Object, as_list
+from tests.e2e.region_tree import RegionTree
+from tests.harness.report import CheckError, Report
+from tests.review.mutations import mutated, shop
+
+_MUTATIONS: Final = ("set", "remove", "insert", "reorder", "edit text")
+_WORKLOADS: Final = ("DaemonSet", "Deployment", "StatefulSet")
+_WORKLOAD_ROUNDS: Final = 6
+"""Workloads have the most possible outcomes, so each gets every kind of mutation this many times."""
+_NAMESPACE: Final = "review"
+_IMMUTABLE: Final = re.compile(r"immutable|(may not|can't|cannot) (be )?change|updates to|keeps its name")
+
+
+@dataclass(frozen=True)
+class _Region:
+    """The objects that `novacron diff` would read next to the changed one."""
+
+    objects: Sequence[Object]
+
+    def of_kind(self, cluster: str, kind: str) -> list[Object]:
+        return [each for each in self.objects if each["kind"] == kind]
+
+    def copies(self, path: str) -> Iterable[str]:
+        return ()
+
+    def predicted(self, old: Object, new: Object) -> Effect:
+        before, after = (json.dumps(side).encode() for side in (old, new))
+        (verdict,) = verdicts([ChangedFile(path="generated/e/r/core/c/o.json", old=before, new=after)], self)
+        return verdict.effect
+
+
+def check_review(kubectl: Kubectl, tree: RegionTree, report: Report, *, needs: str) -> None:
+    report.step(
+        f"{tree.environment}/{tree.region}: novacron diff predicts rejected updates and restarts",
+        lambda: _with_users_objects(kubectl, tree, report),
+        needs=needs,
+    )
+
+
+def _with_users_objects(kubectl: Kubectl, tree: RegionTree, report: Report) -> None:
+    kinds = {file.kind for file in tree.files} | {"Job"}
+    own = [each for each in shop() if each["kind"] in kinds]
+    for each in own:
+        # Without Argo CD, the hook is an ordinary Job.
+        each["metadata"].pop("annotations", None)
+        each["metadata"]["name" if each["kind"] == "Namespace" else "namespace"] = _NAMESPACE
+    kubectl.apply(sorted(own, key=lambda each: each["kind"] != "Namespace"))
+    try:
+        _compare(kubectl, _Region([*(file.object for file in tree.files), *own]), report)
+    finally:
+        kubectl("delete", "namespace", _NAMESPACE, "--wait=false")
+
+
+def _edits(objects: Iterable[Object]) -> Iterator[tuple[str, str, Object, Object]]:
+    """The kind of mutation, its path, and the old and the new object."""
+    chance = random.Random(0)
+    for old in objects:
+        if old["kind"] == "CustomResourceDefinition":
+            continue
+        is_workload = old["kind"] in (*_WORKLOADS, "Job")
+        kinds = (
+            _MUTATIONS * _WORKLOAD_ROUNDS
+            if is_workload
+            else (*chance.sample(_MUTATIONS[:-1], 2), "edit text")
+        )
+        fields = [key for key in old if key not in ("apiVersion", "kind", "metadata")]
+        for kind in kinds if fields else ():
+            if found := mutated(old, kind, chance, below=(chance.choice(fields),)):
+                yield kind, found[1], old, found[0]
+
+
+def _compare(kubectl: Kubectl, region: _Region, report: Report) -> None:
+    live = _by_identity(kubectl("get", "-o", "json", "-f", "-", stdin=as_list(region.objects)))
+    kinds, outcomes, wrong = Counter[str](), Counter[str](), []
+    for kind, path, old, new in _edits(region.objects):
+        actual, message = _try(kubectl, new, live)
+        outcomes[actual or "invalid"] += 1
+        if actual is None:
+            continue
+        kinds[kind] += 1
+        if actual is not (predicted := region.predicted(old, new)):
+            wrong.append(
+                f"{ObjectId.of(new)}, {kind} {path}: {actual}, but predicted {predicted} {message}"[:400]
+            )
+    if wrong:
+        raise CheckError("\n".join([f"{len(wrong)} of {kinds.total()} predictions are wrong", *wrong]))
+    if missing := {*_MUTATIONS, Effect.REFUSED, Effect.RESTARTED, Effect.PATCHED} - {*kinds, *outcomes}:
+        raise CheckError(f"no valid update covered: {', '.join(sorted(missing))}")
+    for counts in (kinds, outcomes):
+        report.say(", ".join(f"{name}: {count}" for name, count in counts.items()))
+
+
+def _try(kubectl: Kubectl, changed: Object, live: Mapping[ObjectId, Object]) -> tuple[Effect | None, str]:
+    """The effect of an update, and the API server's message if it rejects the update.
+
+    The effect is None if the object is invalid in itself; `novacron synth` is responsible for those.
+    """
+    command = ("apply", "--server-side", "--force-conflicts", "--dry-run=server", "-o", "json", "-f", "-")
+    try:
+        ((identity, after),) = _by_identity(kubectl(*command, stdin=as_list([changed]))).items()
+    except CommandError as error:
+        return (Effect.REFUSED if _IMMUTABLE.search(error.stderr) else None), error.stderr
+    restarts = changed["kind"] in _WORKLOADS and at(after, "spec.template") != at(
+        live[identity], "spec.template"
+    )
+    return (Effect.RESTARTED if restarts else Effect.PATCHED), ""
+
+
+def _by_identity(response: str) -> dict[ObjectId, Object]:
+    found = json.loads(response)
+    objects = found["items"] if found["kind"] == "List" else [found]
+    return {ObjectId.of(each): each for each in objects}

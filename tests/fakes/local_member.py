@@ -1,0 +1,33 @@
+"""Real members, started on data folders and ports of their own."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap
+from dwcp_runtime.consensus.member.local_member import OwnMember
+from dwcp_runtime.consensus.member.options import MemberOptions
+from tests import worker
+
+
+def address(ordinal=0, **ports):
+    free = {f"{name}_port": worker.port() for name in ("peer", "client", "http", "metrics")}
+    return PeerAddress(name=f"lab-{ordinal}", ordinal=ordinal, host="127.0.0.1", **{**free, **ports})
+
+
+def options_of(folder, me=None, **changes):
+    me = me or address()
+    defaults = {"data": folder, "tls": None, "synced": False, "peers": PeerMap(members=(me,))}
+    return MemberOptions(me=me, **{**defaults, **changes})
+
+
+@asynccontextmanager
+async def own_member(options: MemberOptions) -> AsyncIterator[OwnMember]:
+    """One whose folder is open, and whose etcd is what the test makes of it."""
+    own = OwnMember(options)
+    own.data.open()
+    try:
+        yield own
+    finally:
+        await own.close()

@@ -1,0 +1,605 @@
+"""A group of pods, disks, agents and one Raft log, without processes and without waiting.
+
+It stands for etcd and Kubernetes where the decisions of this package meet them, and refuses nothing that a
+decision should have refused itself: what must never happen raises `BrokenError`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from random import Random
+
+from dwcp_runtime.consensus.decisions import bootstrap, cluster_identity
+from dwcp_runtime.consensus.decisions.policy import decide
+from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS, timings_to_take_up
+from dwcp_runtime.consensus.decisions.view import (
+    Action,
+    AddLearner,
+    AllowRestart,
+    ClearRestart,
+    Defragment,
+    DisarmNoSpace,
+    Joiner,
+    Member,
+    Memory,
+    MoveLeader,
+    Promote,
+    Remove,
+    SetWantedTimings,
+    TakeSnapshot,
+    Timings,
+    View,
+)
+
+LEASE_SECONDS = 30.0
+HOUR = 3600.0
+QUOTA = 1 << 30
+"""A store of this size takes no more writes."""
+
+
+class BrokenError(AssertionError):
+    """Something happened that must never happen."""
+
+
+@dataclass(kw_only=True)
+class Pod:
+    """A pod, its volume, and what runs in it."""
+
+    ordinal: int
+    exists: bool = False
+    down_until: float = 0.0
+    side: int = 0
+    """Of a partition; pods reach those of their own side."""
+    instance: str | None = None
+    has_data: bool = False
+    started: bool = False
+    member_id: int | None = None
+    log_of: int | None = None
+    """The member whose log lies there. Another one than `member_id` after people have put it there."""
+    epoch: int | None = None
+    mark: str | None = None
+    cluster_id: int | None = None
+    etcd_up: bool = False
+    timings: Timings = DEFAULT_TIMINGS
+    ca: int = 0
+    position: float = 0.0
+    """Round trips are differences of positions, in seconds."""
+    db_size: int = 0
+
+    def __post_init__(self) -> None:
+        self.name = f"c-{self.ordinal}"
+        self.url = f"https://{self.name}:2380"
+
+
+@dataclass(kw_only=True)
+class Entry:
+    """A member as the group lists it, with what its log holds."""
+
+    id: int
+    pod: Pod
+    learner: bool
+    instance: str | None
+    ever_started: bool = False
+    index: int = 0
+
+
+@dataclass(kw_only=True)
+class Decided:
+    """A decision together with what it was made from."""
+
+    term: int
+    action: Action
+    voters: int
+    healthy: int
+    wanted_voters: int | None
+    failures: int
+    """Of the whole run until then."""
+
+
+@dataclass(kw_only=True)
+class SimulatedGroup:
+    """Everything there is. `failures` counts members that went away for reasons of their own."""
+
+    random: Random
+    pods: list[Pod]
+    now: float = 1000.0
+    entries: dict[int, Entry] = field(default_factory=dict)
+    next_id: int = 1
+    place: int = 1
+    """Where its pods are on the network: a group at another place has other addresses. Ids of etcd groups
+    begin with it."""
+    neighbour: SimulatedGroup | None = None
+    """Another group that answers at the addresses of this one's peers."""
+    epoch: int = 1
+    mark: str | None = None
+    readdressed: bool = False
+    """Whether its members have come to be where the neighbour's pattern has members with their ordinals."""
+    marks: bool = True
+    """Whether its agents know of marks. Those of earlier versions don't."""
+    instances: int = 0
+    grant: bootstrap.Grant = field(default_factory=lambda: bootstrap.Grant(state=bootstrap.GrantState.ABSENT))
+    founded: int = 0
+    leader: int | None = None
+    term: int = 0
+    committed: int = 0
+    wanted_voters: int | None = None
+    joining: dict[str, tuple[Joiner, float]] = field(default_factory=dict)
+    wanted_timings: Timings | None = None
+    generation: int = 0
+    restarting: str | None = None
+    ca: int = 0
+    moves: list[float] = field(default_factory=list)
+    no_space: set[int] = field(default_factory=set)
+    """Members whose alarm is raised. While there are any, etcd refuses every write but a deletion."""
+    memory: Memory = field(default_factory=Memory)
+    missed: dict[int, float] = field(default_factory=dict)
+    decider: int | None = None
+    failures: int = 0
+    reasons: tuple[str, ...] = ()
+    listed: tuple[bootstrap.ListedMember, ...] | None = None
+    """The member list of this round, once an agent has asked for it."""
+    history: list[str] = field(default_factory=list)
+
+    # What is true.
+
+    def up(self, pod: Pod) -> bool:
+        """Whether the pod's agent runs."""
+        return pod.exists and pod.down_until <= self.now
+
+    def alive(self, entry: Entry) -> bool:
+        """Whether the member's etcd runs."""
+        pod = entry.pod
+        return pod.etcd_up and pod.member_id == entry.id and self.up(pod)
+
+    def voters(self) -> list[Entry]:
+        return [entry for entry in self.entries.values() if not entry.learner]
+
+    def quorum(self) -> int:
+        return len(self.voters()) // 2 + 1
+
+    def healthy(self, side: int) -> list[Entry]:
+        """Voters that run on one side of a partition."""
+        return [entry for entry in self.voters() if entry.pod.side == side and self.alive(entry)]
+
+    def steady(self, side: int) -> int:
+        """How many of them will still run in the next moment: the one that may restart now may not."""
+        return sum(entry.pod.name != self.restarting for entry in self.healthy(side))
+
+    def leads(self) -> Entry | None:
+        """The leader, if a quorum follows it."""
+        entry = self.entries.get(self.leader) if self.leader is not None else None
+        if entry is None or entry.learner or not self.alive(entry):
+            return None
+        return entry if len(self.healthy(entry.pod.side)) >= self.quorum() else None
+
+    # What happens by itself.
+
+    def elect(self) -> None:
+        """Lets the newest log among a quorum lead. Acknowledged entries must be in it."""
+        if self.leads() is not None:
+            return
+        self.leader = None
+        for side in (0, 1):
+            electors = self.healthy(side)
+            if electors and len(electors) >= self.quorum():
+                newest = max(entry.index for entry in electors)
+                if newest < self.committed:
+                    raise BrokenError(
+                        f"entries up to {self.committed} were acknowledged, {newest} is left of them"
+                    )
+                fit = [entry for entry in electors if entry.index == newest]
+                self.leader = self.random.choice(fit).id
+                self.term += 1
+
+    def write(self) -> None:
+        """Commits some entries on a quorum, often not on more."""
+        leader = self.leads()
+        if leader is None:
+            return
+        # Each voter compares its own store with the quota when a client writes to it.
+        self.no_space |= {e.id for e in self.healthy(leader.pod.side) if e.pod.db_size >= QUOTA}
+        self.committed += 0 if self.no_space else self.random.choice((0, 5, 900))
+        leader.index = self.committed
+        informers = [entry for entry in self.healthy(leader.pod.side) if entry is not leader]
+        self.random.shuffle(informers)
+        needed = self.quorum() - 1
+        for count, informer in enumerate(informers):
+            if count < needed or self.random.random() < 0.7:
+                informer.index = self.committed
+        for entry in self.entries.values():
+            if entry.learner and self.alive(entry) and entry.pod.side == leader.pod.side:
+                behind = self.committed - entry.index
+                entry.index += behind if self.random.random() < 0.5 else behind // 2
+
+    # What agents do.
+
+    def view(self, leader: Entry) -> View:
+        if self.decider != leader.id:
+            self.decider, self.missed, self.memory = leader.id, {}, Memory()
+        self.moves = [at for at in self.moves if self.now - at < HOUR]
+        return View(
+            now=self.now,
+            me=leader.id,
+            leader=leader.id,
+            term=self.term,
+            members=tuple(self.member(entry, leader) for entry in self.entries.values()),
+            joiners=tuple(joiner for joiner, _ in self.joining.values()),
+            wanted_voters=self.wanted_voters,
+            wanted_timings=self.wanted_timings,
+            timings_generation=self.generation,
+            restarting=self.restarting,
+            placement_moves=len(self.moves),
+            snapshot_age=0.0,
+            quota=QUOTA,
+            removed_without_space=tuple(sorted(self.no_space - self.entries.keys())),
+        )
+
+    def member(self, entry: Entry, leader: Entry) -> Member:
+        pod = entry.pod
+        reachable = self.alive(entry) and pod.side == leader.pod.side
+        if reachable:
+            self.missed.pop(entry.id, None)
+        else:
+            self.missed.setdefault(entry.id, self.now)
+        trips = {}
+        if reachable:
+            others = (other.pod for other in self.entries.values() if other is not entry)
+            trips = {other.name: abs(other.position - pod.position) for other in others}
+        return Member(
+            id=entry.id,
+            name=pod.name if entry.ever_started else "",
+            ordinal=pod.ordinal,
+            peer_url=pod.url,
+            learner=entry.learner,
+            reachable=reachable,
+            unreachable_since=self.missed.get(entry.id),
+            instance=entry.instance,
+            raft_index=entry.index if reachable else None,
+            round_trips=trips,
+            timings=pod.timings if reachable else None,
+            ca_digest=str(pod.ca) if reachable else None,
+            ca_file_digest=str(self.ca) if reachable else None,
+            db_size=pod.db_size if reachable else None,
+            db_in_use=1 << 20 if reachable else None,
+            alarms=frozenset({"NOSPACE"}) if entry.id in self.no_space else frozenset(),
+        )
+
+    def reconcile(self, between: Callable[[], None] = lambda: None) -> None:
+        """Each agent reconciles once; `between` happens after the leader has decided and before it acts."""
+        for pod in self.pods:
+            if self.up(pod):
+                self.agent(pod)
+        self.listed = None
+        self.joining = {name: asked for name, asked in self.joining.items() if asked[1] > self.now}
+        self.elect()
+        self.write()
+        leader = self.leads()
+        if leader is None or not self.grant.founded:
+            return
+        decision = decide(self.view(leader), self.memory)
+        self.memory, self.reasons = decision.memory, decision.reasons
+        if decision.action is None:
+            return
+        decided = Decided(
+            term=self.term,
+            action=decision.action,
+            voters=len(self.voters()),
+            healthy=self.steady(leader.pod.side),
+            wanted_voters=self.wanted_voters,
+            failures=self.failures,
+        )
+        between()
+        self.elect()
+        if self.leads() is leader and self.term == decided.term:
+            self.history.append(f"{self.now:.0f} {decision.action}")
+            self.act(decided, leader)
+
+    def agent(self, pod: Pod) -> None:
+        if pod.etcd_up:
+            self.supervise(pod)
+            return
+        disk = bootstrap.Disk(
+            instance=pod.instance,
+            has_data=pod.has_data,
+            started=pod.started,
+            epoch=pod.epoch if pod.has_data else None,
+            mark=pod.mark if pod.has_data else None,
+            cluster_id=pod.cluster_id if pod.has_data else None,
+            member_id=pod.member_id,
+            member_name=pod.name,
+            log_cluster_id=pod.cluster_id if pod.has_data else None,
+            log_member_id=pod.log_of,
+        )
+        grant = self.grant
+        if self.random.random() < 0.05:
+            grant = bootstrap.Grant(state=bootstrap.GrantState.UNKNOWN)
+        own = self.answering(pod)
+        theirs = self.neighbour.answering(None) if self.neighbour is not None else None
+        found = cluster_identity.sort_out([each for each in (theirs, own) if each is not None], disk, grant)
+        if theirs is not None and found.own is theirs:
+            raise BrokenError(f"{pod.name} takes another group for its own")
+        start = bootstrap.decide_start(pod.name, disk, cluster_identity.of_this_group(grant, disk), found)
+        self.follow(pod, start, killed=self.random.random() < 0.05)
+
+    def answering(self, pod: Pod | None) -> bootstrap.Group | None:
+        """What the group says to one of its pods, or to one of a neighbour's (None)."""
+        leader = self.leads()
+        if leader is None or (pod is not None and leader.pod.side != pod.side):
+            return None
+        if self.listed is None:
+            self.listed = tuple(
+                bootstrap.ListedMember(id=e.id, name=e.pod.name, peer_url=e.pod.url)
+                for e in self.entries.values()
+            )
+        return bootstrap.Group(
+            cluster_id=self.cluster_id,
+            epoch=self.epoch,
+            mark=self.mark,
+            members=self.listed,
+            admitted={e.id: e.instance for e in self.entries.values() if e.instance is not None},
+            wanted_voters=self.wanted_voters,
+            in_place=pod is not None or self.readdressed,
+        )
+
+    @property
+    def cluster_id(self) -> int:
+        return 100 * self.place + self.epoch
+
+    def supervise(self, pod: Pod) -> None:
+        """A running etcd: restarts when it may, ends when its member was removed, publishes its name."""
+        leader = self.leads()
+        entry = self.entries.get(pod.member_id) if pod.member_id is not None else None
+        if leader is None or leader.pod.side != pod.side:
+            return
+        if entry is None or pod.cluster_id != self.cluster_id:
+            pod.etcd_up = False
+            return
+        if self.marks and self.mark is None:
+            self.mark = pod.mark or pod.instance
+        pod.mark = self.mark
+        if not self.grant.founded or self.grant.mark != self.mark:
+            self.grant = replace(self.grant, founded=True, mark=self.mark)
+        entry.ever_started = True
+        if self.restarting == pod.name:
+            # Nobody else asks: a view costs more than the rest of a round.
+            self.restart(pod, None if entry.learner else replace(self.view(leader), me=entry.id))
+
+    def restart(self, pod: Pod, view: View | None) -> None:
+        timings = timings_to_take_up(
+            name=pod.name,
+            restarting=self.restarting,
+            wanted=self.wanted_timings,
+            view=view,
+            running=pod.timings,
+            same_trust=pod.ca == self.ca,
+        )
+        if timings is not None:
+            pod.timings, pod.ca = timings, self.ca
+            pod.etcd_up = False
+            pod.down_until = self.now + self.random.choice((0.5, 3.0))
+
+    def follow(self, pod: Pod, start: bootstrap.Start, *, killed: bool) -> None:
+        """Carries out one start decision, or the first half of it."""
+        match start:
+            case bootstrap.NameDisk():
+                self.instances += 1
+                pod.instance = f"disk-{self.place}-{self.instances}"
+            case bootstrap.TakeGrant(instance=instance):
+                if self.grant.state is bootstrap.GrantState.ABSENT:
+                    mark = instance if self.marks else None
+                    self.grant = bootstrap.Grant(state=bootstrap.GrantState.GIVEN, holder=instance, mark=mark)
+            case bootstrap.StartNewGroup(mark=mark):
+                pod.mark = mark if self.marks else None
+                self.found(pod, killed=killed)
+            case bootstrap.Restart():
+                self.run(pod)
+            case bootstrap.AskToJoin(instance=instance) if not self.no_space:
+                joiner = Joiner(name=pod.name, peer_url=pod.url, instance=instance)
+                self.joining[pod.name] = (joiner, self.now + LEASE_SECONDS)
+            case bootstrap.StartAdmitted(member_id=member_id):
+                pod.started = True
+                if not killed:
+                    self.start_admitted(pod, member_id)
+            case bootstrap.SetAside(why=why):
+                self.check_set_aside(pod, why)
+                empty(pod)
+            case bootstrap.Wait() | bootstrap.AskToJoin():
+                pass
+
+    def found(self, pod: Pod, *, killed: bool) -> None:
+        if killed:
+            return
+        self.founded, self.listed = self.founded + 1, None
+        if self.founded > 1:
+            raise BrokenError(f"{pod.name} founded a second group")
+        entry = Entry(id=self.next_id, pod=pod, learner=False, instance=None)
+        self.entries[entry.id] = entry
+        self.next_id += 1
+        pod.has_data, pod.member_id, pod.log_of = True, entry.id, entry.id
+        pod.epoch, pod.cluster_id = self.epoch, self.cluster_id
+        self.run(pod)
+
+    def check_set_aside(self, pod: Pod, why: str) -> None:
+        """What a member of the group has is set aside only if it isn't what the member had."""
+        entry = self.entries.get(pod.member_id) if pod.member_id is not None else None
+        current = pod.has_data and pod.cluster_id == self.cluster_id and pod.log_of == pod.member_id
+        if entry is not None and entry.pod is pod and current:
+            raise BrokenError(f"{pod.name} sets the data of a member aside: {why}")
+
+    def make_anew(self, pod: Pod, index: int) -> None:
+        """People make a new group of what this pod has, or of a snapshot: all up to an entry of the log."""
+        self.epoch += 1
+        self.committed, self.leader, self.listed = index, None, None
+        self.joining.clear()
+        self.no_space.clear()
+        self.restarting = None
+        self.grant = replace(self.grant, epoch=self.epoch, holder=f"recovery-{self.place}-{self.epoch}")
+        entry = Entry(id=self.next_id, pod=pod, learner=False, instance=None, index=index)
+        self.entries = {entry.id: entry}
+        self.next_id += 1
+        mark = pod.mark if pod.has_data else None
+        pod.instance = pod.instance or f"disk-{self.place}-of-{self.epoch}"
+        pod.mark, self.mark = (mark or self.grant.mark) if self.marks else None, None
+        pod.has_data, pod.member_id, pod.log_of = True, entry.id, entry.id
+        pod.epoch, pod.cluster_id, pod.etcd_up = self.epoch, self.cluster_id, False
+        self.history.append(f"{self.now:.0f} {pod.name} is made a group of epoch {self.epoch}")
+
+    def start_admitted(self, pod: Pod, member_id: int) -> None:
+        entry = self.entries[member_id]
+        if entry.ever_started:
+            raise BrokenError(f"{pod.name} went on as member {member_id} without the log that this one had")
+        if entry.pod is not pod:
+            raise BrokenError(f"{pod.name} started as a member of {entry.pod.name}")
+        entry.ever_started = True
+        pod.has_data, pod.member_id, pod.log_of = True, member_id, member_id
+        pod.epoch, pod.cluster_id, pod.mark = self.epoch, self.cluster_id, self.mark
+        self.run(pod)
+
+    def run(self, pod: Pod) -> None:
+        if pod.log_of != pod.member_id:
+            raise BrokenError(f"{pod.name} started with the log of member {pod.log_of}")
+        pod.etcd_up = True
+        pod.timings, pod.ca = self.wanted_timings or DEFAULT_TIMINGS, self.ca
+
+    # What the leader does.
+
+    def act(self, decided: Decided, leader: Entry) -> None:
+        """Carries out an action, after checking that it may be, unless etcd refuses it."""
+        writes = isinstance(decided.action, SetWantedTimings | AllowRestart)
+        if self.no_space and (writes or getattr(decided.action, "for_placement", False)):
+            return
+        match decided.action:
+            case AddLearner(name=name, peer_url=url, instance=instance):
+                self.add(name, url, instance)
+            case Promote(id=member_id):
+                self.promote(decided, self.entries[member_id], leader)
+            case Remove(id=member_id):
+                self.remove(decided, self.entries[member_id], leader)
+            case MoveLeader(to=member_id, for_placement=for_placement):
+                self.move(decided, self.entries[member_id], leader, for_placement)
+            case SetWantedTimings(timings=timings, generation=generation):
+                if generation <= self.generation:
+                    raise BrokenError(f"generation {generation} after {self.generation}")
+                self.wanted_timings, self.generation = timings, generation
+            case AllowRestart(name=name):
+                self.allow(decided, name, leader)
+            case ClearRestart():
+                self.restarting = None
+            case Defragment(id=member_id):
+                self.defragment(decided, self.entries[member_id], leader)
+            case DisarmNoSpace(id=member_id):
+                self.no_space.discard(member_id)
+            case TakeSnapshot():
+                pass
+
+    def add(self, name: str, url: str, instance: str) -> None:
+        """etcd adds a learner; the agent may die before it records for whom."""
+        pod = next(pod for pod in self.pods if pod.name == name)
+        if any(entry.pod is pod for entry in self.entries.values()):
+            raise BrokenError(f"{name} is a member already")
+        recorded = self.random.random() > 0.1 and not self.no_space
+        entry = Entry(id=self.next_id, pod=pod, learner=True, instance=instance if recorded else None)
+        self.entries[entry.id] = entry
+        self.next_id += 1
+
+    def promote(self, decided: Decided, entry: Entry, leader: Entry) -> None:
+        if not entry.learner:
+            raise BrokenError("a voter is promoted")
+        if decided.failures == self.failures and self.committed - entry.index > 1000:
+            raise BrokenError(f"{entry.pod.name} votes {self.committed - entry.index} entries behind")
+        entry.learner = False
+        self.check_step(decided, leader, f"promoting {entry.pod.name}")
+
+    def remove(self, decided: Decided, entry: Entry, leader: Entry) -> None:
+        if entry is leader:
+            raise BrokenError("the leader is removed")
+        if not entry.learner and decided.failures == self.failures:
+            self.check_reason(decided, entry, leader)
+        del self.entries[entry.id]
+        if not entry.learner:
+            self.check_step(decided, leader, f"removing {entry.pod.name}")
+
+    def check_reason(self, decided: Decided, entry: Entry, leader: Entry) -> None:
+        """A voter goes only for a lost disk, because fewer are wanted, or to make an even number odd
+        again."""
+        voters = len(self.voters())
+        lost = entry.pod.instance is None or entry.pod.member_id != entry.id
+        surplus = decided.wanted_voters is not None and entry.pod.ordinal >= decided.wanted_voters
+        if not (lost or surplus or voters % 2 == 0):
+            raise BrokenError(f"{entry.pod.name} is removed without need")
+        if not lost and not surplus:
+            if voters == 2:
+                raise BrokenError("two voters became one, and nobody wanted that")
+            if len(self.entries) > voters or self.joining:
+                raise BrokenError(f"{entry.pod.name} is taken back while another one is on the way")
+        if surplus and not lost:
+            higher = [
+                e
+                for e in self.voters()
+                if e.pod.ordinal > entry.pod.ordinal and self.alive(e) and e is not leader
+            ]
+            if higher and self.alive(entry) and entry.pod.side == leader.pod.side:
+                raise BrokenError(f"{entry.pod.name} goes before {higher[0].pod.name}")
+
+    def check_step(self, decided: Decided, leader: Entry, what: str) -> None:
+        """The group survives its own step, and one failure that came in between, where it could before."""
+        if decided.healthy < decided.voters // 2 + 1:
+            raise BrokenError(f"{what} without a quorum")
+        failed = self.failures - decided.failures
+        spare = self.steady(leader.pod.side) - self.quorum()
+        had = decided.healthy - (decided.voters // 2 + 1)
+        keeps = 1 if had >= 1 and decided.wanted_voters != 1 else 0
+        if spare + failed < keeps:
+            raise BrokenError(f"{what} took {decided.healthy}/{decided.voters} voters to {spare} spare ones")
+
+    def move(self, decided: Decided, entry: Entry, leader: Entry, for_placement: bool) -> None:
+        """Leadership goes to another voter; etcd refuses one that is away."""
+        if entry.learner or entry is leader:
+            raise BrokenError("leadership goes to a learner, or to the leader")
+        if decided.failures == self.failures and (not self.alive(entry) or entry.pod.side != leader.pod.side):
+            raise BrokenError("leadership goes to a member that is away")
+        if for_placement:
+            self.moves.append(self.now)
+            if len(self.moves) > 3:
+                raise BrokenError("leadership moved four times within an hour")
+            if decided.wanted_voters is not None and entry.pod.ordinal >= decided.wanted_voters:
+                raise BrokenError("leadership moved to a member that is about to be removed")
+        if self.alive(entry) and entry.pod.side == leader.pod.side:
+            entry.index = leader.index
+            self.leader = entry.id
+            self.term += 1
+
+    def allow(self, decided: Decided, name: str, leader: Entry) -> None:
+        if self.restarting is not None:
+            raise BrokenError("two members restart")
+        if decided.failures == self.failures:
+            self.check_quiet(leader, "a member restarts")
+        if name == leader.pod.name and len(self.healthy(leader.pod.side)) > 1:
+            raise BrokenError("the leader restarts as the leader")
+        self.restarting = name
+
+    def defragment(self, decided: Decided, entry: Entry, leader: Entry) -> None:
+        """A member gives its unused pages back, and is away meanwhile."""
+        if entry.learner:
+            raise BrokenError(f"{entry.pod.name} is defragmented, which etcd refuses to a learner")
+        if decided.failures == self.failures and not self.no_space:
+            self.check_quiet(leader, "a member is defragmented")
+        if entry is leader and len(self.voters()) > 1:
+            raise BrokenError("the leader is defragmented as the leader")
+        entry.pod.db_size = 1 << 20
+
+    def check_quiet(self, leader: Entry, what: str) -> None:
+        for entry in self.entries.values():
+            if not self.alive(entry) or entry.pod.side != leader.pod.side:
+                raise BrokenError(f"{what} while {entry.pod.name} is away")
+        if self.restarting is not None:
+            raise BrokenError(f"{what} while {self.restarting} restarts")
+        if len(self.voters()) % 2 == 0 and len(self.voters()) > 2:
+            raise BrokenError(f"{what} while the members change")
+
+
+def empty(pod: Pod) -> None:
+    pod.epoch = pod.mark = pod.cluster_id = None
+    pod.instance, pod.has_data, pod.started, pod.etcd_up = None, False, False, False
+    pod.member_id = pod.log_of = None

@@ -1,0 +1,45 @@
+"""Maps each shell example of the operations guides, by a unique substring, to the test that runs it."""
+
+from typing import Final
+
+from tests.doc_examples import examples
+
+PAGES: Final = tuple(
+    f"docs/guides/{name}.md" for name in ("argocd", "backup-and-restore", "operations", "uninstall")
+)
+
+RUN_BY: Final = {
+    "novacron restore plan": "tests/operations_guides_test.py",
+    "argocd/install/": "tests/e2e/argo_scenario.py",
+    "argocd app sync": "tests/e2e/argo_scenario.py",
+    "tree=generated/example/local": "tests/e2e/region_scenario.py",
+    "kubectl delete namespace": "tests/e2e/region_scenario.py",
+    "custom.metrics.k8s.io": "tests/e2e/guide_scenario.py",
+    "kubectl rollout status deployment/novacron-api": "tests/e2e/guide_scenario.py",
+    "novacroncluster/production": "tests/e2e/guide_scenario.py",
+    "velero backup create try": "tests/recovery/scenario.py",
+}
+"""By the words of an example, the file that has the same words and runs it."""
+
+NEEDS_A_CLOUD: Final = {
+    "velero install": "a bucket, and pods for its server",
+    "velero restore create --from-schedule novacron-daily-full-backup": "snapshots of volumes in a bucket",
+    "kubectl delete pvc data-novacron-dwcp-store-0": "a driver of disks that takes snapshots",
+    "--name NAME": "the name of a kubeconfig context",
+    "helm install": "a cluster; tests/e2e/helm_scenario.py installs the chart of another fleet",
+    "kubectl delete applicationset": "running pods; tests/pods/tutorial_scenario.py runs the tutorial's version",
+    "delete -R -f": "running pods; tests/pods/tutorial_scenario.py runs the tutorial's version",
+    "argocd cluster rm": "a second cluster, in the place of a lost one",
+    "cronjob/novacron-drill": "backups in a bucket",
+}
+"""By the words of an example, what it can't be run without."""
+
+
+def example(words: str) -> str:
+    (found,) = every_example(words)
+    return found
+
+
+def every_example(words: str = "") -> list[str]:
+    """The examples of all these pages that have these words."""
+    return [found for page in PAGES for found in examples(page, words)]

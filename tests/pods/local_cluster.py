@@ -1,0 +1,95 @@
+"""A cluster whose pods run, on this machine alone."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+from charts_py.contract import names
+from charts_py.contract.processes.commands import USER_ID
+from tests.e2e.control_plane import start_control_plane, start_etcd
+from tests.e2e.fake_metrics_api import MetricsApi
+from tests.e2e.kubectl import Kubectl, Object
+from tests.harness.processes import Supervisor
+from tests.pods import images, network
+from tests.pods.node import DISK, Node, join, start_machine, until_joined
+from tests.pods.policy_enforcer import start_enforcer
+
+NODES = 3
+"""As many as three consensus members need, each on a node of its own."""
+
+PLAYED = {
+    "PersistentVolume": "folders of this machine, made beforehand, as a provisioner would for each claim",
+    "disk of the nodes": f"{DISK} each, as a kubelet says that knows its disk",
+    "metrics.k8s.io": "a fixed load per pod, for the autoscaler and kubectl top",
+}
+"""What a real cluster has and this one imitates -> how."""
+
+VOLUMES = 20
+"""Some are lost on purpose, and those of a deleted namespace stay with what was in it."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Site:
+    """The cluster that scenarios work on. `member` says where a consensus member's HTTP port is reached from
+    here, by the member's number. `nodes` are those of the run's own; none in a cluster of the user's."""
+
+    kubectl: Kubectl
+    member: Callable[[int], str]
+    supervisor: Supervisor
+    nodes: Sequence[Node] = ()
+
+
+def start(
+    supervisor: Supervisor,
+    run_name: str,
+    archives: Sequence[Path],
+    stack: ExitStack,
+    *,
+    enforce_policies: bool = False,
+) -> Site:
+    network.lay_site()
+    pause = supervisor.folder / "pause.tar"
+    images.write_pause(pause)
+    etcd = start_etcd(supervisor)
+    nodes = [start_machine(supervisor, run_name, number + 1) for number in range(NODES)]
+    with images.loading(nodes, [pause, *archives]):
+        plane = start_control_plane(supervisor, etcd, "region", address=network.SITE, real_nodes=True)
+        network.route_services(nodes[0].number)
+        network.start_dns(supervisor, plane)
+        kubelets = [join(supervisor, node, plane, run_name) for node in nodes]
+        for node, kubelet in zip(nodes, kubelets, strict=True):
+            until_joined(supervisor, node, kubelet, plane)
+            if enforce_policies:
+                start_enforcer(supervisor, node, plane)
+    plane.kubectl.apply([volume(supervisor.folder / "volumes", number) for number in range(VOLUMES)])
+    network.ask_cluster_dns(supervisor.folder / "resolv.conf")
+    stack.enter_context(MetricsApi.served(plane))
+    return Site(
+        kubectl=plane.kubectl,
+        member=lambda member: f"{names.CONSENSUS}-{member}.{names.CONSENSUS_HEADLESS}",
+        supervisor=supervisor,
+        nodes=nodes,
+    )
+
+
+def volume(folder: Path, number: int, size: str = "5Gi") -> Object:
+    """A volume that any claim may take, as a provisioner would make it for one."""
+    path = folder / str(number)
+    path.mkdir(parents=True)
+    # The kubelet gives other volumes to the pod's group, but not folders of the node.
+    path.chmod(0o770)
+    os.chown(path, USER_ID, USER_ID)
+    return {
+        "apiVersion": "v1",
+        "kind": "PersistentVolume",
+        "metadata": {"name": f"{folder.name}-{number}"},
+        "spec": {
+            "capacity": {"storage": size},
+            "accessModes": ["ReadWriteOnce"],
+            "hostPath": {"path": str(path)},
+        },
+    }

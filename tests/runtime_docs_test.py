@@ -1,0 +1,72 @@
+"""Type the examples of the pages on transfers, agents, consensus and the API. See also `readme.py`."""
+
+import base64
+from pathlib import Path
+from typing import Final
+
+import pytest
+import yaml
+
+from dwcp_runtime.api.auth.tokens import caller, parse
+from tests.doc_examples import Example, every_example, examples, follow
+from tests.repository import ROOT
+
+PAGES: Final = (
+    "docs/guides/file-transfer.md",
+    "docs/reference/node-agent.md",
+    "docs/guides/consensus.md",
+    "docs/reference/consensus-api.md",
+    "docs/reference/regional-api.md",
+    "docs/guides/vm-replication.md",
+)
+
+NEEDS: Final = {
+    "pip install": "packages from elsewhere: tests/packaging/",
+    "kubectl port-forward": "a cluster",
+    "kubectl scale": "a cluster",
+    "kubectl patch": "a cluster",
+    "--from-file=tokens": "a cluster, but for what is below",
+    "consensus recover": "a group that has lost its majority: dwcp_runtime/consensus/agent_recovery_test.py",
+    "dwcp receive /srv/copies": "certificates of two hosts",
+    "dwcp protect": "a machine that runs: tests/vm/",
+    "dwcp join": "a cluster and a hypervisor host: tests/dwcp/join_test.py",
+    "apt-get install": "a machine that runs",
+    "virsh": "libvirt: tests/vm/",
+}
+"""By the words of an example, what it can't be followed without here."""
+
+
+def followed(page: str) -> list[Example]:
+    return [example for example in every_example(page) if not any(words in example.text for words in NEEDS)]
+
+
+KUBECTL: Final = ROOT / ".novacron/bin/kubectl"
+
+AFTERWARDS: Final = {
+    "docs/reference/regional-api.md": (
+        "until cmp lab/images/disk.img lab/received/disk.img; do sleep 0.2; done\n"
+    )
+}
+"""What must come of a page's orders, which don't wait for it."""
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if followed(page)])
+def test_a_page_is_followed_word_for_word(tmp_path: Path, page: str):
+    follow([*followed(page), Example(text=AFTERWARDS.get(page, ""))], tmp_path)
+
+
+def test_each_example_that_needs_more_than_a_machine_says_what():
+    assert [words for words in NEEDS if not any(examples(page, words) for page in PAGES)] == []
+
+
+@pytest.mark.skipif(not KUBECTL.exists(), reason="kubectl isn't built; run: python tools/build.py e2e")
+def test_the_first_token_of_the_apis_page_lets_in_by_the_secret_that_is_made_of_it(tmp_path: Path):
+    """The cluster's part is played by a real `kubectl` that sends nothing."""
+    (typed,) = examples("docs/reference/regional-api.md", "--from-file=tokens")
+    kubectl = f'kubectl() {{ "{KUBECTL}" "$@" --dry-run=client --output=yaml > secret; }}\n'
+    follow([Example(text=kubectl + typed)], tmp_path)
+    lines = yaml.safe_load((tmp_path / "secret").read_text())["data"]
+    known = {name: parse(base64.b64decode(line).decode()) for name, line in lines.items()}
+    found = caller((tmp_path / "me").read_text().removeprefix("Authorization: ").strip(), known)
+    assert found is not None
+    assert found.kept.until is not None
