@@ -41,7 +41,7 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 
 
 @pytest.fixture(autouse=True)
-def _own_umask() -> Iterator[None]:
+def _restore_umask() -> Iterator[None]:
     """A command that runs inside of a test may close its files to others; those of later tests stay open."""
     before = os.umask(0o022)
     os.umask(before)
@@ -56,7 +56,7 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
-TEST_SECONDS = 240.0
+ASYNC_TEST_TIMEOUT_SECONDS = 240.0
 """Far more than a test takes that is a coroutine: one that hangs shall fail."""
 
 
@@ -66,20 +66,20 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     if not inspect.iscoroutinefunction(test):
         return None
 
-    async def whole() -> None:
-        async with asyncio.timeout(TEST_SECONDS), AsyncExitStack() as entered:
-            given = {name: pyfuncitem.funcargs[name] for name in inspect.signature(test).parameters}
-            for name, value in given.items():
+    async def run_test() -> None:
+        async with asyncio.timeout(ASYNC_TEST_TIMEOUT_SECONDS), AsyncExitStack() as stack:
+            arguments = {name: pyfuncitem.funcargs[name] for name in inspect.signature(test).parameters}
+            for name, value in arguments.items():
                 if isinstance(value, AbstractAsyncContextManager):
-                    given[name] = await entered.enter_async_context(value)
-            await test(**given)
+                    arguments[name] = await stack.enter_async_context(value)
+            await test(**arguments)
 
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
-        runner.run(whole())
+        runner.run(run_test())
     return True
 
 
-PACKAGES = {"qemu-img": "qemu-utils", "qemu-nbd": "qemu-utils", "systemd-analyze": "systemd"}
+DEBIAN_PACKAGES = {"qemu-img": "qemu-utils", "qemu-nbd": "qemu-utils", "systemd-analyze": "systemd"}
 """Debian's, of programs that are called otherwise."""
 
 
@@ -87,7 +87,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """Leave out what compares us with a program that isn't here. pytest names it at the end."""
     needed = {str(program) for mark in item.iter_markers("needs") for program in mark.args}
     if missing := sorted(program for program in needed if shutil.which(program) is None):
-        packages = " ".join(PACKAGES.get(program, program) for program in missing)
+        packages = " ".join(DEBIAN_PACKAGES.get(program, program) for program in missing)
         pytest.skip(f"needs {' and '.join(missing)}: apt-get install {packages}")
 
 
@@ -103,8 +103,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_report_header(config: pytest.Config) -> str | None:
     """How to draw a sample again. Workers, which draw each on their own, have the seed from here."""
-    within = config.getoption("--sample")
-    return None if within is None else f"long tests: {sample.told(within)}"
+    budget_seconds = config.getoption("--sample")
+    return None if budget_seconds is None else f"long tests: {sample.describe(budget_seconds)}"
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -112,11 +112,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         if "tools" in getattr(item, "fixturenames", ()):
             item.add_marker("tools")
-    within = config.getoption("--sample")
-    if within is None:
+    budget_seconds = config.getoption("--sample")
+    if budget_seconds is None:
         return
-    long = {item.nodeid: item.get_closest_marker("long") for item in items}
-    seconds = {name: mark.kwargs["seconds"] for name, mark in long.items() if mark}
-    drawn = set(sample.draw(seconds, within, sample.seed()))
-    config.hook.pytest_deselected(items=[item for item in items if item.nodeid not in drawn])
-    items[:] = [item for item in items if item.nodeid in drawn]
+    long_marks = {item.nodeid: item.get_closest_marker("long") for item in items}
+    seconds = {name: mark.kwargs["seconds"] for name, mark in long_marks.items() if mark}
+    selected = set(sample.draw(seconds, budget_seconds, sample.seed()))
+    config.hook.pytest_deselected(items=[item for item in items if item.nodeid not in selected])
+    items[:] = [item for item in items if item.nodeid in selected]

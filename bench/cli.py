@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from bench import report_file
-from bench.measure import TOLD
-from bench.system_info import Start
+from bench.measure import DESCRIPTIVE_ERRORS
+from bench.system_info import RunInfo
 from bench.verdict import Section
 from tests.harness.processes import Interrupted
 
 
-def count(text: str) -> int:
+def positive_int(text: str) -> int:
     """The number, 1 or more; `argparse.ArgumentTypeError` says what is allowed."""
     if not text.isdigit() or not int(text):
         raise argparse.ArgumentTypeError(f"{text!r}: at least 1")
@@ -26,45 +26,49 @@ def count(text: str) -> int:
 class Benchmark:
     """The command `python -m PACKAGE`, and the page `results.md` beside its module `file`."""
 
-    def __init__(self, file: str, about: str | None, *, runs: int = 0) -> None:
+    def __init__(self, file: str, description: str | None, *, runs: int = 0) -> None:
         """`about` is its docstring, `runs` how often it measures each way unless told otherwise."""
-        self.page = Path(file).with_name("results.md")
+        self.report_path = Path(file).with_name("results.md")
         self._parser = argparse.ArgumentParser(
-            prog=f"python -m bench.{self.page.parent.name}", description=about
+            prog=f"python -m bench.{self.report_path.parent.name}", description=description
         )
-        self.option("--write", action="store_true", help=f"also write {self.page.name}")
+        self.add_option("--write", action="store_true", help=f"also write {self.report_path.name}")
         if runs:
-            self.option(
-                "--runs", type=count, default=runs, metavar="N", help=f"of ours at least (default: {runs})"
+            self.add_option(
+                "--runs",
+                type=positive_int,
+                default=runs,
+                metavar="N",
+                help=f"of ours at least (default: {runs})",
             )
 
-    def option(self, flag: str, **how: object) -> None:
-        self._parser.add_argument(flag, **how)  # type: ignore[arg-type]  # as argparse takes them
+    def add_option(self, flag: str, **kwargs: object) -> None:
+        self._parser.add_argument(flag, **kwargs)  # type: ignore[arg-type]  # as argparse takes them
 
-    def only(self, flag: str, what: str, **how: object) -> None:
+    def add_filter(self, flag: str, description: str, **kwargs: object) -> None:
         """An option that chooses of what is measured otherwise. None where it isn't given."""
-        self.option(flag, action="append", help=f"only {what}; may be given again", **how)
+        self.add_option(flag, action="append", help=f"only {description}; may be given again", **kwargs)
 
-    def before(self) -> str:
+    def read_report(self) -> str:
         """The page as it is; empty where there is none."""
-        return self.page.read_text() if self.page.exists() else ""
+        return self.report_path.read_text() if self.report_path.exists() else ""
 
-    def parts(
+    def run_parts(
         self,
         options: argparse.Namespace,
-        *head: str,
-        parts: Mapping[str, Callable[[Start], Iterator[tuple[Section, str]]] | None],
-        last: Mapping[str, str] | None = None,
+        *header: str,
+        parts: Mapping[str, Callable[[RunInfo], Iterator[tuple[Section, str]]] | None],
+        footer: Mapping[str, str] | None = None,
     ) -> Iterator[str]:
         """The page, anew whenever a part has more of its section, which comes with when, where and how it was
         measured. `parts` are those to measure, by the titles of all; None: another one, which stays as it is
         where the page is written. `last`: what ends the page."""
-        before = report_file.sections(self.before()) if options.write else {}
-        texts = {title: before.get(title, "") for title in parts}
+        existing = report_file.parse_sections(self.read_report()) if options.write else {}
+        texts = {title: existing.get(title, "") for title in parts}
         for measure in filter(None, parts.values()):
-            for section, about in measure(Start()):
+            for section, about in measure(RunInfo()):
                 texts[section.title] = section.text(about)
-                yield report_file.text(*head, sections={**texts, **(last or {})})
+                yield report_file.render(*header, sections={**texts, **(footer or {})})
 
     def main(
         self,
@@ -83,8 +87,8 @@ class Benchmark:
         try:
             for text in measure(options):
                 if options.write:
-                    report_file.write(self.page, text)
-        except TOLD as error:
+                    report_file.write(self.report_path, text)
+        except DESCRIPTIVE_ERRORS as error:
             print(f"{self._parser.prog}: {error}", file=sys.stderr)
             return 1
         except (KeyboardInterrupt, Interrupted):

@@ -14,18 +14,18 @@ from bench.measure import MeasureError
 from bench.table import spread
 from tests.harness.toolchain import BINARIES
 
-MOST_CONNECTIONS: Final = 16
+MAX_CONNECTIONS: Final = 16
 """Of etcd's client: more clients share them, as etcd's own figures do it."""
 
-_GRACE_S: Final = 60.0
+_GRACE_SECONDS: Final = 60.0
 
 
 @dataclass(frozen=True, kw_only=True)
-class Load:
+class LoadResult:
     """What one run gave: answers per second, and the latency that half and 99 % of them stayed below, in
     seconds. `failed` counts requests that were not answered with success."""
 
-    answered: int
+    succeeded: int
     rate: float
     p50: float
     p99: float
@@ -36,30 +36,30 @@ class Load:
         return [f"{seconds * 1e3:.1f} ms" for seconds in (self.p50, self.p99)]
 
 
-def http(address: str, seconds: float, *, at: Sequence[str] = (), **flags: object) -> Load:
+def run_http(address: str, seconds: float, *, at: Sequence[str] = (), **flags: object) -> LoadResult:
     """By `http-load` with these flags. `at`: what goes before a command there. Raises MeasureError."""
-    words = {"address": address, "seconds": f"{seconds:g}", **flags}
-    options = [word for name, value in words.items() for word in (f"-{name}", str(value))]
-    return parse_http(_said([*at, str(BINARIES / "http-load"), *options], seconds))
+    values = {"address": address, "seconds": f"{seconds:g}", **flags}
+    options = [arg for name, value in values.items() for arg in (f"-{name}", str(value))]
+    return parse_http(_run([*at, str(BINARIES / "http-load"), *options], seconds))
 
 
-def benchmark(
-    address: str, seconds: float, *words: str, clients: int, total: int, at: Sequence[str] = ()
-) -> Load:
+def run_etcd_benchmark(
+    address: str, seconds: float, *args: str, clients: int, total: int, at: Sequence[str] = ()
+) -> LoadResult:
     """By etcd's own client, as many requests as are asked for. `seconds`: about what they take. Raises
     MeasureError."""
     options = ["--precise", "--endpoints", address, "--total", str(total)]
-    options += ["--clients", str(clients), "--conns", str(min(clients, MOST_CONNECTIONS))]
-    said = _said([*at, str(BINARIES / "etcd-benchmark"), *words, *options], seconds)
-    return parse_benchmark(said, total)
+    options += ["--clients", str(clients), "--conns", str(min(clients, MAX_CONNECTIONS))]
+    output = _run([*at, str(BINARIES / "etcd-benchmark"), *args, *options], seconds)
+    return parse_benchmark(output, total)
 
 
-def parse_http(text: str) -> Load:
+def parse_http(text: str) -> LoadResult:
     fields = json.loads(text)
     if not fields["answered"]:
         raise MeasureError(f"not one request succeeded: {fields['failures']}")
-    return Load(
-        answered=fields["answered"],
+    return LoadResult(
+        succeeded=fields["answered"],
         rate=fields["answered"] / fields["seconds"],
         p50=fields["p50_s"],
         p99=fields["p99_s"],
@@ -67,24 +67,24 @@ def parse_http(text: str) -> Load:
     )
 
 
-def parse_benchmark(text: str, total: int) -> Load:
-    def figure(before: str, after: str = "") -> float | None:
-        found = re.search(rf"{before}\s+([0-9.]+(?:e[-+]?[0-9]+)?){after}", text)
-        return float(found[1]) if found else None
+def parse_benchmark(text: str, total: int) -> LoadResult:
+    def number(before: str, after: str = "") -> float | None:
+        match = re.search(rf"{before}\s+([0-9.]+(?:e[-+]?[0-9]+)?){after}", text)
+        return float(match[1]) if match else None
 
-    rate, p50 = figure("Requests/sec:"), figure(r"\n\s*50(?:\.0+)?% in", " secs")
+    rate, p50 = number("Requests/sec:"), number(r"\n\s*50(?:\.0+)?% in", " secs")
     # Of fewer than a hundred it gives no 99 %; that is the slowest then.
-    p99 = figure(r"\n\s*99(?:\.0+)?% in", " secs") or figure("Slowest:")
+    p99 = number(r"\n\s*99(?:\.0+)?% in", " secs") or number("Slowest:")
     if rate is None or p50 is None or p99 is None:
         raise MeasureError(f"etcd-benchmark gave no figures: {text[-300:].strip()}")
     failed = sum(map(int, re.findall(r"^\s*\[(\d+)\]\s+rpc error", text, re.MULTILINE)))
-    return Load(answered=total - failed, rate=rate, p50=p50, p99=p99, failed=failed)
+    return LoadResult(succeeded=total - failed, rate=rate, p50=p50, p99=p99, failed=failed)
 
 
-def median(loads: Sequence[Load]) -> Load:
+def median(loads: Sequence[LoadResult]) -> LoadResult:
     """Each figure's median over the runs; failures add up."""
-    return Load(
-        answered=round(statistics.median(each.answered for each in loads)),
+    return LoadResult(
+        succeeded=round(statistics.median(each.succeeded for each in loads)),
         rate=statistics.median(each.rate for each in loads),
         p50=statistics.median(each.p50 for each in loads),
         p99=statistics.median(each.p99 for each in loads),
@@ -92,15 +92,15 @@ def median(loads: Sequence[Load]) -> Load:
     )
 
 
-def rates(loads: Sequence[Load]) -> str:
+def format_rates(loads: Sequence[LoadResult]) -> str:
     return spread([each.rate for each in loads], digits=0, unit="")
 
 
-def _said(command: list[str], seconds: float) -> str:
+def _run(command: list[str], seconds: float) -> str:
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=seconds * 5 + _GRACE_S)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=seconds * 5 + _GRACE_SECONDS)
     except subprocess.TimeoutExpired:
         raise MeasureError(f"{command[0]} did not end in time") from None
-    if done.returncode:
-        raise MeasureError(f"{' '.join(command)}: {done.stderr.strip() or done.stdout.strip()}")
-    return done.stdout
+    if result.returncode:
+        raise MeasureError(f"{' '.join(command)}: {result.stderr.strip() or result.stdout.strip()}")
+    return result.stdout

@@ -19,10 +19,10 @@ from tests.e2e.kubectl import CommandError as KubectlError
 from tests.harness.processes import ProcessDiedError
 from tests.harness.toolchain import MissingToolError
 
-Found = TypeVar("Found")
+T = TypeVar("Found")
 
-_PAGE = os.sysconf("SC_PAGE_SIZE")
-INTERVAL_S = 0.02
+_PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
+SAMPLE_INTERVAL_SECONDS = 0.02
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -35,54 +35,57 @@ class Run:
     peak_bytes: int
     """The largest sum of the resident memory of all its processes at one time, looked at every 20 ms. Pages
     that two of them share count twice."""
-    cut: bool = False
+    timed_out: bool = False
 
 
 class MeasureError(RuntimeError):
     """Something gives no figure; the message says why."""
 
 
-TOLD: Final = (
+DESCRIPTIVE_ERRORS: Final = (
     *(MeasureError, MissingToolError, ProcessDiedError),
     *(KubectlError, OSError, subprocess.SubprocessError),
 )
 """Errors whose message says all that somebody needs."""
 
-EXPECTED: Final = (*TOLD, ValueError, LookupError, ArithmeticError, StopIteration)
+EXPECTED_ERRORS: Final = (*DESCRIPTIVE_ERRORS, ValueError, LookupError, ArithmeticError, StopIteration)
 """In a measurement also an answer or a figure that is none, of a server that has just gone or a tool that was
 ended."""
 
 
-def say(line: str) -> None:
+def progress(line: str) -> None:
     """Progress, apart from the result."""
     print(line, file=sys.stderr, flush=True)
 
 
 @contextlib.contextmanager
-def guarded(what: str, problems: list[str]) -> Iterator[None]:
+def record_errors(label: str, problems: list[str]) -> Iterator[None]:
     """Note in `problems` why `what` could not be measured, and go on: the rest has taken long."""
     try:
         yield
-    except EXPECTED as error:
-        told = error if isinstance(error, TOLD) else f"{type(error).__name__}: {error}"
-        problems.append(f"{what}: {told}")
-        say(problems[-1])
+    except EXPECTED_ERRORS as error:
+        message = error if isinstance(error, DESCRIPTIVE_ERRORS) else f"{type(error).__name__}: {error}"
+        problems.append(f"{label}: {message}")
+        progress(problems[-1])
 
 
-def in_turns(
-    ways: Mapping[str, Callable[[], Found]], runs: int, *, due: Callable[[list[Found]], bool] = lambda _: True
-) -> dict[str, list[Found]]:
+def run_interleaved(
+    candidates: Mapping[str, Callable[[], T]],
+    runs: int,
+    *,
+    should_run: Callable[[list[T]], bool] = lambda _: True,
+) -> dict[str, list[T]]:
     """What each way has given. They take turns, so that a busy minute of the machine meets all of them.
     `due`: whether one runs again that has given this."""
-    found: dict[str, list[Found]] = {name: [] for name in ways}
+    results: dict[str, list[T]] = {name: [] for name in candidates}
     for _ in range(runs):
-        for name, way in ways.items():
-            if due(found[name]):
-                found[name].append(way())
-    return found
+        for name, candidate in candidates.items():
+            if should_run(results[name]):
+                results[name].append(candidate())
+    return results
 
 
-class Started:
+class MeasuredProcess:
     """A command that runs, with everything below it. Its output goes to the file `output`, its errors to
     `.err` beside it. A context: what still runs at the end is ended."""
 
@@ -92,7 +95,7 @@ class Started:
         *,
         output: Path,
         environment: Mapping[str, str] | None = None,
-        interval_s: float = INTERVAL_S,
+        interval_s: float = SAMPLE_INTERVAL_SECONDS,
     ) -> None:
         """Start it. Raises OSError when there is no such program."""
         self.command = tuple(command)
@@ -107,10 +110,10 @@ class Started:
                 env=environment,
                 start_new_session=True,
             )
-        self._watch = _Watch(self._process.pid, interval_s)
-        self._watch.start()
+        self._sampler = _MemorySampler(self._process.pid, interval_s)
+        self._sampler.start()
 
-    def __enter__(self) -> Started:
+    def __enter__(self) -> MeasuredProcess:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -124,7 +127,7 @@ class Started:
     @property
     def peak_bytes(self) -> int:
         """What `Run.peak_bytes` is so far; 0 before the first look."""
-        return self._watch.peak_bytes
+        return self._sampler.peak_bytes
 
     @property
     def cpu_s(self) -> float:
@@ -135,43 +138,43 @@ class Started:
     @property
     def running(self) -> bool:
         """Whether the command itself has not ended."""
-        ended = os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
-        return ended is None
+        status = os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+        return status is None
 
     def wait(self, limit_s: float) -> Run:
         """Its run, ended at the limit. Raises MeasureError when it failed by itself."""
-        cut = threading.Event()
+        timed_out = threading.Event()
 
-        def end() -> None:
-            cut.set()
-            _kill(self._process.pid)
+        def on_timeout() -> None:
+            timed_out.set()
+            _kill_tree(self._process.pid)
 
-        alarm = threading.Timer(limit_s, end)
+        alarm = threading.Timer(limit_s, on_timeout)
         alarm.start()
         try:
             run = self._reap()
         except BaseException:
-            _kill(self._process.pid)
+            _kill_tree(self._process.pid)
             raise
         finally:
             alarm.cancel()
-        if self._process.returncode and not cut.is_set():
-            said = self.errors()
-            raise MeasureError(f"{' '.join(self.command)}: exit {self._process.returncode}\n{said}")
-        return replace(run, cut=cut.is_set())
+        if self._process.returncode and not timed_out.is_set():
+            stderr = self.errors()
+            raise MeasureError(f"{' '.join(self.command)}: exit {self._process.returncode}\n{stderr}")
+        return replace(run, timed_out=timed_out.is_set())
 
-    def settle(self, limit_s: float) -> None:
+    def wait_for_children(self, limit_s: float) -> None:
         """Wait until nothing runs below it: only what a process has waited for counts as its own time."""
-        end = time.monotonic() + limit_s
-        while len(list(_family(self._process.pid))) > 1 and time.monotonic() < end:
-            time.sleep(INTERVAL_S)
+        deadline = time.monotonic() + limit_s
+        while len(list(_process_tree(self._process.pid))) > 1 and time.monotonic() < deadline:
+            time.sleep(SAMPLE_INTERVAL_SECONDS)
 
     def stop(self, grace_s: float) -> Run:
         """Its run when it was asked to end (SIGTERM) and made to after `grace_s`, however it ended."""
         if grace_s > 0:
             # Popen's own way would take the status of a process that has ended, and with it its times.
             os.kill(self._process.pid, signal.SIGTERM)
-        alarm = threading.Timer(grace_s, _kill, [self._process.pid])
+        alarm = threading.Timer(grace_s, _kill_tree, [self._process.pid])
         alarm.start()
         try:
             return self._reap()
@@ -182,53 +185,53 @@ class Started:
         return self._errors.read_bytes()[-2000:].decode(errors="replace")
 
     def _reap(self) -> Run:
-        _, status, used = os.wait4(self._process.pid, 0)
+        _, status, usage = os.wait4(self._process.pid, 0)
         wall = time.monotonic() - self._start
-        self._watch.stop()
+        self._sampler.stop()
         self._process.returncode = os.waitstatus_to_exitcode(status)
         # Linux gives ru_maxrss in KiB, and lets a child begin with that of its parent, us: only where the
         # command was too short to be looked at.
-        peak = self._watch.peak_bytes or used.ru_maxrss * 1024
-        return Run(wall_s=wall, cpu_s=used.ru_utime + used.ru_stime, peak_bytes=peak)
+        peak = self._sampler.peak_bytes or usage.ru_maxrss * 1024
+        return Run(wall_s=wall, cpu_s=usage.ru_utime + usage.ru_stime, peak_bytes=peak)
 
 
 def measure(
     command: Sequence[str], *, output: Path, limit_s: float, environment: Mapping[str, str] | None = None
 ) -> Run:
     """Run `command` with its standard output in the file `output`. Raises MeasureError when it fails."""
-    with Started(command, output=output, environment=environment) as started:
-        return started.wait(limit_s)
+    with MeasuredProcess(command, output=output, environment=environment) as process:
+        return process.wait(limit_s)
 
 
-def words(script: str, **places: object) -> list[str]:
+def build_argv(script: str, **values: object) -> list[str]:
     """The command of a line with `{places}`. Several lines, or a pipe, are a script, which fails when one of
     its commands does; a single command runs without a shell."""
-    text = script.format(**{name: shlex.quote(str(place)) for name, place in places.items()})
+    text = script.format(**{name: shlex.quote(str(value)) for name, value in values.items()})
     single = "\n" not in script and " | " not in script
     return shlex.split(text) if single else ["bash", "-e", "-o", "pipefail", "-c", text]
 
 
 def run_command(*command: object, environment: Mapping[str, str] | None = None) -> str:
     """What a command prints that isn't measured. Raises OSError with its errors when it fails."""
-    words = [str(word) for word in command]
-    done = subprocess.run(
-        words, stdin=subprocess.DEVNULL, capture_output=True, text=True, env=environment, check=False
+    argv = [str(arg) for arg in command]
+    result = subprocess.run(
+        argv, stdin=subprocess.DEVNULL, capture_output=True, text=True, env=environment, check=False
     )
-    if done.returncode:
-        raise OSError(f"{shlex.join(words)}: {done.stderr.strip()}")
-    return done.stdout
+    if result.returncode:
+        raise OSError(f"{shlex.join(argv)}: {result.stderr.strip()}")
+    return result.stdout
 
 
-def _kill(pid: int) -> None:
+def _kill_tree(pid: int) -> None:
     """End a process, all of its session, and all below it whatever session they have made for themselves."""
-    for each in reversed(list(_family(pid))):
+    for process_id in reversed(list(_process_tree(pid))):
         with contextlib.suppress(ProcessLookupError):
-            os.kill(each, signal.SIGKILL)
+            os.kill(process_id, signal.SIGKILL)
     with contextlib.suppress(ProcessLookupError):
         os.killpg(pid, signal.SIGKILL)
 
 
-class _Watch(threading.Thread):
+class _MemorySampler(threading.Thread):
     def __init__(self, pid: int, interval_s: float) -> None:
         super().__init__(daemon=True)
         self._pid = pid
@@ -238,25 +241,27 @@ class _Watch(threading.Thread):
 
     def run(self) -> None:
         while not self._done.wait(self._interval_s):
-            self.peak_bytes = max(self.peak_bytes, sum(resident(each) for each in _family(self._pid)))
+            self.peak_bytes = max(
+                self.peak_bytes, sum(resident_bytes(each) for each in _process_tree(self._pid))
+            )
 
     def stop(self) -> None:
         self._done.set()
         self.join()
 
 
-def _family(pid: int) -> Iterator[int]:
+def _process_tree(pid: int) -> Iterator[int]:
     """A process and all below it, parents first."""
     yield pid
     with contextlib.suppress(OSError, ValueError):
         for task in Path(f"/proc/{pid}/task").iterdir():
             for child in (task / "children").read_text().split():
-                yield from _family(int(child))
+                yield from _process_tree(int(child))
 
 
-def resident(pid: int) -> int:
+def resident_bytes(pid: int) -> int:
     """Bytes that a process has in memory; what is gone meanwhile counts as nothing."""
     try:
-        return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * _PAGE
+        return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * _PAGE_BYTES
     except (OSError, ValueError, IndexError):
         return 0

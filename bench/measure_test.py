@@ -3,13 +3,13 @@ from pathlib import Path
 
 import pytest
 
-from bench.measure import MeasureError, Started, guarded, in_turns, measure
+from bench.measure import MeasuredProcess, MeasureError, measure, record_errors, run_interleaved
 
 _MEGABYTE = 1_000_000
 
 
 @pytest.mark.slow
-def test_memory_is_that_of_a_command_with_what_it_starts(tmp_path: Path) -> None:
+def test_peak_memory_includes_child_processes(tmp_path: Path) -> None:
     child = "block = bytearray(60_000_000); input()"
     program = (
         "import subprocess, sys\n"
@@ -26,37 +26,37 @@ def test_memory_is_that_of_a_command_with_what_it_starts(tmp_path: Path) -> None
     run = measure([sys.executable, "-c", program], output=tmp_path / "out", limit_s=60)
 
     assert run.peak_bytes > 120 * _MEGABYTE
-    assert not run.cut
+    assert not run.timed_out
 
 
-def test_memory_of_ours_is_not_taken_for_that_of_the_command(tmp_path: Path) -> None:
-    ours = bytearray(300 * _MEGABYTE)
+def test_peak_memory_excludes_the_benchmark_process(tmp_path: Path) -> None:
+    ballast = bytearray(300 * _MEGABYTE)
 
-    with Started(["sleep", "60"], output=tmp_path / "out", interval_s=0.001) as sleeping:
+    with MeasuredProcess(["sleep", "60"], output=tmp_path / "out", interval_s=0.001) as sleeping:
         while not sleeping.peak_bytes:
             pass
         run = sleeping.stop(grace_s=5.0)
 
-    assert run.peak_bytes < len(ours)
+    assert run.peak_bytes < len(ballast)
 
 
-def test_what_takes_longer_than_the_limit_is_ended_and_said_to_be(tmp_path: Path) -> None:
+def test_command_is_killed_at_the_time_limit_and_marked_as_timed_out(tmp_path: Path) -> None:
     run = measure(
         [sys.executable, "-c", "import signal; signal.pause()"], output=tmp_path / "out", limit_s=0.5
     )
 
-    assert run.cut
+    assert run.timed_out
 
 
-def test_a_command_that_fails_is_an_error_with_what_it_said(tmp_path: Path) -> None:
+def test_failed_command_raises_an_error_with_its_stderr(tmp_path: Path) -> None:
     with pytest.raises(MeasureError, match="no such region"):
         measure(
             [sys.executable, "-c", "raise SystemExit('no such region')"], output=tmp_path / "out", limit_s=60
         )
 
 
-def test_a_server_that_has_ended_before_it_is_stopped_keeps_its_figures(tmp_path: Path) -> None:
-    with Started([sys.executable, "-c", "sum(range(3_000_000))"], output=tmp_path / "out") as server:
+def test_server_that_exits_before_stop_keeps_its_cpu_time(tmp_path: Path) -> None:
+    with MeasuredProcess([sys.executable, "-c", "sum(range(3_000_000))"], output=tmp_path / "out") as server:
         while server.running:
             pass
         run = server.stop(grace_s=5.0)
@@ -64,12 +64,12 @@ def test_a_server_that_has_ended_before_it_is_stopped_keeps_its_figures(tmp_path
     assert run.cpu_s > 0
 
 
-def test_what_a_command_has_taken_so_far_is_known_while_it_runs_and_is_no_more_than_its_figure(
+def test_cpu_time_is_available_while_running_and_does_not_exceed_the_total(
     tmp_path: Path,
 ) -> None:
     program = "import time; sum(range(9_000_000)); print('up', flush=True); time.sleep(60)"
     output = tmp_path / "out"
-    with Started([sys.executable, "-c", program], output=output) as server:
+    with MeasuredProcess([sys.executable, "-c", program], output=output) as server:
         while not output.read_bytes():
             pass
         so_far = server.cpu_s
@@ -78,7 +78,7 @@ def test_what_a_command_has_taken_so_far_is_known_while_it_runs_and_is_no_more_t
     assert 0 < so_far <= run.cpu_s + 0.02
 
 
-def test_a_server_that_does_not_end_when_asked_is_made_to(tmp_path: Path) -> None:
+def test_server_that_ignores_sigterm_is_killed_after_the_grace_period(tmp_path: Path) -> None:
     program = (
         "import signal\n"
         "signal.signal(signal.SIGTERM, signal.SIG_IGN)\n"
@@ -86,7 +86,7 @@ def test_a_server_that_does_not_end_when_asked_is_made_to(tmp_path: Path) -> Non
         "while True: signal.pause()\n"
     )
     output = tmp_path / "out"
-    with Started([sys.executable, "-c", program], output=output) as server:
+    with MeasuredProcess([sys.executable, "-c", program], output=output) as server:
         while not output.read_bytes():
             pass
         server.stop(grace_s=0.1)
@@ -95,22 +95,22 @@ def test_a_server_that_does_not_end_when_asked_is_made_to(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("error", [MeasureError("no put"), KeyError("header"), StopIteration(), OSError("x")])
-def test_what_can_go_wrong_in_a_measurement_is_noted_and_the_next_one_goes_on(error):
+def test_expected_error_is_recorded_and_suppressed(error):
     problems: list[str] = []
-    with guarded("3 members", problems):
+    with record_errors("3 members", problems):
         raise error
     (problem,) = problems
     assert problem.startswith("3 members: ")
 
 
-def test_a_fault_of_the_benchmark_itself_is_not_hidden():
-    with pytest.raises(TypeError), guarded("3 members", []):
+def test_programming_error_in_the_benchmark_propagates():
+    with pytest.raises(TypeError), record_errors("3 members", []):
         raise TypeError
 
 
-def test_ways_take_turns_until_one_is_not_due_any_more():
+def test_candidates_are_interleaved_until_one_should_not_run_again():
     order: list[str] = []
-    ways = {name: lambda name=name: order.append(name) or name for name in ("quick", "slow")}
-    found = in_turns(ways, 3, due=lambda runs: runs != ["slow"])
+    candidates = {name: lambda name=name: order.append(name) or name for name in ("quick", "slow")}
+    results = run_interleaved(candidates, 3, should_run=lambda runs: runs != ["slow"])
     assert order == ["quick", "slow", "quick", "quick"]
-    assert found == {"quick": ["quick"] * 3, "slow": ["slow"]}
+    assert results == {"quick": ["quick"] * 3, "slow": ["slow"]}

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from statistics import median
 
 
-def markdown(head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+def markdown(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """One line per row; a bar in a cell doesn't end it."""
-    lines = [[cell.replace("|", "\\|") for cell in line] for line in (head, *rows)]
-    widths = [max(len(line[column]) for line in lines) for column in range(len(head))]
+    lines = [[cell.replace("|", "\\|") for cell in line] for line in (columns, *rows)]
+    widths = [max(len(line[column]) for line in lines) for column in range(len(columns))]
     texts = [
         "| " + " | ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)) + " |"
         for line in lines
@@ -17,7 +17,7 @@ def markdown(head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     return "\n".join([texts[0], "|" + "|".join("-" * (width + 2) for width in widths) + "|", *texts[1:]])
 
 
-def spread(figures: Sequence[float], digits: int = 2, unit: str = " s") -> str:
+def spread(values: Sequence[float], digits: int = 2, unit: str = " s") -> str:
     """Their median, and the extremes of several."""
-    middle, least, most = (f"{figure:.{digits}f}" for figure in (median(figures), min(figures), max(figures)))
-    return f"{middle}{unit}" + (f" ({least}-{most})" if len(figures) > 1 else "")
+    middle, lowest, highest = (f"{value:.{digits}f}" for value in (median(values), min(values), max(values)))
+    return f"{middle}{unit}" + (f" ({lowest}-{highest})" if len(values) > 1 else "")

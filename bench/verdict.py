@@ -12,16 +12,16 @@ class Verdict:
 
     goal: str
     reached: bool | None
-    figures: str
+    details: str
 
     @property
-    def word(self) -> str:
+    def label(self) -> str:
         return {True: "reached", False: "LOST", None: "no figure"}[self.reached]
 
 
-def listed(found: Sequence[Verdict], problems: Sequence[str] = ()) -> str:
+def format_verdicts(verdicts: Sequence[Verdict], problems: Sequence[str] = ()) -> str:
     """A list for a page: every goal that was judged, then what could not be measured and why."""
-    lines = [f"- **{verdict.word}**: {verdict.goal}: {verdict.figures}." for verdict in found]
+    lines = [f"- **{verdict.label}**: {verdict.goal}: {verdict.details}." for verdict in verdicts]
     return "\n".join([*lines, *(f"- **not measured**: {problem}." for problem in problems)])
 
 
@@ -33,8 +33,10 @@ class Section:
     paragraphs: Sequence[str]
     verdicts: Sequence[Verdict] = ()
     problems: Sequence[str] = ()
-    lacks: str = ""
+    omitted: str = ""
 
     def text(self, about: str) -> str:
         """`about` says when, where and how it was measured."""
-        return "\n\n".join(filter(None, [about, listed(self.verdicts, self.problems), *self.paragraphs]))
+        return "\n\n".join(
+            filter(None, [about, format_verdicts(self.verdicts, self.problems), *self.paragraphs])
+        )

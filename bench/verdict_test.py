@@ -1,8 +1,8 @@
-from bench.verdict import Verdict, listed
+from bench.verdict import Verdict, format_verdicts
 
 
-def test_a_lost_goal_and_what_was_not_measured_are_listed_as_such() -> None:
-    assert listed([Verdict("80 % of it", False, "65 %")], ["3 members: no quorum"]).splitlines() == [
+def test_missed_goal_and_failed_measurement_are_both_listed() -> None:
+    assert format_verdicts([Verdict("80 % of it", False, "65 %")], ["3 members: no quorum"]).splitlines() == [
         "- **LOST**: 80 % of it: 65 %.",
         "- **not measured**: 3 members: no quorum.",
     ]

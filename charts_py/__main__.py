@@ -9,7 +9,7 @@ from pathlib import Path
 
 from charts_py.cli import main
 from charts_py.contract.program.user_error import UserError
-from charts_py.synth.streams import remark
+from charts_py.synth.streams import print_diagnostic
 
 
 def _run() -> int:
@@ -27,7 +27,7 @@ def _run() -> int:
     try:
         write_output(Path(), Path(output), os.environ.get(REGION_VARIABLE))
     except UserError as error:
-        remark(str(error))
+        print_diagnostic(str(error))
         return error.exit_code
     return 0
 

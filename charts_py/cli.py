@@ -22,13 +22,13 @@ COMMANDS: Final = (
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    words = list(sys.argv[1:] if argv is None else argv)
+    args = list(sys.argv[1:] if argv is None else argv)
     # Errors are told as JSON where JSON is asked for. Parsing replaces this first guess.
-    arguments = argparse.Namespace(json="--json" in words)
+    arguments = argparse.Namespace(json="--json" in args)
     streams.prepare()
     try:
-        with interrupts.orderly():
-            return _run(words, arguments)
+        with interrupts.graceful_shutdown():
+            return _run(args, arguments)
     except KeyboardInterrupt as interrupt:
         # A terminal's Ctrl-C ends Node too, and jsii's farewell to it fails.
         sys.unraisablehook = lambda _: None
@@ -36,45 +36,45 @@ def main(argv: Sequence[str] | None = None) -> int:
         return _fail(code, interrupts.MESSAGE, as_json=arguments.json)
 
 
-def _run(words: Sequence[str], arguments: argparse.Namespace) -> int:
+def _run(args: Sequence[str], arguments: argparse.Namespace) -> int:
     try:
         if sys.flags.optimize > 1:
             raise UserError(
                 "novacron: cannot run with python -OO, because the rule descriptions are docstrings"
             )
-        build_parser(words).parse_args(words, arguments)
+        build_parser(args).parse_args(args, arguments)
         return int(arguments.run(arguments))
     except UserError as error:
         return _fail(error.exit_code, str(error), as_json=arguments.json, details=error.to_json())
-    except streams.AnswerLostError as error:
-        streams.remark(f"novacron: {error}")
-        return exit_codes.ANSWER_LOST
+    except streams.OutputLostError as error:
+        streams.print_diagnostic(f"novacron: {error}")
+        return exit_codes.OUTPUT_LOST
     except BrokenPipeError:
         message = "novacron: a subprocess exited unexpectedly. Check whether this computer ran out of memory."
         return _fail(exit_codes.MISSING_TOOL, message, as_json=arguments.json)
     except OSError as error:
-        where = f"{error.filename}: " if error.filename else ""
-        message = f"novacron: {where}{error.strerror or error}. Fix this and run the command again."
+        prefix = f"{error.filename}: " if error.filename else ""
+        message = f"novacron: {prefix}{error.strerror or error}. Fix this and run the command again."
         return _fail(exit_codes.BAD_INPUT, message, as_json=arguments.json)
     except Exception as error:
-        streams.remark(traceback.format_exc())
+        streams.print_diagnostic(traceback.format_exc())
         message = f"novacron: internal error: {type(error).__name__}: {error}"
-        return _fail(exit_codes.FAULT, message, as_json=arguments.json)
+        return _fail(exit_codes.INTERNAL_ERROR, message, as_json=arguments.json)
 
 
 def _fail(code: int, message: str, *, as_json: bool, details: Mapping[str, Any] | None = None) -> int:
     """Say what went wrong where the caller looks for it: `message`, or `details` as JSON."""
     if not as_json:
-        streams.remark(message)
+        streams.print_diagnostic(message)
         return code
     try:
-        streams.answer(json.dumps(details or {"error": message}, indent=2))
-    except streams.AnswerLostError:
-        streams.remark(message)
+        streams.print_output(json.dumps(details or {"error": message}, indent=2))
+    except streams.OutputLostError:
+        streams.print_diagnostic(message)
     return code
 
 
-def build_parser(words: Sequence[str]) -> CommandParser:
+def build_parser(args: Sequence[str]) -> CommandParser:
     """Only the chosen command's module is imported: an unchanged synth takes less time than all of them."""
     parser = CommandParser(
         prog="novacron",
@@ -83,9 +83,9 @@ def build_parser(words: Sequence[str]) -> CommandParser:
         exit_codes=exit_codes.TABLE,
     )
     subparsers = parser.add_subparsers(dest="command", metavar="COMMAND", required=True)
-    chosen = next((word for word in words if not word.startswith("-")), None)
-    wanted = (chosen,) if chosen in COMMANDS else COMMANDS
-    for name in wanted:
+    selected = next((word for word in args if not word.startswith("-")), None)
+    names = (selected,) if selected in COMMANDS else COMMANDS
+    for name in names:
         command = importlib.import_module(f"charts_py.commands.{name.replace('-', '_')}")
         subparser = subparsers.add_parser(
             name,

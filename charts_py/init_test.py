@@ -17,13 +17,13 @@ def test_importing_the_package_and_its_settings_does_not_load_cdk8s() -> None:
     subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=True, timeout=60)
 
 
-def test_every_public_name_is_there() -> None:
+def test_every_public_name_can_be_imported() -> None:
     assert [getattr(charts_py, name).__name__ for name in charts_py.__all__ if name != "Manifest"] == [
         name for name in charts_py.__all__ if name != "Manifest"
     ]
 
 
-def test_types_names_and_homes_are_the_same_list() -> None:
+def test_type_checking_imports_lazy_imports_and_all_list_the_same_names() -> None:
     tree = ast.parse(Path(charts_py.__file__).read_text(encoding="utf-8"))
     typed = {
         alias.name: node.module
@@ -37,5 +37,5 @@ def test_types_names_and_homes_are_the_same_list() -> None:
     assert charts_py.__all__ == sorted(typed, key=list(charts_py._HOMES).index)
 
 
-def test_a_name_that_is_not_there_is_an_attribute_error() -> None:
+def test_unknown_name_raises_attribute_error() -> None:
     assert not hasattr(charts_py, "Nothing")

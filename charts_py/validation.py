@@ -10,7 +10,7 @@ from pathlib import Path
 from charts_py.charts._jsii import cdk8s
 from charts_py.charts.manifests import ManifestError, synthesize
 from charts_py.charts.region import RegionApp
-from charts_py.contract.external import External
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import SCHEMAS
@@ -61,28 +61,36 @@ def check(
     try:
         if isinstance(app, RegionApp):
             built = Builder(schemas).files(AppOutput(app, synthesize(app)))
-            findings = _unwaived(region_findings(app.region, built, schemas), app.region, root)
+            findings = _without_waived(region_findings(app.region, built, schemas), app.region, root)
         else:
             _, manifests = user_manifests(synthesize(app), [], kubernetes, schemas)
             name = app.node.path or "app"
             findings = schemas.run(name, kubernetes, manifests)
-            findings += registry.run(name, manifests, [_external(each) for each in existing])
-            findings = severity.graded(findings, Checks(), set(map(ObjectId.of, manifests)))
+            findings += registry.run(name, manifests, [_parse_external(each) for each in existing])
+            findings = severity.assign_severity(findings, Checks(), set(map(ObjectId.of, manifests)))
     except InvalidObjectError as error:
         raise ManifestError(str(error)) from error
     return sorted(finding for finding in findings if finding.severity != "ignore")
 
 
-def _external(text: str) -> External:
+def _parse_external(text: str) -> ExternalObject:
     identity = ObjectId.read(text)
     if identity is None:
         raise ValueError(f"invalid value {text!r} in existing: expected `Kind.group namespace/name`")
-    return External(**vars(identity), owner="the cluster", needed=False)
+    return ExternalObject(**vars(identity), owner="the cluster", needed=False)
 
 
-def _unwaived(findings: list[Finding], region: Region, root: str | os.PathLike[str] | None) -> list[Finding]:
+def _without_waived(
+    findings: list[Finding], region: Region, root: str | os.PathLike[str] | None
+) -> list[Finding]:
     environments = () if root is None else read_fleet(Path(root) / "fleet")
-    own = [waiver for each in environments if each.name == region.environment for waiver in each.waivers]
+    environment_waivers = [
+        waiver for each in environments if each.name == region.environment for waiver in each.waivers
+    ]
     today = datetime.datetime.now(tz=datetime.UTC).date()
     # A waiver that is unused here may be needed by another region, so findings about waivers are dropped.
-    return [each for each in waivers.apply(findings, own, today=today, cluster="") if each in findings]
+    return [
+        each
+        for each in waivers.apply(findings, environment_waivers, today=today, cluster="")
+        if each in findings
+    ]

@@ -8,19 +8,19 @@ from pathlib import Path
 import pytest
 import trustme
 
-HERE = "here.test.dwcp.novacron.io"
-THERE = "there.test.dwcp.novacron.io"
+LOCAL_NAME = "here.test.dwcp.novacron.io"
+REMOTE_NAME = "there.test.dwcp.novacron.io"
 
 
 @pytest.fixture(scope="session")
-def authority() -> trustme.CA:
+def ca() -> trustme.CA:
     """The authority that both agents trust."""
     return trustme.CA()
 
 
 @pytest.fixture
-def tls_folder(tmp_path: Path, authority: trustme.CA) -> Callable[[str], Path]:
+def tls_dir(tmp_path: Path, ca: trustme.CA) -> Callable[[str], Path]:
     """Writes the three files of an agent of a name, and gives their folder."""
-    from tests.fakes.transfer_agent import issue
+    from tests.fakes.transfer_agent import write_certificate
 
-    return lambda name: issue(authority, tmp_path / name, name)
+    return lambda name: write_certificate(ca, tmp_path / name, name)

@@ -15,18 +15,18 @@ from charts_py.contract.version import VERSION
 from charts_py.tree.atomic_write import replace_file
 from images import architecture, archive, bill_of_materials, debian_mirror
 from images.architecture import ARCHITECTURES
-from images.build import LISTS, ROLES, STATE, Build, image_name, last_commit
+from images.build import PACKAGE_LISTS_DIR, ROLES, STATE_DIR, ImageBuilder, image_name, last_commit
 from images.debian_mirror import Mirror
 
-RELEASE_WORDS: Final = "release.txt"
+RELEASE_ARGUMENTS_FILE: Final = "release.txt"
 """Arguments of `novacron release`, one a line, for xargs."""
 
 _EXIT_CODES: Final = (ExitCode(0, "done"), BAD_INPUT, MISSING_TOOL, ExitCode(130, "interrupted by Ctrl-C"))
 
 
-def main(words: Sequence[str] | None = None) -> int:
+def main(argv: Sequence[str] | None = None) -> int:
     try:
-        options = _parser().parse_args(words)
+        options = _build_parser().parse_args(argv)
         options.run(options)
     except UserError as error:
         print(f"images: {error}", file=sys.stderr)
@@ -37,8 +37,8 @@ def main(words: Sequence[str] | None = None) -> int:
     return 0
 
 
-def _parser() -> CommandParser:
-    own = architecture.own()
+def _build_parser() -> CommandParser:
+    native = architecture.native()
     parser = CommandParser(
         prog="python -m images",
         description="Build NovaCron's four container images without a container engine.",
@@ -50,7 +50,7 @@ def _parser() -> CommandParser:
     build.add_argument(
         "--arch",
         choices=tuple(ARCHITECTURES),
-        default=own.name if own else "amd64",
+        default=native.name if native else "amd64",
         help="target CPU architecture (default: this computer's architecture)",
     )
     build.add_argument(
@@ -59,7 +59,11 @@ def _parser() -> CommandParser:
         help="use the newest Debian packages, for when mirrors no longer have the locked versions",
     )
     build.add_argument(
-        "--into", type=Path, default=STATE, metavar="DIR", help="output directory (default: .novacron/images)"
+        "--into",
+        type=Path,
+        default=STATE_DIR,
+        metavar="DIR",
+        help="output directory (default: .novacron/images)",
     )
     build.set_defaults(run=_build)
     lock = commands.add_parser("lock", help="update the lists of locked Debian packages")
@@ -86,22 +90,22 @@ def _parser() -> CommandParser:
 
 
 def _build(options: argparse.Namespace) -> None:
-    build = Build(
+    build = ImageBuilder(
         architecture=ARCHITECTURES[options.arch],
         commit=last_commit(),
         sources=options.sources,
         newest=options.newest,
         state=options.into,
-        say=_say,
+        log=_log,
     )
     digests = {}
     for built in build.images():
         digests[built.role.image] = built.image.digest
-        bill = bill_of_materials.render(built.bill)
-        replace_file(options.into / f"{built.role.image}.spdx.json", bill.encode())
+        sbom = bill_of_materials.render(built.sbom)
+        replace_file(options.into / f"{built.role.image}.spdx.json", sbom.encode())
         packed = archive.pack(built.image, built.name)
         _write_image(options.into, built.role.image, packed, built.image.digest)
-    _write_words(options.into, digests)
+    _write_release_arguments(options.into, digests)
 
 
 def _join(options: argparse.Namespace) -> None:
@@ -109,37 +113,41 @@ def _join(options: argparse.Namespace) -> None:
     for role in ROLES:
         try:
             archives = [
-                (folder.as_posix(), (folder / f"{role.image}.tar").read_bytes()) for folder in options.folders
+                (directory.as_posix(), (directory / f"{role.image}.tar").read_bytes())
+                for directory in options.folders
             ]
         except OSError as error:
             raise UserError(
                 f"{error.filename}: {error.strerror}; pass output directories of `build`"
             ) from error
-        packed, digests[role.image] = archive.joined(archives, image_name(role, VERSION))
-        _write_image(STATE, role.image, packed, digests[role.image])
-    _write_words(STATE, digests)
+        packed, digests[role.image] = archive.join_architectures(archives, image_name(role, VERSION))
+        _write_image(STATE_DIR, role.image, packed, digests[role.image])
+    _write_release_arguments(STATE_DIR, digests)
 
 
-def _write_image(folder: Path, image: str, packed: bytes, digest: str) -> None:
-    file = folder / f"{image}.tar"
+def _write_image(directory: Path, image: str, packed: bytes, digest: str) -> None:
+    file = directory / f"{image}.tar"
     replace_file(file, packed)
     print(f"{file}  {len(packed) / 1e6:.1f} MB  {digest}", flush=True)
 
 
-def _write_words(folder: Path, digests: Mapping[str, str]) -> None:
-    words = [VERSION, *(f"--digest={image}={digest}" for image, digest in digests.items())]
-    replace_file(folder / RELEASE_WORDS, "".join(f"{word}\n" for word in words).encode())
+def _write_release_arguments(directory: Path, digests: Mapping[str, str]) -> None:
+    arguments = [VERSION, *(f"--digest={image}={digest}" for image, digest in digests.items())]
+    replace_file(directory / RELEASE_ARGUMENTS_FILE, "".join(f"{word}\n" for word in arguments).encode())
 
 
 def _lock(options: argparse.Namespace) -> None:
-    for each in ARCHITECTURES.values():
-        _say(f"Debian packages for {each.name}")
-        folder = STATE / "debian" / each.name
-        mirror = Mirror(folder=folder, architecture=each, sources=options.sources, say=_say)
-        replace_file(LISTS / f"{each.name}.txt", debian_mirror.render(mirror.newest(), each.name).encode())
+    for target in ARCHITECTURES.values():
+        _log(f"Debian packages for {target.name}")
+        directory = STATE_DIR / "debian" / target.name
+        mirror = Mirror(directory=directory, architecture=target, sources=options.sources, log=_log)
+        replace_file(
+            PACKAGE_LISTS_DIR / f"{target.name}.txt",
+            debian_mirror.render(mirror.newest(), target.name).encode(),
+        )
 
 
-def _say(line: str) -> None:
+def _log(line: str) -> None:
     print(f"images: {line}", file=sys.stderr, flush=True)
 
 

@@ -20,11 +20,11 @@ class Architecture:
     """The program in the image that starts all others."""
 
     @property
-    def libraries(self) -> str:
+    def library_dir(self) -> str:
         return f"usr/lib/{self.machine}-linux-gnu"
 
     @property
-    def wheels(self) -> str:
+    def wheel_platform(self) -> str:
         """The platform whose wheels run on the images' C library."""
         return f"{self.machine}-manylinux_2_40"
 
@@ -38,6 +38,6 @@ ARCHITECTURES: Final = {
 }
 
 
-def own() -> Architecture | None:
+def native() -> Architecture | None:
     """That of this machine; None for one that no image is built for."""
     return next((each for each in ARCHITECTURES.values() if each.machine == platform.machine()), None)

@@ -16,14 +16,14 @@ from typing import Any, Final
 from charts_py.contract.program.user_error import UserError
 from images.file_tree import Layer, digest
 
-MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
-INDEX: Final = "application/vnd.oci.image.index.v1+json"
-CONFIG: Final = "application/vnd.oci.image.config.v1+json"
-LAYER: Final = "application/vnd.oci.image.layer.v1.tar+zstd"
+MANIFEST_MEDIA_TYPE: Final = "application/vnd.oci.image.manifest.v1+json"
+INDEX_MEDIA_TYPE: Final = "application/vnd.oci.image.index.v1+json"
+CONFIG_MEDIA_TYPE: Final = "application/vnd.oci.image.config.v1+json"
+LAYER_MEDIA_TYPE: Final = "application/vnd.oci.image.layer.v1.tar+zstd"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings:
+class ImageConfig:
     architecture: str
     created: str
     """As `2026-12-21T02:30:00Z`."""
@@ -47,7 +47,7 @@ class Image:
         return digest(self.manifest)
 
 
-def image(settings: Settings, layers: Iterable[Layer]) -> Image:
+def assemble(settings: ImageConfig, layers: Iterable[Layer]) -> Image:
     """Put layers together, the lowest first."""
     stacked = tuple(layers)
     config = to_json(
@@ -61,17 +61,17 @@ def image(settings: Settings, layers: Iterable[Layer]) -> Image:
                 "WorkingDir": "/",
             },
             "created": settings.created,
-            "history": [{"created": settings.created, "created_by": layer.note} for layer in stacked],
+            "history": [{"created": settings.created, "created_by": layer.description} for layer in stacked],
             "os": "linux",
-            "rootfs": {"diff_ids": [layer.content for layer in stacked], "type": "layers"},
+            "rootfs": {"diff_ids": [layer.diff_id for layer in stacked], "type": "layers"},
         }
     )
     manifest = to_json(
         {
             "annotations": dict(settings.labels),
-            "config": described(config, CONFIG),
-            "layers": [described(layer.compressed, LAYER) for layer in stacked],
-            "mediaType": MANIFEST,
+            "config": descriptor(config, CONFIG_MEDIA_TYPE),
+            "layers": [descriptor(layer.compressed, LAYER_MEDIA_TYPE) for layer in stacked],
+            "mediaType": MANIFEST_MEDIA_TYPE,
             "schemaVersion": 2,
         }
     )
@@ -84,18 +84,21 @@ def image(settings: Settings, layers: Iterable[Layer]) -> Image:
     )
 
 
-def pack(whole: Image, name: str) -> bytes:
+def pack(image: Image, name: str) -> bytes:
     docker = {
-        "Config": _path(whole.config),
-        "Layers": [_path(layer) for layer in whole.layers],
+        "Config": _blob_path(image.config),
+        "Layers": [_blob_path(layer) for layer in image.layers],
         "RepoTags": [name],
     }
-    return _packed(
-        described(whole.manifest, MANIFEST), name, whole.blobs, {"manifest.json": to_json([docker])}
+    return _pack_layout(
+        descriptor(image.manifest, MANIFEST_MEDIA_TYPE),
+        name,
+        image.blobs,
+        {"manifest.json": to_json([docker])},
     )
 
 
-def joined(archives: Iterable[tuple[str, bytes]], name: str) -> tuple[bytes, str]:
+def join_architectures(archives: Iterable[tuple[str, bytes]], name: str) -> tuple[bytes, str]:
     """One archive of the same image for several architectures, and the digest that stands for all of them.
 
     Each archive comes with the place that people know it by. UserError for two of one architecture: nodes
@@ -103,34 +106,34 @@ def joined(archives: Iterable[tuple[str, bytes]], name: str) -> tuple[bytes, str
     """
     blobs: dict[str, bytes] = {}
     manifests = []
-    places: dict[str, str] = {}
-    for place, each in archives:
-        found = unpacked(each)
+    path_by_architecture: dict[str, str] = {}
+    for archive_path, content in archives:
+        files = unpack(content)
         blobs |= {
-            path.removeprefix("blobs/").replace("/", ":"): found[path] for path in found if "blobs/" in path
+            path.removeprefix("blobs/").replace("/", ":"): files[path] for path in files if "blobs/" in path
         }
-        (manifest,) = json.loads(found["index.json"])["manifests"]
+        (manifest,) = json.loads(files["index.json"])["manifests"]
         config = json.loads(blobs[json.loads(blobs[manifest["digest"]])["config"]["digest"]])
         platform = {key: config[key] for key in ("architecture", "os")}
         architecture = config["architecture"]
-        if architecture in places:
+        if architecture in path_by_architecture:
             raise UserError(
-                f"{place} and {places[architecture]} are both built for {architecture}; pass one directory "
+                f"{archive_path} and {path_by_architecture[architecture]} are both built for {architecture}; pass one directory "
                 "per architecture"
             )
-        places[architecture] = place
-        manifests.append({**described(blobs[manifest["digest"]], MANIFEST), "platform": platform})
-    index = to_json({"manifests": manifests, "mediaType": INDEX, "schemaVersion": 2})
+        path_by_architecture[architecture] = archive_path
+        manifests.append({**descriptor(blobs[manifest["digest"]], MANIFEST_MEDIA_TYPE), "platform": platform})
+    index = to_json({"manifests": manifests, "mediaType": INDEX_MEDIA_TYPE, "schemaVersion": 2})
     blobs[digest(index)] = index
-    return _packed(described(index, INDEX), name, blobs, {}), digest(index)
+    return _pack_layout(descriptor(index, INDEX_MEDIA_TYPE), name, blobs, {}), digest(index)
 
 
-def unpacked(data: bytes) -> dict[str, bytes]:
-    with tarfile.open(fileobj=io.BytesIO(data)) as whole:
-        return {member.name: stream.read() for member in whole if (stream := whole.extractfile(member))}
+def unpack(data: bytes) -> dict[str, bytes]:
+    with tarfile.open(fileobj=io.BytesIO(data)) as tar:
+        return {member.name: stream.read() for member in tar if (stream := tar.extractfile(member))}
 
 
-def described(data: bytes, media_type: str) -> dict[str, Any]:
+def descriptor(data: bytes, media_type: str) -> dict[str, Any]:
     return {"digest": digest(data), "mediaType": media_type, "size": len(data)}
 
 
@@ -139,25 +142,27 @@ def to_json(value: object) -> bytes:
     return json.dumps(value, sort_keys=True, separators=(",", ":")).encode()
 
 
-def _packed(top: dict[str, Any], name: str, blobs: Mapping[str, bytes], more: Mapping[str, bytes]) -> bytes:
+def _pack_layout(
+    top: dict[str, Any], name: str, blobs: Mapping[str, bytes], extra_files: Mapping[str, bytes]
+) -> bytes:
     # containerd and Podman look for the one, others for the other.
     names = {"io.containerd.image.name": name, "org.opencontainers.image.ref.name": name}
     files = {
         "oci-layout": to_json({"imageLayoutVersion": "1.0.0"}),
         "index.json": to_json(
-            {"manifests": [{**top, "annotations": names}], "mediaType": INDEX, "schemaVersion": 2}
+            {"manifests": [{**top, "annotations": names}], "mediaType": INDEX_MEDIA_TYPE, "schemaVersion": 2}
         ),
-        **more,
-        **{_path(name): data for name, data in sorted(blobs.items())},
+        **extra_files,
+        **{_blob_path(name): data for name, data in sorted(blobs.items())},
     }
     stream = io.BytesIO()
-    with tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as whole:
+    with tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for path, data in files.items():
             header = tarfile.TarInfo(path)
             header.size = len(data)
-            whole.addfile(header, io.BytesIO(data))
+            tar.addfile(header, io.BytesIO(data))
     return stream.getvalue()
 
 
-def _path(name: str) -> str:
+def _blob_path(name: str) -> str:
     return f"blobs/{name.replace(':', '/')}"

@@ -11,13 +11,13 @@ from typing import Any
 from urllib.parse import quote
 
 from charts_py.contract import names
-from images.debian_archive import PACKAGE_NOTES, fields
+from images.debian_archive import DPKG_STATUS_DIR, parse_fields
 from images.debian_mirror import RELEASE
 from images.file_tree import Tree
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
-class Part:
+class Component:
     """One package, in the words of its own ecosystem."""
 
     name: str
@@ -28,37 +28,37 @@ class Part:
     """As SPDX writes it. NOASSERTION: it is in the package's files, in words."""
 
 
-def parts(tree: Tree) -> Iterator[Part]:
+def components(tree: Tree) -> Iterator[Component]:
     """The Debian packages and Python distributions whose notes are in `tree`."""
     for path, entry in tree.items():
-        if path.startswith(f"{PACKAGE_NOTES}/") and entry.kind == "file":
-            yield _debian(fields(entry.data.decode()))
+        if path.startswith(f"{DPKG_STATUS_DIR}/") and entry.kind == "file":
+            yield _debian_component(parse_fields(entry.data.decode()))
         elif path.endswith(".dist-info/METADATA"):
-            yield _python(entry.data.decode())
+            yield _python_component(entry.data.decode())
 
 
-def go_parts(build_information: str) -> Iterator[Part]:
+def go_components(build_information: str) -> Iterator[Component]:
     """The modules that `go version -m` lists: Go's own library and each dependency as it was replaced."""
     modules: list[tuple[str, str]] = []
     for line in build_information.splitlines():
-        if found := re.search(r": go(\S+)$", line):
-            modules.append(("stdlib", f"v{found[1]}"))
-        words = line.split("\t")
-        if len(words) > 3 and words[1] == "dep":
-            modules.append((words[2], words[3]))
-        elif len(words) > 3 and words[1] == "=>":
-            modules[-1] = (words[2], words[3])
+        if match := re.search(r": go(\S+)$", line):
+            modules.append(("stdlib", f"v{match[1]}"))
+        columns = line.split("\t")
+        if len(columns) > 3 and columns[1] == "dep":
+            modules.append((columns[2], columns[3]))
+        elif len(columns) > 3 and columns[1] == "=>":
+            modules[-1] = (columns[2], columns[3])
     for name, version in modules:
-        yield Part(name=name, version=version, url=f"pkg:golang/{name}@{quote(version)}")
+        yield Component(name=name, version=version, url=f"pkg:golang/{name}@{quote(version)}")
 
 
-def document(image: str, digest: str, created: str, found: Iterable[Part]) -> dict[str, Any]:
+def document(image: str, digest: str, created: str, contents: Iterable[Component]) -> dict[str, Any]:
     """The document of one image.
 
     image: its full name; digest: that of its manifest; created: when, as `2026-12-21T02:30:00Z`.
     """
-    listed = sorted(set(found))
-    whole = {
+    unique = sorted(set(contents))
+    image_package = {
         "SPDXID": "SPDXRef-image",
         "downloadLocation": "NOASSERTION",
         "filesAnalyzed": False,
@@ -72,10 +72,16 @@ def document(image: str, digest: str, created: str, found: Iterable[Part]) -> di
         "dataLicense": "CC0-1.0",
         "documentNamespace": f"https://{names.API_GROUP}/spdx/{quote(image, safe='/')}/{digest}",
         "name": image,
-        "packages": [whole, *(_package(number, part) for number, part in enumerate(listed))],
+        "packages": [
+            image_package,
+            *(_spdx_package(number, component) for number, component in enumerate(unique)),
+        ],
         "relationships": [
-            _relation("SPDXRef-DOCUMENT", "DESCRIBES", "SPDXRef-image"),
-            *(_relation("SPDXRef-image", "CONTAINS", f"SPDXRef-{number}") for number in range(len(listed))),
+            _spdx_relationship("SPDXRef-DOCUMENT", "DESCRIBES", "SPDXRef-image"),
+            *(
+                _spdx_relationship("SPDXRef-image", "CONTAINS", f"SPDXRef-{number}")
+                for number in range(len(unique))
+            ),
         ],
         "spdxVersion": "SPDX-2.3",
     }
@@ -85,32 +91,38 @@ def render(content: dict[str, Any]) -> str:
     return json.dumps(content, indent=1, sort_keys=True) + "\n"
 
 
-def _debian(control: dict[str, str]) -> Part:
+def _debian_component(control: dict[str, str]) -> Component:
     name, version = control["Package"], control["Version"]
     url = f"pkg:deb/debian/{quote(name)}@{quote(version)}?arch={control['Architecture']}&distro={RELEASE}"
-    return Part(name=name, version=version, url=url)
+    return Component(name=name, version=version, url=url)
 
 
-def _python(metadata: str) -> Part:
+def _python_component(metadata: str) -> Component:
     headers = HeaderParser().parsestr(metadata)
     name, version = headers["Name"], headers["Version"]
     url = f"pkg:pypi/{re.sub(r'[-_.]+', '-', name).lower()}@{quote(version)}"
-    return Part(name=name, version=version, url=url, license=headers.get("License-Expression", "NOASSERTION"))
+    return Component(
+        name=name, version=version, url=url, license=headers.get("License-Expression", "NOASSERTION")
+    )
 
 
-def _package(number: int, part: Part) -> dict[str, Any]:
+def _spdx_package(number: int, component: Component) -> dict[str, Any]:
     return {
         "SPDXID": f"SPDXRef-{number}",
         "downloadLocation": "NOASSERTION",
         "externalRefs": [
-            {"referenceCategory": "PACKAGE-MANAGER", "referenceLocator": part.url, "referenceType": "purl"}
+            {
+                "referenceCategory": "PACKAGE-MANAGER",
+                "referenceLocator": component.url,
+                "referenceType": "purl",
+            }
         ],
         "filesAnalyzed": False,
-        "licenseDeclared": part.license,
-        "name": part.name,
-        "versionInfo": part.version,
+        "licenseDeclared": component.license,
+        "name": component.name,
+        "versionInfo": component.version,
     }
 
 
-def _relation(one: str, kind: str, other: str) -> dict[str, str]:
-    return {"relatedSpdxElement": other, "relationshipType": kind, "spdxElementId": one}
+def _spdx_relationship(element: str, kind: str, related: str) -> dict[str, str]:
+    return {"relatedSpdxElement": related, "relationshipType": kind, "spdxElementId": element}

@@ -27,10 +27,10 @@ from images import (
     python_files,
 )
 from images.architecture import Architecture
-from images.bill_of_materials import Part
-from images.command import output
+from images.bill_of_materials import Component
+from images.command import check_output
 from images.debian_mirror import Mirror
-from images.exclusions import trimmed
+from images.exclusions import trim
 from images.file_tree import Entry, Layer, Tree
 
 
@@ -45,7 +45,7 @@ class Role:
     """Whether it has etcd and etcdutl."""
 
     @property
-    def health(self) -> str:
+    def health_url(self) -> str:
         port, _, ready = HEALTH_PATHS[self.app]
         return f"http://localhost:{port.number}{ready}"
 
@@ -66,14 +66,14 @@ ROLES: Final = (
 
 
 CHECKOUT: Final = Path(__file__).resolve().parents[1]
-STATE: Final = CHECKOUT / ".novacron" / "images"
+STATE_DIR: Final = CHECKOUT / ".novacron" / "images"
 TOOLS: Final = CHECKOUT / repository.TOOLS
-LISTS: Final = Path(__file__).with_name("packages")
+PACKAGE_LISTS_DIR: Final = Path(__file__).with_name("packages")
 
 _UNKNOWN_COMMIT: Final = f"v{VERSION} 1580601600"
 """For sources without Git history. The time is the fixed one that hatchling gives the files of a wheel."""
 
-ETCD: Final = ("etcd", "etcdutl")
+ETCD_PROGRAMS: Final = ("etcd", "etcdutl")
 _ENVIRONMENT: Final = {
     "LANG": "C.UTF-8",
     "PATH": "/usr/local/bin:/usr/bin",
@@ -91,103 +91,113 @@ class Commit:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Built:
+class BuiltImage:
     role: Role
     name: str
     """As container engines call it."""
     image: archive.Image
-    bill: dict[str, Any]
+    sbom: dict[str, Any]
     """What it is made of, as SPDX."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Build:
+class ImageBuilder:
     architecture: Architecture
     commit: Commit
     sources: Path | None
     """An apt sources file to use in place of this machine's."""
     newest: bool = False
     """Whether the newest Debian packages are taken in place of the listed ones."""
-    state: Path = STATE
+    state: Path = STATE_DIR
     """Where packages and finished layers are kept for the next run."""
-    say: Callable[[str], None]
+    log: Callable[[str], None]
 
-    def images(self) -> Iterator[Built]:
-        own = architecture.own()
-        if own is None:
+    def images(self) -> Iterator[BuiltImage]:
+        native = architecture.native()
+        if native is None:
             raise MissingToolError("images can only be built on Linux, on amd64 or arm64")
-        debian = self._debian(self.architecture)
-        interpreter = debian if own is self.architecture else self._debian(own)
-        self.say("Python packages")
-        packages = trimmed(python_files.dependencies(CHECKOUT, self.architecture))
-        lowest = {**debian, **packages}
-        lowest |= python_files.compiled(lowest, interpreter, own)
+        debian = self._debian_files(self.architecture)
+        interpreter = debian if native is self.architecture else self._debian_files(native)
+        self.log("Python packages")
+        packages = trim(python_files.dependencies(CHECKOUT, self.architecture))
+        base = {**debian, **packages}
+        base |= python_files.compile_bytecode(base, interpreter, native)
         runtime = python_files.runtime(CHECKOUT)
-        runtime |= {**python_files.compiled(runtime, interpreter, own), **_health_check()}
-        etcd = self._etcd()
-        _check_libraries({**lowest, **runtime, **etcd})
-        if own is self.architecture:
-            python_files.check_imports({**lowest, **runtime}, own)
+        runtime |= {**python_files.compile_bytecode(runtime, interpreter, native), **_health_check_files()}
+        etcd = self._etcd_files()
+        _check_libraries({**base, **runtime, **etcd})
+        if native is self.architecture:
+            python_files.check_imports({**base, **runtime}, native)
         else:
-            self.say(f"skipping the import test: this computer cannot run {self.architecture.name} programs")
+            self.log(f"skipping the import test: this computer cannot run {self.architecture.name} programs")
         shared = (
-            self._layer("Debian packages, Python and the packages that the runtime imports", lowest),
+            self._layer("Debian packages, Python and the packages that the runtime imports", base),
             self._layer("the runtime", runtime),
         )
-        parts = [*bill_of_materials.parts({**lowest, **runtime})]
-        etcd_layer, etcd_parts = self._layer("etcd", etcd), self._go_parts()
+        components = [*bill_of_materials.components({**base, **runtime})]
+        etcd_layer, etcd_components = self._layer("etcd", etcd), self._go_components()
         for role in ROLES:
-            image = archive.image(
-                settings(role, self.architecture, VERSION, self.commit),
+            image = archive.assemble(
+                image_config(role, self.architecture, VERSION, self.commit),
                 (*shared, etcd_layer) if role.etcd else shared,
             )
             name = image_name(role, VERSION)
-            found = [*parts, *etcd_parts] if role.etcd else parts
-            bill = bill_of_materials.document(name, image.digest, self.commit.created, found)
-            yield Built(role=role, name=name, image=image, bill=bill)
+            contents = [*components, *etcd_components] if role.etcd else components
+            sbom = bill_of_materials.document(name, image.digest, self.commit.created, contents)
+            yield BuiltImage(role=role, name=name, image=image, sbom=sbom)
 
-    def _debian(self, of: Architecture) -> dict[str, Entry]:
-        self.say(f"Debian packages for {of.name}")
-        folder = self.state / "debian" / of.name
-        mirror = Mirror(folder=folder, architecture=of, sources=self.sources, say=self.say)
-        file = LISTS / f"{of.name}.txt"
+    def _debian_files(self, target: Architecture) -> dict[str, Entry]:
+        self.log(f"Debian packages for {target.name}")
+        directory = self.state / "debian" / target.name
+        mirror = Mirror(directory=directory, architecture=target, sources=self.sources, log=self.log)
+        file = PACKAGE_LISTS_DIR / f"{target.name}.txt"
         packages = mirror.newest() if self.newest else debian_mirror.parse(file.read_text(), file.name)
-        return debian_archive.debian(
+        return debian_archive.root_file_system(
             debian_archive.read(data, pin.name) for pin, data in mirror.packages(packages)
         )
 
-    def _etcd(self) -> dict[str, Entry]:
-        self.say("etcd")
-        folder = self._etcd_folder()
+    def _etcd_files(self) -> dict[str, Entry]:
+        self.log("etcd")
+        directory = self._etcd_dir()
         build = CHECKOUT / "tools" / "build.py"
-        output(sys.executable, build, "--into", folder, *ETCD, cwd=CHECKOUT, **_go(self.architecture))
+        check_output(
+            sys.executable,
+            build,
+            "--into",
+            directory,
+            *ETCD_PROGRAMS,
+            cwd=CHECKOUT,
+            **_go_environment(self.architecture),
+        )
         return {
-            f"{python_files.PROGRAMS}/{name}": file_tree.file((folder / name).read_bytes(), mode=0o755)
-            for name in ETCD
+            f"{python_files.PROGRAMS_DIR}/{name}": file_tree.file((directory / name).read_bytes(), mode=0o755)
+            for name in ETCD_PROGRAMS
         }
 
-    def _go_parts(self) -> list[Part]:
-        programs = (self._etcd_folder() / name for name in ETCD)
-        built_of = output("go", "version", "-m", *programs, cwd=CHECKOUT, **_go(self.architecture))
-        return [*bill_of_materials.go_parts(built_of)]
+    def _go_components(self) -> list[Component]:
+        programs = (self._etcd_dir() / name for name in ETCD_PROGRAMS)
+        build_information = check_output(
+            "go", "version", "-m", *programs, cwd=CHECKOUT, **_go_environment(self.architecture)
+        )
+        return [*bill_of_materials.go_components(build_information)]
 
-    def _etcd_folder(self) -> Path:
+    def _etcd_dir(self) -> Path:
         """Where tests have them, too, if they do: a build takes minutes."""
-        shared = self.architecture is architecture.own() and TOOLS.is_dir()
+        shared = self.architecture is architecture.native() and TOOLS.is_dir()
         return TOOLS if shared else self.state / "etcd" / self.architecture.name
 
-    def _layer(self, note: str, tree: Tree) -> Layer:
+    def _layer(self, description: str, tree: Tree) -> Layer:
         """Pack a layer, or take it as an earlier build has compressed it: that takes most of the time."""
         packed = file_tree.pack(tree)
         content = file_tree.digest(packed)
-        kept = self.state / "layers" / f"{content.removeprefix('sha256:')}.tar.zst"
-        if not kept.is_file():
-            self.say(f"packing {len(packed) / 1e6:.0f} MB: {note}")
-            replace_file(kept, file_tree.compress(packed))
-        return Layer(content=content, compressed=kept.read_bytes(), note=note)
+        cache_file = self.state / "layers" / f"{content.removeprefix('sha256:')}.tar.zst"
+        if not cache_file.is_file():
+            self.log(f"packing {len(packed) / 1e6:.0f} MB: {description}")
+            replace_file(cache_file, file_tree.compress(packed))
+        return Layer(diff_id=content, compressed=cache_file.read_bytes(), description=description)
 
 
-def settings(role: Role, of: Architecture, version: str, commit: Commit) -> archive.Settings:
+def image_config(role: Role, target: Architecture, version: str, commit: Commit) -> archive.ImageConfig:
     labels = {
         "created": commit.created,
         "description": role.title,
@@ -196,11 +206,11 @@ def settings(role: Role, of: Architecture, version: str, commit: Commit) -> arch
         "title": f"{names.PRODUCT}/{role.image}",
         "version": version,
     }
-    return archive.Settings(
-        architecture=of.name,
+    return archive.ImageConfig(
+        architecture=target.name,
         created=commit.created,
-        entrypoint=(f"/{python_files.PROGRAMS}/{commands.RUNTIME}",),
-        environment={**_ENVIRONMENT, commands.HEALTH_VARIABLE: role.health},
+        entrypoint=(f"/{python_files.PROGRAMS_DIR}/{commands.RUNTIME}",),
+        environment={**_ENVIRONMENT, commands.HEALTH_VARIABLE: role.health_url},
         labels={f"org.opencontainers.image.{name}": value for name, value in labels.items()},
         user=commands.USER_ID,
     )
@@ -215,21 +225,23 @@ def last_commit() -> Commit:
     """The checkout's last commit; its time is SOURCE_DATE_EPOCH where that is set."""
     record = commit_record()
     if record is None and (CHECKOUT / ".git").exists():
-        record = output("git", "log", "-1", "--format=%H %ct", cwd=CHECKOUT)  # Raises with Git's reason.
+        record = check_output(
+            "git", "log", "-1", "--format=%H %ct", cwd=CHECKOUT
+        )  # Raises with Git's reason.
     revision, seconds = (record or _UNKNOWN_COMMIT).split()
-    moment = datetime.datetime.fromtimestamp(
+    created = datetime.datetime.fromtimestamp(
         int(os.environ.get("SOURCE_DATE_EPOCH", seconds)), tz=datetime.UTC
     )
-    return Commit(revision=revision, created=moment.strftime("%Y-%m-%dT%H:%M:%SZ"))
+    return Commit(revision=revision, created=created.strftime("%Y-%m-%dT%H:%M:%SZ"))
 
 
-def _health_check() -> dict[str, Entry]:
+def _health_check_files() -> dict[str, Entry]:
     script = Path(__file__).with_name("health-check.sh").read_bytes()
     return {commands.HEALTH_SCRIPT.lstrip("/"): file_tree.file(script, mode=0o755)}
 
 
 def _check_libraries(tree: Tree) -> None:
-    if missing := [f"{path} needs {library}" for path, library in exclusions.missing(tree)]:
+    if missing := [f"{path} needs {library}" for path, library in exclusions.missing_libraries(tree)]:
         raise UserError(
             (
                 "some programs in the image are missing libraries. Add the packages in "
@@ -239,7 +251,7 @@ def _check_libraries(tree: Tree) -> None:
         )
 
 
-def _go(of: Architecture) -> dict[str, str]:
+def _go_environment(target: Architecture) -> dict[str, str]:
     """For programs that run Go, which builds for `of`. The environment has one for machines without."""
     path = f"{os.environ.get('PATH', '')}{os.pathsep}{Path(sys.executable).parent}"
-    return {"GOOS": "linux", "GOARCH": of.name, "PATH": path}
+    return {"GOOS": "linux", "GOARCH": target.name, "PATH": path}

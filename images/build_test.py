@@ -12,33 +12,35 @@ import zstandard
 from charts_py.contract.processes.commands import HEALTH_SCRIPT, USER_ID
 from charts_py.contract.version import VERSION
 from images import architecture, archive
-from images.build import STATE, Build, last_commit
-from images.python_files import IMPORT_ALL
+from images.build import STATE_DIR, ImageBuilder, last_commit
+from images.python_files import IMPORT_ALL_SCRIPT
 from tests.worker import port
 
 pytestmark = pytest.mark.long(seconds=60)
 
-MOST_MEGABYTES = {"api": 60, "consensus": 90, "dwcp-network": 60, "operator": 60}
+MAX_MEGABYTES = {"api": 60, "consensus": 90, "dwcp-network": 60, "operator": 60}
 
 COMMIT = last_commit()
 
 
-def built(state):
-    build = Build(architecture=architecture.own(), commit=COMMIT, sources=None, state=state, say=print)
+def build_images(state):
+    build = ImageBuilder(
+        architecture=architecture.native(), commit=COMMIT, sources=None, state=state, log=print
+    )
     return {each.role.image: each for each in build.images()}
 
 
 @pytest.fixture(scope="module")
 def images():
-    return built(STATE)
+    return build_images(STATE_DIR)
 
 
 @pytest.fixture(scope="module")
-def consensus(images, tmp_path_factory):
+def consensus_root(images, tmp_path_factory):
     """The files of the consensus members' image, which has all that the others have."""
     root = tmp_path_factory.mktemp("image")
     root.chmod(0o755)
-    files = archive.unpacked(archive.pack(images["consensus"].image, "x"))
+    files = archive.unpack(archive.pack(images["consensus"].image, "x"))
     for name in json.loads(files["manifest.json"])[0]["Layers"]:
         packed = zstandard.ZstdDecompressor().stream_reader(io.BytesIO(files[name]))
         with tarfile.open(fileobj=packed, mode="r|") as layer:
@@ -47,7 +49,7 @@ def consensus(images, tmp_path_factory):
     return root
 
 
-def run(root, *command, **environment):
+def run_in_image(root, *command, **environment):
     """Run a command as a pod does: as nobody in particular, with nothing but the image."""
     user = f"--userspec={USER_ID}:{USER_ID}"
     return subprocess.run(
@@ -59,20 +61,20 @@ def run(root, *command, **environment):
     )
 
 
-def test_an_image_is_small_enough_to_start_soon(images):
-    for name, each in images.items():
-        assert len(archive.pack(each.image, each.name)) <= MOST_MEGABYTES[name] * 1e6, name
+def test_image_size_is_within_its_limit(images):
+    for name, built in images.items():
+        assert len(archive.pack(built.image, built.name)) <= MAX_MEGABYTES[name] * 1e6, name
 
 
-def test_a_second_build_makes_the_same_images(images, tmp_path):
-    (tmp_path / "debian").symlink_to(STATE / "debian")
-    again = built(tmp_path)
-    assert {name: each.image.digest for name, each in again.items()} == {
+def test_rebuild_produces_the_same_digests(images, tmp_path):
+    (tmp_path / "debian").symlink_to(STATE_DIR / "debian")
+    rebuilt = build_images(tmp_path)
+    assert {name: each.image.digest for name, each in rebuilt.items()} == {
         name: each.image.digest for name, each in images.items()
     }
 
 
-def test_the_roles_share_all_but_etcd(images):
+def test_images_share_all_layers_except_etcd(images):
     layers = {name: each.image.layers for name, each in images.items()}
     assert layers["api"] == layers["dwcp-network"] == layers["operator"] == layers["consensus"][:-1]
 
@@ -81,10 +83,10 @@ needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a 
 
 
 @needs_root
-def test_every_module_of_the_runtime_finds_what_it_imports(consensus):
-    done = run(consensus, "python3", "-W", "error", "-c", IMPORT_ALL)
-    assert done.returncode == 0, done.stderr
-    assert "dwcp_runtime.node_agent.agent" in done.stdout.split()
+def test_every_runtime_module_can_be_imported_in_the_image(consensus_root):
+    result = run_in_image(consensus_root, "python3", "-W", "error", "-c", IMPORT_ALL_SCRIPT)
+    assert result.returncode == 0, result.stderr
+    assert "dwcp_runtime.node_agent.agent" in result.stdout.split()
 
 
 @needs_root
@@ -92,29 +94,29 @@ def test_every_module_of_the_runtime_finds_what_it_imports(consensus):
     "command",
     ["etcd --version", "curl --version", "etcdutl version", "ls /"],
 )
-def test_the_programs_of_the_guide_and_of_the_tree_run(consensus, command):
-    done = run(consensus, *command.split())
-    assert (done.returncode, done.stderr) == (0, "")
+def test_programs_used_by_guides_and_manifests_run_in_the_image(consensus_root, command):
+    result = run_in_image(consensus_root, *command.split())
+    assert (result.returncode, result.stderr) == (0, "")
 
 
 @needs_root
 @pytest.mark.parametrize("program", ["dwcp", "dwcp-runtime"])
-def test_version_in_an_image_includes_the_commit(consensus, program):
-    done = run(consensus, program, "--version")
-    assert (done.stdout, done.stderr) == (f"{program} {VERSION}\n", f"commit {last_commit().revision}\n")
+def test_version_in_an_image_includes_the_commit(consensus_root, program):
+    result = run_in_image(consensus_root, program, "--version")
+    assert (result.stdout, result.stderr) == (f"{program} {VERSION}\n", f"commit {last_commit().revision}\n")
 
 
 @needs_root
-def test_a_pods_health_is_asked_inside_it(consensus):
+def test_health_check_in_the_image_fails_when_nothing_listens(consensus_root):
     url = f"http://127.0.0.1:{port()}/ready"
-    done = run(consensus, HEALTH_SCRIPT, NOVACRON_HEALTH_URL=url)
-    assert (done.returncode, done.stdout) == (1, "")
-    assert done.stderr.startswith(f"unhealthy: nothing listens at {url}")
+    result = run_in_image(consensus_root, HEALTH_SCRIPT, NOVACRON_HEALTH_URL=url)
+    assert (result.returncode, result.stdout) == (1, "")
+    assert result.stderr.startswith(f"unhealthy: nothing listens at {url}")
 
 
 @needs_root
-def test_nothing_is_written_but_scratch_files(consensus):
-    written = "touch /usr/lib/x /etc/x /x; touch /tmp/x && echo scratch"
-    done = run(consensus, "bash", "-c", written)
-    assert done.stdout == "scratch\n"
-    assert done.stderr.count("Permission denied") == 3
+def test_only_tmp_is_writable_in_the_image(consensus_root):
+    script = "touch /usr/lib/x /etc/x /x; touch /tmp/x && echo scratch"
+    result = run_in_image(consensus_root, "bash", "-c", script)
+    assert result.stdout == "scratch\n"
+    assert result.stderr.count("Permission denied") == 3

@@ -9,9 +9,9 @@ from pathlib import Path
 from charts_py.contract.program.user_error import UserError
 
 
-def output(*command: str | Path, cwd: Path | None = None, **variables: str) -> str:
+def check_output(*command: str | Path, cwd: Path | None = None, **variables: str) -> str:
     """What a command prints. UserError with what it says if it fails."""
-    done = subprocess.run(
+    result = subprocess.run(
         command,
         cwd=cwd,
         env={**os.environ, "PYTHONDONTWRITEBYTECODE": "1", **variables},
@@ -20,7 +20,7 @@ def output(*command: str | Path, cwd: Path | None = None, **variables: str) -> s
         text=True,
         check=False,
     )
-    if done.returncode != 0:
-        said = done.stderr.strip() or done.stdout.strip()
-        raise UserError(f"{' '.join(map(str, command[:5]))} failed:\n{said}")
-    return done.stdout
+    if result.returncode != 0:
+        message = result.stderr.strip() or result.stdout.strip()
+        raise UserError(f"{' '.join(map(str, command[:5]))} failed:\n{message}")
+    return result.stdout

@@ -12,11 +12,11 @@ from charts_py.contract.processes.commands import USER_ID
 from charts_py.contract.program.user_error import UserError
 from images import file_tree
 from images.architecture import PYTHON
-from images.exclusions import left_out
+from images.exclusions import is_excluded
 from images.file_tree import Entry, Tree
 
 _MAGIC = b"!<arch>\n"
-_HEADER = 60
+_HEADER_BYTES = 60
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -28,10 +28,10 @@ class Package:
     @property
     def fields(self) -> dict[str, str]:
         """The paragraph's fields, of those with several lines the first."""
-        return fields(self.control)
+        return parse_fields(self.control)
 
 
-def fields(paragraph: str) -> dict[str, str]:
+def parse_fields(paragraph: str) -> dict[str, str]:
     """`Name: value` lines as a mapping. Lines that go on the one before are left out."""
     lines = (line.partition(":") for line in paragraph.splitlines() if line and not line[0].isspace())
     return {name: value.strip() for name, _, value in lines}
@@ -39,7 +39,7 @@ def fields(paragraph: str) -> dict[str, str]:
 
 def read(data: bytes, name: str) -> Package:
     """Open the package `data`; `name` is what errors call it."""
-    members = dict(_members(data, name))
+    members = dict(_ar_members(data, name))
     try:
         (control,) = (each for each in members if each.startswith("control.tar"))
         (content,) = (each for each in members if each.startswith("data.tar"))
@@ -48,7 +48,7 @@ def read(data: bytes, name: str) -> Package:
             assert stream is not None
             paragraph = stream.read().decode()
         with tarfile.open(fileobj=io.BytesIO(members[content])) as archive:
-            files = dict(_entries(archive))
+            files = dict(_tar_entries(archive))
     except (ValueError, KeyError, tarfile.TarError) as error:
         raise UserError(
             f"{name}: cannot read this Debian package: {error}; delete it and build again"
@@ -56,65 +56,71 @@ def read(data: bytes, name: str) -> Package:
     return Package(control=paragraph.strip() + "\n", files=files)
 
 
-def _members(data: bytes, name: str) -> Iterator[tuple[str, bytes]]:
+def _ar_members(data: bytes, name: str) -> Iterator[tuple[str, bytes]]:
     if not data.startswith(_MAGIC):
         raise UserError(f"{name}: not a valid Debian package; delete it and build again")
-    at = len(_MAGIC)
-    while at + _HEADER <= len(data):
-        header = data[at : at + _HEADER]
+    offset = len(_MAGIC)
+    while offset + _HEADER_BYTES <= len(data):
+        header = data[offset : offset + _HEADER_BYTES]
         size = int(header[48:58])
-        at += _HEADER
-        if at + size > len(data):
+        offset += _HEADER_BYTES
+        if offset + size > len(data):
             raise UserError(f"{name}: the file is truncated; delete it and build again")
-        yield header[:16].decode().strip().rstrip("/"), data[at : at + size]
-        at += size + size % 2
+        yield header[:16].decode().strip().rstrip("/"), data[offset : offset + size]
+        offset += size + size % 2
 
 
-def _entries(archive: tarfile.TarFile) -> Iterator[tuple[str, Entry]]:
+def _tar_entries(archive: tarfile.TarFile) -> Iterator[tuple[str, Entry]]:
     for member in archive:
         path = file_tree.merged_usr(member.name.removeprefix("./").strip("/"))
         if path in ("", "."):
             continue
         if member.isdir():
-            yield path, file_tree.rights(file_tree.folder(member.mode))
+            yield path, file_tree.without_setuid(file_tree.directory(member.mode))
         elif member.issym():
             yield path, file_tree.link(member.linkname)
         elif member.isfile() or member.islnk():
             stream = archive.extractfile(member)
             assert stream is not None
-            yield path, file_tree.rights(file_tree.file(stream.read(), mode=member.mode))
+            yield path, file_tree.without_setuid(file_tree.file(stream.read(), mode=member.mode))
         else:
             raise ValueError(f"{path} is a device or a pipe")
 
 
-CERTIFICATES: Final = "etc/ssl/certs/ca-certificates.crt"
-_CERTIFICATE_FILES: Final = "usr/share/ca-certificates/"
-PACKAGE_NOTES: Final = "var/lib/dpkg/status.d"
+CA_BUNDLE: Final = "etc/ssl/certs/ca-certificates.crt"
+_CERTIFICATES_DIR: Final = "usr/share/ca-certificates/"
+DPKG_STATUS_DIR: Final = "var/lib/dpkg/status.d"
 """Where scanners look for Debian's packages in images that have no dpkg."""
 
 
-def debian(packages: Iterable[Package]) -> dict[str, Entry]:
+def root_file_system(packages: Iterable[Package]) -> dict[str, Entry]:
     tree: dict[str, Entry] = {}
-    notes = {}
+    status_files = {}
     for package in packages:
         tree |= package.files
-        notes[f"{PACKAGE_NOTES}/{package.fields['Package']}"] = file_tree.file(package.control.encode())
-    return {**file_tree.without(tree, left_out), **notes, **written(tree)}
+        status_files[f"{DPKG_STATUS_DIR}/{package.fields['Package']}"] = file_tree.file(
+            package.control.encode()
+        )
+    return {**file_tree.without(tree, is_excluded), **status_files, **post_install_files(tree)}
 
 
-def written(tree: Tree) -> dict[str, Entry]:
+def post_install_files(tree: Tree) -> dict[str, Entry]:
     """What the packages' own scripts would write while they are installed."""
-    roots = [entry.data for path, entry in sorted(tree.items()) if path.startswith(_CERTIFICATE_FILES)]
-    folders = file_tree.with_folders(tree)
+    roots = [entry.data for path, entry in sorted(tree.items()) if path.startswith(_CERTIFICATES_DIR)]
+    with_parents = file_tree.with_parent_directories(tree)
     users = f"root:x:0:0:root:/root:/bin/bash\nnovacron:x:{USER_ID}:{USER_ID}:NovaCron:/tmp:/bin/bash\n"
     return {
-        **{name: file_tree.link(f"usr/{name}") for name in file_tree.MERGED if f"usr/{name}" in folders},
-        CERTIFICATES: file_tree.file(b"".join(roots)),
-        "usr/lib/ssl/cert.pem": file_tree.link(f"/{CERTIFICATES}"),
+        **{
+            name: file_tree.link(f"usr/{name}")
+            for name in file_tree.MERGED_USR_DIRS
+            if f"usr/{name}" in with_parents
+        },
+        CA_BUNDLE: file_tree.file(b"".join(roots)),
+        "usr/lib/ssl/cert.pem": file_tree.link(f"/{CA_BUNDLE}"),
         "etc/passwd": file_tree.file(users.encode()),
         "etc/group": file_tree.file(f"root:x:0:\nnovacron:x:{USER_ID}:\n".encode()),
         "etc/nsswitch.conf": file_tree.file(b"group: files\nhosts: files dns\npasswd: files\n"),
         "usr/bin/sh": file_tree.link("bash"),
         "usr/bin/python3": file_tree.link(f"python{PYTHON}"),
-        "tmp": file_tree.folder(0o1777),
+        "tmp": file_tree.directory(0o1777),
     }

@@ -8,7 +8,7 @@ from images import debian_archive, file_tree
 from images.debian_archive import Package
 
 
-def tar(*members):
+def make_tar(*members):
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w:xz") as archive:
         for name, kind, content in members:
@@ -22,43 +22,43 @@ def tar(*members):
     return stream.getvalue()
 
 
-def package(*members, control=b"Package: tool\nVersion: 1:2.0-1\nDescription: does it\n well\n"):
-    parts = {
+def make_deb(*members, control=b"Package: tool\nVersion: 1:2.0-1\nDescription: does it\n well\n"):
+    ar_members = {
         "debian-binary": b"2.0\n",
-        "control.tar.xz": tar(("./control", tarfile.REGTYPE, control)),
-        "data.tar.xz": tar(*members),
+        "control.tar.xz": make_tar(("./control", tarfile.REGTYPE, control)),
+        "data.tar.xz": make_tar(*members),
     }
-    whole = b"!<arch>\n"
-    for name, data in parts.items():
-        whole += f"{name:<16}{0:<12}{0:<6}{0:<6}{100644:<8}{len(data):<10}`\n".encode() + data
-        whole += b"\n" * (len(data) % 2)
-    return whole
+    deb = b"!<arch>\n"
+    for name, data in ar_members.items():
+        deb += f"{name:<16}{0:<12}{0:<6}{0:<6}{100644:<8}{len(data):<10}`\n".encode() + data
+        deb += b"\n" * (len(data) % 2)
+    return deb
 
 
-def test_files_lie_where_an_image_has_them():
-    read = debian_archive.read(
-        package(
+def test_package_files_are_read_with_merged_usr_paths():
+    unpacked = debian_archive.read(
+        make_deb(
             ("./", tarfile.DIRTYPE, b""),
             ("./lib/tool.so.1", tarfile.REGTYPE, b"code"),
             ("./usr/bin/tool", tarfile.SYMTYPE, b"../lib/tool"),
         ),
         "tool.deb",
     )
-    assert read.fields["Version"] == "1:2.0-1"
-    assert list(read.files) == ["usr/lib/tool.so.1", "usr/bin/tool"]
-    assert read.files["usr/lib/tool.so.1"].data == b"code"
-    assert read.files["usr/bin/tool"].target == "../lib/tool"
+    assert unpacked.fields["Version"] == "1:2.0-1"
+    assert list(unpacked.files) == ["usr/lib/tool.so.1", "usr/bin/tool"]
+    assert unpacked.files["usr/lib/tool.so.1"].data == b"code"
+    assert unpacked.files["usr/bin/tool"].target == "../lib/tool"
 
 
-def test_no_program_runs_with_other_rights_than_its_callers():
-    read = debian_archive.read(package(("./usr/bin/su", tarfile.REGTYPE, b"code")), "su.deb")
-    assert read.files["usr/bin/su"].mode == 0o755
+def test_setuid_bit_is_cleared():
+    unpacked = debian_archive.read(make_deb(("./usr/bin/su", tarfile.REGTYPE, b"code")), "su.deb")
+    assert unpacked.files["usr/bin/su"].mode == 0o755
 
 
 @pytest.mark.parametrize(
-    "data", [b"", b"<html>", b"!<arch>\n", package()[:-40]], ids=["empty", "page", "bare", "cut"]
+    "data", [b"", b"<html>", b"!<arch>\n", make_deb()[:-40]], ids=["empty", "page", "bare", "cut"]
 )
-def test_what_is_no_package_is_named(data):
+def test_invalid_package_raises_an_error_that_names_the_file(data):
     with pytest.raises(UserError, match=r"tool\.deb: .*delete it"):
         debian_archive.read(data, "tool.deb")
 
@@ -72,7 +72,7 @@ def plain_package(name, **files):
     )
 
 
-TREE = debian_archive.debian(
+TREE = debian_archive.root_file_system(
     [
         plain_package(
             "ca-certificates",
@@ -88,24 +88,24 @@ TREE = debian_archive.debian(
 )
 
 
-def test_all_certificates_are_in_the_one_file_that_programs_read():
+def test_ca_certificates_are_concatenated_into_the_bundle():
     assert TREE["etc/ssl/certs/ca-certificates.crt"].data == b"first\nsecond\n"
 
 
-def test_scanners_find_a_note_for_each_plain_package():
-    notes = {path.rpartition("/")[2] for path in TREE if path.startswith("var/lib/dpkg/status.d/")}
-    assert notes == {"ca-certificates", "tool"}
+def test_each_package_has_a_dpkg_status_file_for_scanners():
+    status_files = {path.rpartition("/")[2] for path in TREE if path.startswith("var/lib/dpkg/status.d/")}
+    assert status_files == {"ca-certificates", "tool"}
 
 
-def test_old_paths_lead_to_the_files_that_are_there():
+def test_merged_usr_links_exist_only_for_existing_directories():
     links = {path: entry.target for path, entry in TREE.items() if entry.kind == "link" and "/" not in path}
     assert links == {"bin": "usr/bin", "lib": "usr/lib"}
 
 
-def test_licences_stay_and_other_pages_go():
+def test_licenses_are_kept_and_other_documentation_is_removed():
     assert "usr/share/doc/ca-certificates/copyright" in TREE
     assert "usr/share/doc/ca-certificates/README.Debian" not in TREE
 
 
-def test_the_pods_user_has_a_name():
+def test_passwd_has_an_entry_for_the_pod_user():
     assert b"novacron:x:65532:65532:" in TREE["etc/passwd"].data

@@ -15,16 +15,16 @@ from typing import Final
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.tree.run_lock import run_lock
 from images.architecture import Architecture
-from images.command import output
-from images.debian_archive import fields
+from images.command import check_output
+from images.debian_archive import parse_fields
 
-WANTED: Final = (
+REQUIRED_PACKAGES: Final = (
     *("base-files", "bash", "ca-certificates", "coreutils", "curl", "grep", "libpython3-stdlib"),
     *("libstdc++6", "python3-minimal", "sed"),
 )
 """What the runtime needs, and what the deployment guide's commands call. The rest comes by what they need."""
 
-LEFT_OUT: Final = {
+EXCLUDED_PACKAGES: Final = {
     "debconf": "asks questions while packages are installed, and nothing is installed here",
     "debianutils": "serves the scripts of packages",
     "dpkg": "installs packages",
@@ -47,8 +47,8 @@ LEFT_OUT: Final = {
 }
 """What Debian's packages ask for and an image can do without."""
 
-_STAMP = re.compile(r"^# Archive of (\d{8}T\d{6}Z)$", re.MULTILINE)
-_LINE = re.compile(r"(?P<name>\S+) (?P<version>\S+) sha256:(?P<digest>[0-9a-f]{64})")
+_TIMESTAMP_LINE = re.compile(r"^# Archive of (\d{8}T\d{6}Z)$", re.MULTILINE)
+_PIN_LINE = re.compile(r"(?P<name>\S+) (?P<version>\S+) sha256:(?P<digest>[0-9a-f]{64})")
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
@@ -63,7 +63,7 @@ class Pin:
 
 @dataclass(frozen=True, kw_only=True)
 class PackageList:
-    stamp: str
+    timestamp: str
     """When the list was made, as `20261221T023000Z`: Debian keeps its archive as it was then."""
     pins: tuple[Pin, ...]
 
@@ -71,40 +71,40 @@ class PackageList:
 def render(packages: PackageList, arch: str) -> str:
     head = (
         f"# Debian packages in the images for {arch}. Renew with: make lock-images\n"
-        f"# Archive of {packages.stamp}\n"
+        f"# Archive of {packages.timestamp}\n"
     )
     return head + "".join(f"{pin.name} {pin.version} sha256:{pin.digest}\n" for pin in sorted(packages.pins))
 
 
 def parse(text: str, file: str) -> PackageList:
-    stamp = _STAMP.search(text)
-    if stamp is None:
+    timestamp = _TIMESTAMP_LINE.search(text)
+    if timestamp is None:
         raise UserError(f"{file}: the line `# Archive of DATE` is missing; run: make lock-images")
     pins = []
     for number, line in enumerate(text.splitlines(), 1):
         if not line or line.startswith("#"):
             continue
-        found = _LINE.fullmatch(line)
-        if found is None:
+        match = _PIN_LINE.fullmatch(line)
+        if match is None:
             raise UserError(
                 f"{file}:{number}: expected `name version sha256:digest`, found: {line}; run: make "
                 "lock-images"
             )
-        pins.append(Pin(**found.groupdict()))
-    return PackageList(stamp=stamp[1], pins=tuple(pins))
+        pins.append(Pin(**match.groupdict()))
+    return PackageList(timestamp=timestamp[1], pins=tuple(pins))
 
 
-def to_install(simulation: str) -> list[tuple[str, str]]:
+def packages_to_install(simulation: str) -> list[tuple[str, str]]:
     """Names and versions from what `apt-get install --simulate` prints, without those of LEFT_OUT."""
-    found = re.findall(r"^Inst (\S+) \((\S+) ", simulation, re.MULTILINE)
-    return [(name, version) for name, version in found if name not in LEFT_OUT]
+    matches = re.findall(r"^Inst (\S+) \((\S+) ", simulation, re.MULTILINE)
+    return [(name, version) for name, version in matches if name not in EXCLUDED_PACKAGES]
 
 
-def pins(paragraphs: str) -> Iterable[Pin]:
+def parse_pins(paragraphs: str) -> Iterable[Pin]:
     """A pin for each paragraph that `apt-cache show` prints."""
     for paragraph in paragraphs.strip().split("\n\n"):
-        each = fields(paragraph)
-        yield Pin(name=each["Package"], version=each["Version"], digest=each["SHA256"])
+        control = parse_fields(paragraph)
+        yield Pin(name=control["Package"], version=control["Version"], digest=control["SHA256"])
 
 
 RELEASE: Final = "trixie"
@@ -117,24 +117,24 @@ _SUITE = re.compile(r"(bookworm|trixie|forky|duke|sid|stable|testing)(-updates|-
 _HINT: Final = f"pass an apt sources file for {RELEASE} with --sources FILE (make images SOURCES=FILE)"
 
 
-def sources(targets: str) -> str:
+def sources_from_targets(targets: str) -> str:
     """The text of a sources file with this machine's mirrors, for RELEASE.
 
     targets: a line `URL SUITE ORIGIN` for each list that this machine's apt reads. Others name their suites
     after Debian's, too.
     """
-    found = set()
+    mirrors = set()
     for line in targets.splitlines():
         url, suite, origin = line.split(" ", 2)
-        if origin == "Debian" and (named := _SUITE.fullmatch(suite)):
-            found.add((url, RELEASE + (named[2] or "")))
-    if not found:
+        if origin == "Debian" and (match := _SUITE.fullmatch(suite)):
+            mirrors.add((url, RELEASE + (match[2] or "")))
+    if not mirrors:
         raise UserError(
             f"apt has no Debian mirror configured on this computer; run `apt-get update`, or {_HINT}"
         )
     return "\n".join(
         f"Types: deb\nURIs: {url}\nSuites: {suite}\nComponents: main\nSigned-By: {KEYRING}\n"
-        for url, suite in sorted(found)
+        for url, suite in sorted(mirrors)
     )
 
 
@@ -142,62 +142,62 @@ def sources(targets: str) -> str:
 class Mirror:
     """Debian's archive for one architecture. Builds that share its folder take turns."""
 
-    folder: Path
+    directory: Path
     """Where its lists and packages are kept for the next build."""
     architecture: Architecture
     sources: Path | None = None
     """An apt sources file to use in place of this machine's mirrors."""
-    say: Callable[[str], None]
+    log: Callable[[str], None]
 
     def newest(self) -> PackageList:
         """What the images would have if their packages were chosen now."""
-        with self._alone():
+        with self._lock():
             self._update()
-            chosen = to_install(self._apt("apt-get", "install", "--simulate", *WANTED))
-            shown = self._apt("apt-cache", "show", *(f"{name}={version}" for name, version in chosen))
-        stamp = datetime.datetime.now(tz=datetime.UTC).strftime("%Y%m%dT%H%M%SZ")
-        return PackageList(stamp=stamp, pins=tuple(sorted(pins(shown))))
+            selected = packages_to_install(self._apt("apt-get", "install", "--simulate", *REQUIRED_PACKAGES))
+            paragraphs = self._apt("apt-cache", "show", *(f"{name}={version}" for name, version in selected))
+        timestamp = datetime.datetime.now(tz=datetime.UTC).strftime("%Y%m%dT%H%M%SZ")
+        return PackageList(timestamp=timestamp, pins=tuple(sorted(parse_pins(paragraphs))))
 
     def packages(self, packages: PackageList) -> Iterator[tuple[Pin, bytes]]:
         """The files of a list, fetched where they aren't there yet, each checked by its digest."""
-        with self._alone():
-            missing = [pin for pin in packages.pins if not self._is_there(pin)]
+        with self._lock():
+            missing = [pin for pin in packages.pins if not self._is_cached(pin)]
             if missing:
-                self._fetch(missing, packages.stamp)
+                self._fetch(missing, packages.timestamp)
         for pin in packages.pins:
-            yield pin, self._file(pin).read_bytes()
+            yield pin, self._cache_path(pin).read_bytes()
 
-    def _alone(self) -> AbstractContextManager[None]:
-        return run_lock(self.folder / "lock", say=self.say)
+    def _lock(self) -> AbstractContextManager[None]:
+        return run_lock(self.directory / "lock", report=self.log)
 
-    def _fetch(self, pins: Iterable[Pin], stamp: str) -> None:
+    def _fetch(self, pins: Iterable[Pin], timestamp: str) -> None:
         self._update()
-        new = self.folder / "new"
-        shutil.rmtree(new, ignore_errors=True)
-        new.mkdir(parents=True)
+        download_dir = self.directory / "new"
+        shutil.rmtree(download_dir, ignore_errors=True)
+        download_dir.mkdir(parents=True)
         try:
-            self._apt("apt-get", "download", *(f"{pin.name}={pin.version}" for pin in pins), cwd=new)
+            self._apt("apt-get", "download", *(f"{pin.name}={pin.version}" for pin in pins), cwd=download_dir)
         except UserError as error:
             raise UserError(
                 f"{error}\nMirrors keep only the newest packages. Use those with --newest, or lock them "
                 f"for everyone with `make lock-images`. Alternatively, {_HINT} that points to a snapshot "
-                f"of the Debian archive from {stamp}"
+                f"of the Debian archive from {timestamp}"
             ) from error
         for pin in pins:
-            (fetched,) = new.glob(f"{pin.name}_*.deb")
-            found = hashlib.sha256(fetched.read_bytes()).hexdigest()
-            if found != pin.digest:
+            (downloaded,) = download_dir.glob(f"{pin.name}_*.deb")
+            digest = hashlib.sha256(downloaded.read_bytes()).hexdigest()
+            if digest != pin.digest:
                 raise UserError(
-                    f"{pin.name} {pin.version}: the downloaded file has digest {found}, but the locked "
+                    f"{pin.name} {pin.version}: the downloaded file has digest {digest}, but the locked "
                     f"digest is {pin.digest}; nothing was built"
                 )
-            fetched.replace(self._file(pin))
+            downloaded.replace(self._cache_path(pin))
 
-    def _file(self, pin: Pin) -> Path:
-        return self.folder / f"{pin.digest}.deb"
+    def _cache_path(self, pin: Pin) -> Path:
+        return self.directory / f"{pin.digest}.deb"
 
-    def _is_there(self, pin: Pin) -> bool:
-        file = self._file(pin)
+    def _is_cached(self, pin: Pin) -> bool:
+        file = self._cache_path(pin)
         return file.is_file() and hashlib.sha256(file.read_bytes()).hexdigest() == pin.digest
 
     def _update(self) -> None:
@@ -207,29 +207,29 @@ class Mirror:
             )
         if not KEYRING.exists():
             raise MissingToolError(f"{KEYRING} is missing; run: apt-get install debian-archive-keyring")
-        for each in ("lists/partial", "archives/partial"):
-            (self.folder / each).mkdir(parents=True, exist_ok=True)
-        (self.folder / "status").touch()
-        (self.folder / "debian.sources").write_text(self._sources())
-        (self.folder / "apt.conf").write_text(self._settings())
+        for subdirectory in ("lists/partial", "archives/partial"):
+            (self.directory / subdirectory).mkdir(parents=True, exist_ok=True)
+        (self.directory / "status").touch()
+        (self.directory / "debian.sources").write_text(self._sources_text())
+        (self.directory / "apt.conf").write_text(self._apt_config())
         self._apt("apt-get", "update")
 
-    def _sources(self) -> str:
+    def _sources_text(self) -> str:
         if self.sources is not None:
             try:
                 return self.sources.read_text()
             except OSError as error:
                 raise UserError(f"{self.sources}: {error.strerror}; {_HINT}") from error
-        return sources(
-            output(
+        return sources_from_targets(
+            check_output(
                 *("apt-get", "indextargets", "--format", "$(REPO_URI) $(RELEASE) $(ORIGIN)"),
                 "Created-By: Packages",
                 LC_ALL="C",
             )
         )
 
-    def _settings(self) -> str:
-        folder = self.folder.resolve()
+    def _apt_config(self) -> str:
+        directory = self.directory.resolve()
         settings = {
             "APT::Architecture": self.architecture.name,
             "APT::Architectures": self.architecture.name,
@@ -239,15 +239,15 @@ class Mirror:
             "Acquire::Languages": "none",
             # Its own user may not write in a checkout.
             "APT::Sandbox::User": "",
-            "Dir::State": folder,
-            "Dir::State::status": folder / "status",
-            "Dir::Cache": folder,
-            "Dir::Etc::SourceList": folder / "debian.sources",
+            "Dir::State": directory,
+            "Dir::State::status": directory / "status",
+            "Dir::Cache": directory,
+            "Dir::Etc::SourceList": directory / "debian.sources",
             "Dir::Etc::SourceParts": "/dev/null",
             "Dir::Etc::PreferencesParts": "/dev/null",
         }
         return "".join(f'{name} "{value}";\n' for name, value in settings.items())
 
     def _apt(self, *command: str, cwd: Path | None = None) -> str:
-        settings = (self.folder / "apt.conf").resolve()
-        return output(*command, cwd=cwd, LC_ALL="C", APT_CONFIG=str(settings))
+        settings = (self.directory / "apt.conf").resolve()
+        return check_output(*command, cwd=cwd, LC_ALL="C", APT_CONFIG=str(settings))

@@ -9,27 +9,34 @@ import pytest
 from charts_py.contract.program.user_error import UserError
 from images import debian_mirror
 from images.architecture import ARCHITECTURES
-from images.debian_mirror import LEFT_OUT, WANTED, Mirror, PackageList, Pin, sources
+from images.debian_mirror import (
+    EXCLUDED_PACKAGES,
+    REQUIRED_PACKAGES,
+    Mirror,
+    PackageList,
+    Pin,
+    sources_from_targets,
+)
 
-LISTS = Path(__file__).with_name("packages")
+PACKAGE_LISTS_DIR = Path(__file__).with_name("packages")
 
 
-def committed(arch):
-    file = LISTS / f"{arch}.txt"
+def committed_list(arch):
+    file = PACKAGE_LISTS_DIR / f"{arch}.txt"
     return debian_mirror.parse(file.read_text(), file.name)
 
 
-def test_a_list_is_read_as_it_was_written():
+def test_package_list_round_trips_through_render_and_parse():
     pins = (
         Pin(name="bash", version="5.2-1+b1", digest="a" * 64),
         Pin(name="sed", version="1:4", digest="0" * 64),
     )
-    packages = PackageList(stamp="20261221T023000Z", pins=pins)
+    packages = PackageList(timestamp="20261221T023000Z", pins=pins)
     assert debian_mirror.parse(debian_mirror.render(packages, "amd64"), "amd64.txt") == packages
 
 
 @pytest.mark.parametrize(
-    ("text", "told"),
+    ("text", "message"),
     [
         ("bash 5.2 sha256:aa\n", "x.txt: the line `# Archive of DATE` is missing; run: make lock-images"),
         (
@@ -38,26 +45,28 @@ def test_a_list_is_read_as_it_was_written():
         ),
     ],
 )
-def test_a_line_that_pins_nothing_is_named(text, told):
+def test_malformed_package_list_reports_file_and_problem(text, message):
     with pytest.raises(UserError) as caught:
         debian_mirror.parse(text, "x.txt")
-    assert told in str(caught.value)
+    assert message in str(caught.value)
 
 
-def test_what_serves_installations_is_not_installed():
-    said = "Inst bash (5.2-1 Debian:13.1 [amd64])\nInst dpkg (1.22 Debian:13.1 [amd64])\nConf bash (5.2-1)\n"
-    assert debian_mirror.to_install(said) == [("bash", "5.2-1")]
+def test_excluded_packages_are_not_selected_for_installation():
+    simulation = (
+        "Inst bash (5.2-1 Debian:13.1 [amd64])\nInst dpkg (1.22 Debian:13.1 [amd64])\nConf bash (5.2-1)\n"
+    )
+    assert debian_mirror.packages_to_install(simulation) == [("bash", "5.2-1")]
 
 
-def test_both_processors_have_the_same_packages():
-    names = [[pin.name for pin in committed(arch).pins] for arch in ARCHITECTURES]
+def test_both_architectures_lock_the_same_packages():
+    names = [[pin.name for pin in committed_list(arch).pins] for arch in ARCHITECTURES]
     assert names[0] == names[1]
-    assert set(WANTED) <= set(names[0])
-    assert not set(LEFT_OUT) & set(names[0])
+    assert set(REQUIRED_PACKAGES) <= set(names[0])
+    assert not set(EXCLUDED_PACKAGES) & set(names[0])
 
 
-def test_the_machines_own_mirrors_serve_the_images_release():
-    text = sources(
+def test_sources_use_local_debian_mirrors_with_the_images_release():
+    text = sources_from_targets(
         "http://mirror.example/debian/ bookworm Debian\n"
         "http://mirror.example/debian/ bookworm-updates Debian\n"
         "http://mirror.example/security/ bookworm-security Debian\n"
@@ -72,25 +81,25 @@ def test_the_machines_own_mirrors_serve_the_images_release():
     ]
 
 
-def test_a_machine_without_debians_mirrors_is_told_what_to_give():
+def test_missing_debian_mirror_error_suggests_a_sources_file():
     with pytest.raises(
         UserError, match=r"no Debian mirror .*; run `apt-get update`, or pass an apt sources file for trixie"
     ):
-        sources("http://mirror.example/ubuntu noble Ubuntu\n")
+        sources_from_targets("http://mirror.example/ubuntu noble Ubuntu\n")
 
 
-def test_a_sources_file_that_is_not_there_is_named(tmp_path, monkeypatch):
+def test_missing_sources_file_is_named_in_the_error(tmp_path, monkeypatch):
     monkeypatch.setattr(debian_mirror, "KEYRING", tmp_path)
     monkeypatch.setattr(debian_mirror.shutil, "which", lambda _: "/usr/bin/apt-get")
     file = tmp_path / "typo.sources"
-    mirror = Mirror(folder=tmp_path, architecture=ARCHITECTURES["amd64"], sources=file, say=print)
+    mirror = Mirror(directory=tmp_path, architecture=ARCHITECTURES["amd64"], sources=file, log=print)
     with pytest.raises(
         UserError, match=r"typo\.sources: No such file or directory; pass an apt sources file"
     ):
         mirror.newest()
 
 
-def test_two_builds_at_once_fetch_packages_one_after_the_other(tmp_path, monkeypatch):
+def test_concurrent_builds_never_run_apt_at_the_same_time(tmp_path, monkeypatch):
     content, running = b"a package", threading.Lock()
 
     def apt(*command, cwd=None, **_):
@@ -101,22 +110,22 @@ def test_two_builds_at_once_fetch_packages_one_after_the_other(tmp_path, monkeyp
         running.release()
         return ""
 
-    monkeypatch.setattr(debian_mirror, "output", apt)
+    monkeypatch.setattr(debian_mirror, "check_output", apt)
     monkeypatch.setattr(debian_mirror, "KEYRING", tmp_path)
     monkeypatch.setattr(debian_mirror.shutil, "which", lambda _: "/usr/bin/apt-get")
-    wanted = PackageList(
-        stamp="20261221T000000Z",
+    package_list = PackageList(
+        timestamp="20261221T000000Z",
         pins=(Pin(name="bash", version="1", digest=hashlib.sha256(content).hexdigest()),),
     )
 
     def build(_):
         mirror = Mirror(
-            folder=tmp_path / "debian",
+            directory=tmp_path / "debian",
             architecture=ARCHITECTURES["amd64"],
             sources=tmp_path / "debian.sources",
-            say=lambda _: None,
+            log=lambda _: None,
         )
-        return [data for _, data in mirror.packages(wanted)]
+        return [data for _, data in mirror.packages(package_list)]
 
     (tmp_path / "debian.sources").touch()
     with ThreadPoolExecutor(4) as builds:

@@ -14,8 +14,8 @@ import pytest
 from charts_py.contract.processes.commands import HEALTH_SCRIPT, HEALTH_VARIABLE, USER_ID
 from charts_py.contract.version import VERSION
 from images.architecture import ARCHITECTURES
-from images.build import CHECKOUT, ETCD, ROLES, Commit, settings
-from tests.repository import printed
+from images.build import CHECKOUT, ETCD_PROGRAMS, ROLES, Commit, image_config
+from tests.repository import program_output
 from tests.worker import port
 from tools.prefetch import DOCKERFILE_INPUTS
 
@@ -38,7 +38,7 @@ def instructions(target):
 
 def expected(role):
     """Return the user, entry point and environment of the builder's image. PATH depends on the base."""
-    image = settings(role, ARCHITECTURES["amd64"], VERSION, Commit(revision=REVISION, created=""))
+    image = image_config(role, ARCHITECTURES["amd64"], VERSION, Commit(revision=REVISION, created=""))
     environment = {f"{name}={value}" for name, value in image.environment.items() if name != "PATH"}
     return f"{image.user}:{image.user}", list(image.entrypoint), environment
 
@@ -58,7 +58,7 @@ def test_target_has_the_user_entry_point_and_health_check_of_the_image_builder(t
     assert (last["FROM"], last["WORKDIR"]) == ("${BASE}", "/")
     copied = [each for keyword, arguments in stage if keyword == "COPY" for each in arguments.split()]
     assert HEALTH_SCRIPT in copied
-    assert all(f"/out/{name}" in copied for name in ETCD) == BY_NAME[target].etcd
+    assert all(f"/out/{name}" in copied for name in ETCD_PROGRAMS) == BY_NAME[target].etcd
 
 
 @pytest.fixture(scope="module")
@@ -68,11 +68,11 @@ def buildah(tmp_path_factory):
         pytest.skip("needs root, and the base image from: python -m tools.prefetch")
     storage = tmp_path_factory.mktemp("buildah")
     command = ("buildah", "--storage-driver=vfs", f"--root={storage}/root", f"--runroot={storage}/run")
-    container = printed(*command, "from", "scratch").strip()
-    printed(*command, "add", container, DOCKERFILE_INPUTS / "base.tar", "/")
+    container = program_output(*command, "from", "scratch").strip()
+    program_output(*command, "add", container, DOCKERFILE_INPUTS / "base.tar", "/")
     # The Dockerfile must override the user and the command of a base image.
-    printed(*command, "config", "--user=1000", "--cmd=bash", "--env=PATH=/usr/bin:/bin", container)
-    printed(*command, "commit", "--rm", "--disable-compression", container, "localhost/base")
+    program_output(*command, "config", "--user=1000", "--cmd=bash", "--env=PATH=/usr/bin:/bin", container)
+    program_output(*command, "commit", "--rm", "--disable-compression", container, "localhost/base")
     yield command
     shutil.rmtree(storage)
 
@@ -86,8 +86,8 @@ def build(buildah, target, scratch):
         f"{scratch / 'pip.conf'}:/etc/pip.conf:ro",
         f"{scratch / 'env'}:/root/.config/go/env:ro",
         f"{DOCKERFILE_INPUTS / 'wheels'}:/wheels:ro",
-        f"{printed(*go, 'GOMODCACHE').strip()}:/root/go/pkg/mod",
-        f"{printed(*go, 'GOCACHE').strip()}:/root/.cache/go-build",
+        f"{program_output(*go, 'GOMODCACHE').strip()}:/root/go/pkg/mod",
+        f"{program_output(*go, 'GOCACHE').strip()}:/root/.cache/go-build",
     )
     options = ("--isolation=chroot", "--pull-never", f"--target={target}", f"--tag=localhost/{target}")
     arguments = ("--build-arg=BASE=localhost/base", f"--build-arg=REVISION={REVISION}")
@@ -113,17 +113,19 @@ def loopback_options(target, http):
 @pytest.mark.parametrize("target", ["api", "consensus"])
 def test_image_built_on_a_local_base_starts_and_becomes_healthy(buildah, target, tmp_path):
     build(buildah, target, tmp_path)
-    config = json.loads(printed(*buildah, "inspect", "--type=image", target))["OCIv1"]["config"]
+    config = json.loads(program_output(*buildah, "inspect", "--type=image", target))["OCIv1"]["config"]
     assert (config["User"], config["Entrypoint"], without_path(config["Env"])) == expected(BY_NAME[target])
     assert not config.get("Cmd")
 
     http = port()
-    container = printed(*buildah, "from", "--pull-never", f"localhost/{target}").strip()
+    container = program_output(*buildah, "from", "--pull-never", f"localhost/{target}").strip()
     url = f"--env={HEALTH_VARIABLE}=http://127.0.0.1:{http}/ready"
-    inside = [*buildah, "run", "--isolation=chroot", url, container, "--"]
+    in_container = [*buildah, "run", "--isolation=chroot", url, container, "--"]
 
     def run(*command):
-        return subprocess.run([*inside, *command], capture_output=True, text=True, timeout=60, check=False)
+        return subprocess.run(
+            [*in_container, *command], capture_output=True, text=True, timeout=60, check=False
+        )
 
     assert run("id", "-u").stdout == f"{USER_ID}\n"
     version = run("dwcp", "--version")
@@ -133,7 +135,9 @@ def test_image_built_on_a_local_base_starts_and_becomes_healthy(buildah, target,
     # The shell stops the server when its input closes, because buildah does not forward signals.
     script = '"$@" & server=$!; read -r _; kill $server; wait $server'
     server = [*config["Entrypoint"], target, *loopback_options(target, http)]
-    with subprocess.Popen([*inside, "bash", "-c", script, "bash", *server], stdin=subprocess.PIPE) as process:
+    with subprocess.Popen(
+        [*in_container, "bash", "-c", script, "bash", *server], stdin=subprocess.PIPE
+    ) as process:
         deadline = time.monotonic() + 120
         while (health := run(HEALTH_SCRIPT)).returncode != 0:
             assert time.monotonic() < deadline, health.stderr

@@ -11,9 +11,9 @@ from typing import Final
 
 from images import file_tree
 from images.file_tree import Entry, Tree
-from images.python_files import PACKAGES, STANDARD_LIBRARY
+from images.python_files import PACKAGES_DIR, STDLIB_DIR
 
-_PATHS: Final = (
+_EXCLUDED_PATHS: Final = (
     # Debian's pages, translations and settings for programs that aren't here. Licences stay.
     r"usr/share/doc/(?!.*/copyright$).*",
     r"usr/share/(bash-completion|bug|debianutils|gcc|info|libc-bin|lintian|locale|man|menu|pixmaps|polkit-1)/.*",
@@ -28,104 +28,106 @@ _PATHS: Final = (
     # They are in one file by now.
     r"usr/share/ca-certificates/.*",
     # Python's own tests, editor, installer and documentation.
-    rf"{re.escape(STANDARD_LIBRARY)}/(idlelib|lib2to3|ensurepip|pydoc_data|test|turtledemo|tkinter|venv)/.*",
-    rf"{re.escape(STANDARD_LIBRARY)}/config-[^/]*/.*",
+    rf"{re.escape(STDLIB_DIR)}/(idlelib|lib2to3|ensurepip|pydoc_data|test|turtledemo|tkinter|venv)/.*",
+    rf"{re.escape(STDLIB_DIR)}/config-[^/]*/.*",
     # What needs libraries that `debian_mirror.LEFT_OUT` names.
-    rf"{re.escape(STANDARD_LIBRARY)}/lib-dynload/(_curses|_dbm|_sqlite3|_uuid|readline)[._].*",
-    rf"{re.escape(STANDARD_LIBRARY)}/(curses|sqlite3)/.*",
+    rf"{re.escape(STDLIB_DIR)}/lib-dynload/(_curses|_dbm|_sqlite3|_uuid|readline)[._].*",
+    rf"{re.escape(STDLIB_DIR)}/(curses|sqlite3)/.*",
     r"usr/bin/(pinky|users|who)",
     # Tests, headers and types of the packages, and what is only for those who build with them.
-    rf"{re.escape(PACKAGES)}/(.*/)?(tests?|testing)/.*\.py",
-    rf"{re.escape(PACKAGES)}/numpy/(f2py|_pyinstaller|distutils)/.*",
-    rf"{re.escape(PACKAGES)}/numpy/_core/(include|lib)/.*",
+    rf"{re.escape(PACKAGES_DIR)}/(.*/)?(tests?|testing)/.*\.py",
+    rf"{re.escape(PACKAGES_DIR)}/numpy/(f2py|_pyinstaller|distutils)/.*",
+    rf"{re.escape(PACKAGES_DIR)}/numpy/_core/(include|lib)/.*",
     # Its way for other Pythons than ours.
-    rf"{re.escape(PACKAGES)}/zstandard/(_cffi\..*|backend_cffi\.py)",
-    rf"{re.escape(PACKAGES)}/.*\.(a|c|h|hpp|lib|pxd|pxi|pyi|pyx|cc|cpp|rst|map)",
+    rf"{re.escape(PACKAGES_DIR)}/zstandard/(_cffi\..*|backend_cffi\.py)",
+    rf"{re.escape(PACKAGES_DIR)}/.*\.(a|c|h|hpp|lib|pxd|pxi|pyi|pyx|cc|cpp|rst|map)",
     r".*/__pycache__/.*",
 )
 
-_PATTERN: Final = re.compile("|".join(_PATHS))
+_PATTERN: Final = re.compile("|".join(_EXCLUDED_PATHS))
 
 
-def left_out(path: str) -> bool:
+def is_excluded(path: str) -> bool:
     return _PATTERN.fullmatch(path) is not None
 
 
-def trimmed(tree: Tree) -> dict[str, Entry]:
+def trim(tree: Tree) -> dict[str, Entry]:
     """The tree without such files, and without what only debuggers read of the others."""
-    kept = file_tree.without(tree, left_out)
-    return {path: replace(entry, data=stripped(entry.data)) for path, entry in kept.items()}
+    remaining = file_tree.without(tree, is_excluded)
+    return {path: replace(entry, data=strip_debug_sections(entry.data)) for path, entry in remaining.items()}
 
 
-_MAGIC = b"\x7fELF\x02\x01"
+_ELF_MAGIC = b"\x7fELF\x02\x01"
 """Of 64 bits, the lowest byte first: all that Debian builds for our processors."""
 
-_LOAD, _DYNAMIC = 1, 2
-_IN_MEMORY = 2
+_PT_LOAD, _PT_DYNAMIC = 1, 2
+_SHF_ALLOC = 2
 """The flag of a section that a running program has."""
-_NO_BITS = 8
+_SHT_NOBITS = 8
 """The type of a section that takes no room in the file."""
-_NEEDED, _STRINGS = 1, 5
+_DT_NEEDED, _DT_STRTAB = 1, 5
 
 
-def needed(data: bytes) -> tuple[str, ...]:
+def needed_libraries(data: bytes) -> tuple[str, ...]:
     """The names of the libraries; none for a file that isn't linked with any.
 
     They stand in the file's own tables (refspecs.linuxfoundation.org/elf/gabi4+/contents.html), whatever
     processor this machine has.
     """
-    if not data.startswith(_MAGIC):
+    if not data.startswith(_ELF_MAGIC):
         return ()
     loaded, dynamic = [], None
     for kind, offset, address, length in _segments(data):
-        if kind == _LOAD:
+        if kind == _PT_LOAD:
             loaded.append((address, offset, length))
-        elif kind == _DYNAMIC:
+        elif kind == _PT_DYNAMIC:
             dynamic = (offset, length)
     if dynamic is None:
         return ()
     entries = list(struct.iter_unpack("<QQ", data[dynamic[0] : sum(dynamic)]))
-    names = next((value for tag, value in entries if tag == _STRINGS), None)
-    if names is None:
+    strtab_address = next((value for tag, value in entries if tag == _DT_STRTAB), None)
+    if strtab_address is None:
         return ()
     start = next(
-        offset + names - address for address, offset, size in loaded if address <= names < address + size
+        offset + strtab_address - address
+        for address, offset, size in loaded
+        if address <= strtab_address < address + size
     )
-    places = (start + value for tag, value in entries if tag == _NEEDED)
-    return tuple(data[place : data.index(b"\0", place)].decode() for place in places)
+    positions = (start + value for tag, value in entries if tag == _DT_NEEDED)
+    return tuple(data[position : data.index(b"\0", position)].decode() for position in positions)
 
 
-def missing(tree: Tree) -> Iterator[tuple[str, str]]:
+def missing_libraries(tree: Tree) -> Iterator[tuple[str, str]]:
     """Each file of an image that is linked with a library which the image doesn't have, and the library."""
-    there = {posixpath.basename(path) for path in tree}
+    file_names = {posixpath.basename(path) for path in tree}
     for path, entry in tree.items():
-        for name in needed(entry.data):
-            if name not in there:
+        for name in needed_libraries(entry.data):
+            if name not in file_names:
                 yield path, name
 
 
-def stripped(data: bytes) -> bytes:
+def strip_debug_sections(data: bytes) -> bytes:
     """The file without its sections for debuggers, which are most of some wheels' libraries.
 
     Programs run by segments, so the list of sections goes, too. What lies between segments becomes zeros.
     """
-    if not data.startswith(_MAGIC):
+    if not data.startswith(_ELF_MAGIC):
         return data
     segments = [*_segments(data)]
-    kept = bytearray(data)
+    output = bytearray(data)
     (table,) = struct.unpack_from("<Q", data, 40)
     size, count = struct.unpack_from("<HH", data, 58)
     for number in range(count):
         _, kind, flags, _, offset, length = struct.unpack_from("<IIQQQQ", data, table + number * size)
-        if not flags & _IN_MEMORY and kind != _NO_BITS:
-            kept[offset : offset + length] = bytes(length)
+        if not flags & _SHF_ALLOC and kind != _SHT_NOBITS:
+            output[offset : offset + length] = bytes(length)
     for kind, offset, _, length in segments:
-        if kind == _LOAD:
-            kept[offset : offset + length] = data[offset : offset + length]
-    struct.pack_into("<Q", kept, 40, 0)
-    struct.pack_into("<HHH", kept, 58, 0, 0, 0)
+        if kind == _PT_LOAD:
+            output[offset : offset + length] = data[offset : offset + length]
+    struct.pack_into("<Q", output, 40, 0)
+    struct.pack_into("<HHH", output, 58, 0, 0, 0)
     end = max(offset + length for _, offset, _, length in segments)
-    return bytes(kept[:end])
+    return bytes(output[:end])
 
 
 def _segments(data: bytes) -> Iterator[tuple[int, int, int, int]]:

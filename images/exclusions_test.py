@@ -23,8 +23,8 @@ PACKAGES = "usr/local/lib/python3.13/dist-packages"
         f"{PACKAGES}/aiohttp/_websocket/mask.pyx",
     ],
 )
-def test_what_no_process_reads_is_left_out(path):
-    assert exclusions.left_out(path)
+def test_unused_files_are_excluded(path):
+    assert exclusions.is_excluded(path)
 
 
 @pytest.mark.parametrize(
@@ -39,39 +39,41 @@ def test_what_no_process_reads_is_left_out(path):
         f"{PACKAGES}/jsonschema_specifications/schemas/draft7/metaschema.json",
     ],
 )
-def test_licences_and_what_is_imported_stay(path):
-    assert not exclusions.left_out(path)
+def test_licenses_programs_and_imported_files_are_kept(path):
+    assert not exclusions.is_excluded(path)
 
 
 LIBRARY = Path(_ssl.__file__).read_bytes()
 
 
-def test_the_libraries_of_a_program_are_those_that_its_tables_name():
-    assert {"libc.so.6"} < set(exclusions.needed(LIBRARY))
-    assert any(name.startswith("libssl.so.") for name in exclusions.needed(LIBRARY))
+def test_needed_libraries_are_read_from_the_elf_file():
+    assert {"libc.so.6"} < set(exclusions.needed_libraries(LIBRARY))
+    assert any(name.startswith("libssl.so.") for name in exclusions.needed_libraries(LIBRARY))
 
 
-def test_a_script_is_linked_with_nothing():
-    assert exclusions.needed(b"#!/bin/bash\n") == ()
+def test_script_needs_no_libraries():
+    assert exclusions.needed_libraries(b"#!/bin/bash\n") == ()
 
 
-def test_a_library_that_an_image_lacks_is_named_with_who_needs_it():
-    found = {
-        f"usr/lib/{name}": file_tree.file(b"") for name in exclusions.needed(LIBRARY) if "ssl" not in name
+def test_missing_library_is_reported_with_the_file_that_needs_it():
+    present = {
+        f"usr/lib/{name}": file_tree.file(b"")
+        for name in exclusions.needed_libraries(LIBRARY)
+        if "ssl" not in name
     }
-    ((path, name),) = exclusions.missing({"usr/lib/_ssl.so": file_tree.file(LIBRARY), **found})
+    ((path, name),) = exclusions.missing_libraries({"usr/lib/_ssl.so": file_tree.file(LIBRARY), **present})
     assert path == "usr/lib/_ssl.so"
     assert name.startswith("libssl.so.")
 
 
-def test_a_library_works_without_what_debuggers_read(tmp_path):
+def test_stripped_library_is_smaller_and_still_loads(tmp_path):
     library = Path(msgspec._core.__file__)
-    stripped = exclusions.stripped(library.read_bytes())
+    stripped = exclusions.strip_debug_sections(library.read_bytes())
     assert len(stripped) < library.stat().st_size
-    assert exclusions.needed(stripped) == exclusions.needed(library.read_bytes())
+    assert exclusions.needed_libraries(stripped) == exclusions.needed_libraries(library.read_bytes())
     (tmp_path / library.name).write_bytes(stripped)
     program = "import _core; print(_core.__file__)"
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", program], cwd=tmp_path, capture_output=True, text=True, check=True
     )
-    assert done.stdout == f"{tmp_path / library.name}\n"
+    assert result.stdout == f"{tmp_path / library.name}\n"

@@ -33,7 +33,7 @@ def file(data: bytes, *, mode: int = 0o644) -> Entry:
     return Entry(kind="file", mode=mode, data=data)
 
 
-def folder(mode: int = 0o755) -> Entry:
+def directory(mode: int = 0o755) -> Entry:
     return Entry(kind="folder", mode=mode)
 
 
@@ -41,13 +41,13 @@ def link(target: str) -> Entry:
     return Entry(kind="link", mode=0o777, target=target)
 
 
-def with_folders(tree: Tree) -> dict[str, Entry]:
+def with_parent_directories(tree: Tree) -> dict[str, Entry]:
     """The tree in the order of its paths, with the folders that its files lie in."""
-    whole: dict[str, Entry] = dict(tree)
+    complete: dict[str, Entry] = dict(tree)
     for path in tree:
         for parent in parents(path):
-            whole.setdefault(parent, folder())
-    return dict(sorted(whole.items()))
+            complete.setdefault(parent, directory())
+    return dict(sorted(complete.items()))
 
 
 def parents(path: str) -> Iterator[str]:
@@ -57,38 +57,42 @@ def parents(path: str) -> Iterator[str]:
         yield path
 
 
-def without(tree: Tree, left_out: Callable[[str], bool]) -> dict[str, Entry]:
+def without(tree: Tree, is_excluded: Callable[[str], bool]) -> dict[str, Entry]:
     """The tree less the paths that `left_out` names, and less the folders that this leaves empty."""
-    kept = {path: entry for path, entry in tree.items() if not left_out(path)}
-    emptied = {parent for path in tree.keys() - kept.keys() for parent in parents(path)}
-    used = {parent for path, entry in kept.items() if entry.kind != "folder" for parent in parents(path)}
-    return {path: entry for path, entry in kept.items() if path in used or path not in emptied}
+    remaining = {path: entry for path, entry in tree.items() if not is_excluded(path)}
+    parents_of_removed = {parent for path in tree.keys() - remaining.keys() for parent in parents(path)}
+    nonempty = {
+        parent for path, entry in remaining.items() if entry.kind != "folder" for parent in parents(path)
+    }
+    return {
+        path: entry for path, entry in remaining.items() if path in nonempty or path not in parents_of_removed
+    }
 
 
-MERGED: Final = ("bin", "lib", "lib64", "sbin")
+MERGED_USR_DIRS: Final = ("bin", "lib", "lib64", "sbin")
 """Folders that lie in `/usr`, with a link to each at the top."""
 
 
 def merged_usr(path: str) -> str:
     """`path` without those links, so that each file has one name."""
-    return f"usr/{path}" if path.partition("/")[0] in MERGED else path
+    return f"usr/{path}" if path.partition("/")[0] in MERGED_USR_DIRS else path
 
 
-def rights(entry: Entry) -> Entry:
+def without_setuid(entry: Entry) -> Entry:
     """The entry without the bits that give a program other rights than its caller's."""
     return replace(entry, mode=entry.mode & 0o1777)
 
 
-LEVEL: Final = 9
+ZSTD_LEVEL: Final = 9
 """The highest ones take many times as long."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Layer:
-    content: str
+    diff_id: str
     """Digest of the tar archive, which names the content whoever compresses it."""
     compressed: bytes
-    note: str
+    description: str
     """What is in it, for the history of an image."""
 
 
@@ -96,21 +100,21 @@ def pack(tree: Tree) -> bytes:
     """A tar archive in the order of the paths, without times, names or numbers of this machine."""
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as archive:
-        for path, entry in with_folders(tree).items():
-            archive.addfile(_header(path, entry), io.BytesIO(entry.data))
+        for path, entry in with_parent_directories(tree).items():
+            archive.addfile(_tar_header(path, entry), io.BytesIO(entry.data))
     return stream.getvalue()
 
 
 def compress(archive: bytes) -> bytes:
     """With the zstd of the locked environment: what gzip makes depends on a machine's zlib."""
-    return zstandard.ZstdCompressor(level=LEVEL, threads=2, write_checksum=True).compress(archive)
+    return zstandard.ZstdCompressor(level=ZSTD_LEVEL, threads=2, write_checksum=True).compress(archive)
 
 
 def digest(data: bytes) -> str:
     return f"sha256:{hashlib.sha256(data).hexdigest()}"
 
 
-def _header(path: str, entry: Entry) -> tarfile.TarInfo:
+def _tar_header(path: str, entry: Entry) -> tarfile.TarInfo:
     header = tarfile.TarInfo(path)
     header.mode = entry.mode
     header.size = len(entry.data)

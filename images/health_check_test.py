@@ -17,7 +17,7 @@ SCRIPT = Path(__file__).with_name("health-check.sh")
 
 
 @contextmanager
-def answering(status, text):
+def fake_endpoint(status, text):
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self):
             self.send_response(status)
@@ -36,38 +36,38 @@ def answering(status, text):
         server.server_close()
 
 
-def check(url, **more):
-    environment = {"PATH": os.environ["PATH"], HEALTH_VARIABLE: url, **more}
+def run_health_check(url, **variables):
+    environment = {"PATH": os.environ["PATH"], HEALTH_VARIABLE: url, **variables}
     return subprocess.run([SCRIPT], env=environment, capture_output=True, text=True, check=False)
 
 
-def test_a_ready_program_is_healthy():
-    with answering(200, b'{"ready": true}') as url:
-        done = check(url)
-    assert (done.returncode, done.stderr) == (0, "")
-    assert done.stdout == f'healthy: {url}\n{{"ready": true}}\n'
+def test_health_check_passes_on_status_200():
+    with fake_endpoint(200, b'{"ready": true}') as url:
+        result = run_health_check(url)
+    assert (result.returncode, result.stderr) == (0, "")
+    assert result.stdout == f'healthy: {url}\n{{"ready": true}}\n'
 
 
-def test_what_a_program_lacks_is_told_in_its_own_words():
-    with answering(503, b"no quorum\n1 of 3 members answers") as url:
-        done = check(url)
-    assert (done.returncode, done.stdout) == (1, "")
-    assert done.stderr == f"unhealthy: {url} answers with status 503:\nno quorum\n1 of 3 members answers\n"
+def test_health_check_prints_the_response_body_on_failure():
+    with fake_endpoint(503, b"no quorum\n1 of 3 members answers") as url:
+        result = run_health_check(url)
+    assert (result.returncode, result.stdout) == (1, "")
+    assert result.stderr == f"unhealthy: {url} answers with status 503:\nno quorum\n1 of 3 members answers\n"
 
 
-def test_a_program_that_does_not_listen_is_told():
+def test_health_check_reports_that_nothing_listens():
     url = f"http://127.0.0.1:{port()}/ready"
-    done = check(url)
-    assert done.returncode == 1
-    assert done.stderr.startswith(f"unhealthy: nothing listens at {url}")
+    result = run_health_check(url)
+    assert result.returncode == 1
+    assert result.stderr.startswith(f"unhealthy: nothing listens at {url}")
 
 
-def test_the_pod_itself_is_asked_whatever_proxy_is_set():
-    with answering(200, b"ok") as url:
-        assert check(url, http_proxy=f"http://127.0.0.1:{port()}").returncode == 0
+def test_health_check_ignores_http_proxy():
+    with fake_endpoint(200, b"ok") as url:
+        assert run_health_check(url, http_proxy=f"http://127.0.0.1:{port()}").returncode == 0
 
 
 @pytest.mark.parametrize("role", ROLES, ids=lambda role: role.image)
-def test_each_image_asks_the_path_of_its_readiness_probe(role):
-    assert role.health.startswith("http://localhost:")
-    assert role.health.endswith(("/ready", "/healthz"))
+def test_each_image_checks_its_readiness_path_on_localhost(role):
+    assert role.health_url.startswith("http://localhost:")
+    assert role.health_url.endswith(("/ready", "/healthz"))

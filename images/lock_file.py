@@ -19,7 +19,7 @@ _NAME = re.compile(r"[A-Za-z0-9._-]+")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Locked:
+class LockedPackage:
     name: str
     text: str
     """Its lines: version, condition and hashes."""
@@ -27,46 +27,52 @@ class Locked:
     """The packages that ask for it."""
 
 
-def canonical(name: str) -> str:
+def canonical_name(name: str) -> str:
     """A package's name in the one spelling that all of its spellings mean."""
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
-def parse(lock: str) -> list[Locked]:
+def parse(lock: str) -> list[LockedPackage]:
     """The packages of a lock file that `uv pip compile` wrote, with its notes on who needs what."""
-    found: list[tuple[list[str], set[str]]] = []
+    entries: list[tuple[list[str], set[str]]] = []
     for line in lock.splitlines():
         if line and not line[0].isspace() and not line.startswith("#"):
-            found.append(([line], set()))
-        elif found and line.lstrip().startswith("#"):
-            note = line.lstrip(" #").removeprefix("via").strip()
-            if note:
-                found[-1][1].add(canonical(note.partition(" ")[0]))
-        elif found and line.strip():
-            found[-1][0].append(line)
+            entries.append(([line], set()))
+        elif entries and line.lstrip().startswith("#"):
+            dependent = line.lstrip(" #").removeprefix("via").strip()
+            if dependent:
+                entries[-1][1].add(canonical_name(dependent.partition(" ")[0]))
+        elif entries and line.strip():
+            entries[-1][0].append(line)
     return [
-        Locked(name=canonical(_name(lines[0])), text="\n".join(lines) + "\n", needed_by=frozenset(notes))
-        for lines, notes in found
+        LockedPackage(
+            name=canonical_name(_package_name(lines[0])),
+            text="\n".join(lines) + "\n",
+            needed_by=frozenset(dependents),
+        )
+        for lines, dependents in entries
     ]
 
 
-def chosen(lock: str, names: Iterable[str]) -> str:
+def select(lock: str, names: Iterable[str]) -> str:
     """The part of a lock file that `names` and all that they need stand in."""
     packages = parse(lock)
     known = {package.name for package in packages}
-    wanted = {canonical(name) for name in names}
-    if missing := sorted(wanted - known):
+    selected = {canonical_name(name) for name in names}
+    if missing := sorted(selected - known):
         raise UserError(f"requirements.lock does not list {', '.join(missing)}; run: make lock")
-    while more := {each.name for each in packages if each.name not in wanted and each.needed_by & wanted}:
-        wanted |= more
-    return "".join(package.text for package in packages if package.name in wanted)
+    while dependencies := {
+        each.name for each in packages if each.name not in selected and each.needed_by & selected
+    }:
+        selected |= dependencies
+    return "".join(package.text for package in packages if package.name in selected)
 
 
-def _name(line: str) -> str:
-    found = _NAME.match(line)
-    if found is None:
+def _package_name(line: str) -> str:
+    match = _NAME.match(line)
+    if match is None:
         raise UserError(f"requirements.lock: the line {line!r} does not name a package; run: make lock")
-    return found[0]
+    return match[0]
 
 
 def requirements(checkout: Path, names: Sequence[str] = ()) -> str:
@@ -74,7 +80,7 @@ def requirements(checkout: Path, names: Sequence[str] = ()) -> str:
     if not names:
         project = tomllib.loads((checkout / "dwcp_runtime" / "pyproject.toml").read_text())
         names = project["tool"]["hatch"]["metadata"]["hooks"]["custom"]["needs"]
-    return chosen((checkout / "requirements.lock").read_text(), names)
+    return select((checkout / "requirements.lock").read_text(), names)
 
 
 if __name__ == "__main__":

@@ -25,18 +25,18 @@ yarl==1.25 ; python_version < '4' \\
 """
 
 
-def test_a_package_comes_with_all_that_it_needs_and_nothing_else():
-    assert lock_file.chosen(LOCK, ["aiohttp"]) == (
+def test_select_returns_a_package_and_only_its_transitive_dependencies():
+    assert lock_file.select(LOCK, ["aiohttp"]) == (
         "aiohttp==3.14 \\\n    --hash=sha256:aa \\\n    --hash=sha256:ab\n"
         "typing-extensions==4.16 \\\n    --hash=sha256:ca\n"
         "yarl==1.25 ; python_version < '4' \\\n    --hash=sha256:da\n"
     )
 
 
-def test_a_name_may_be_spelled_as_people_do():
-    assert lock_file.chosen(LOCK, ["Typing_Extensions"]).startswith("typing-extensions==4.16")
+def test_select_normalizes_package_names():
+    assert lock_file.select(LOCK, ["Typing_Extensions"]).startswith("typing-extensions==4.16")
 
 
-def test_a_package_that_is_not_locked_is_named():
+def test_select_reports_a_package_that_is_not_locked():
     with pytest.raises(UserError, match="does not list numpy; run: make lock"):
-        lock_file.chosen(LOCK, ["aiohttp", "numpy"])
+        lock_file.select(LOCK, ["aiohttp", "numpy"])

@@ -11,18 +11,18 @@ WHEEL = {
 }
 
 
-def test_a_wheels_commands_are_programs_of_the_image():
+def test_unpacked_wheel_has_a_script_for_each_entry_point_and_no_record():
     stream = io.BytesIO()
     with zipfile.ZipFile(stream, "w") as archive:
         for name, text in WHEEL.items():
             archive.writestr(name, text)
-    found = python_files.unpacked(stream.getvalue())
+    files = python_files.unpack_wheel(stream.getvalue())
 
     packages = "usr/local/lib/python3.13/dist-packages"
-    assert set(found) == {
+    assert set(files) == {
         "usr/local/bin/tool",
         *(f"{packages}/{name}" for name in WHEEL if "RECORD" not in name),
     }
-    program = found["usr/local/bin/tool"]
+    program = files["usr/local/bin/tool"]
     assert program.mode == 0o755
     assert program.data.decode().endswith("from tool.cli import main\n\nsys.exit(main())\n")

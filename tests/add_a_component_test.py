@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from tests.repository import ROOT, clone, printed
+from tests.repository import ROOT, clone, program_output
 
 PAGE = (ROOT / "docs/development/add-a-component.md").read_text()
 
@@ -14,17 +14,17 @@ def code_blocks():
 
 
 @pytest.mark.long(seconds=30)
-def test_the_page_adds_a_component_word_for_word(tmp_path):
+def test_guide_for_adding_a_component_works_as_written(tmp_path):
     clone(tmp_path)
     module, test, line, setting, construct = code_blocks()
     resources = tmp_path / "charts_py" / "resources"
     (resources / "region_info.py").write_text(module)
     (resources / "region_info_test.py").write_text(test)
-    parts = resources / "parts.py"
-    text = parts.read_text().replace("    namespaces,\n", "    namespaces,\n    region_info,\n")
-    last = "    additions.OWN: "
-    assert last in text
-    parts.write_text(text.replace(last, line + last))
+    layers_file = resources / "parts.py"
+    text = layers_file.read_text().replace("    namespaces,\n", "    namespaces,\n    region_info,\n")
+    last_entry = "    additions.OWN: "
+    assert last_entry in text
+    layers_file.write_text(text.replace(last_entry, line + last_entry))
 
     settings = tmp_path / "charts_py" / "contract" / "region.py"
     text, marker = settings.read_text(), "    drill: "
@@ -40,18 +40,22 @@ def test_the_page_adds_a_component_word_for_word(tmp_path):
     fleet.write_text(fleet.read_text().replace("\nregions:", "\ndefaults: {contact: Ada}\nregions:", 1))
 
     def python(*arguments):
-        return printed(sys.executable, *arguments, cwd=tmp_path, PYTHONPATH=str(tmp_path))
+        return program_output(sys.executable, *arguments, cwd=tmp_path, PYTHONPATH=str(tmp_path))
 
     python("-m", "charts_py.cli", "synth", "--json")
     shutil.copy(tmp_path / ".novacron/fleet.schema.json", tmp_path / "schemas")  # as `make synth` does
     python("-m", "tools.docgen")
-    of_all = ("tests/systems_table_test.py", "tests/released/fleet_test.py", "tools/docgen/pages_test.py")
-    python("-m", "pytest", "-q", "charts_py/resources/region_info_test.py", *of_all)
+    repository_tests = (
+        "tests/systems_table_test.py",
+        "tests/released/fleet_test.py",
+        "tools/docgen/pages_test.py",
+    )
+    python("-m", "pytest", "-q", "charts_py/resources/region_info_test.py", *repository_tests)
 
-    handle = (
+    program = (
         "from charts_py import *; print(RegionApp(load_region('local')).core.region_info.config_map.name)"
     )
-    assert python("-c", handle) == "novacron-region-info\n"
+    assert python("-c", program) == "novacron-region-info\n"
     assert "contact" in (tmp_path / ".novacron" / "fleet.schema.json").read_text()
     assert "Ada" in python("-m", "charts_py.cli", "explain", "example.regions.local.contact")
 

@@ -20,9 +20,9 @@ from charts_py.contract.settings.databases import Postgresql, Redis
 from charts_py.contract.settings.platform import Backup, Bucket, Monitoring
 from charts_py.resources.monitoring import monitoring
 from charts_py.resources.monitoring.alerts import ALERTS
-from charts_py.tree.checks.rules.monitoring import KNOWN, metrics_of
+from charts_py.tree.checks.rules.monitoring import KNOWN_SERIES, metric_names
 from tests.lab import lab
-from tests.repository import ROOT, ran
+from tests.repository import ROOT, run_program
 
 REGION = lab(
     monitoring=Monitoring(prometheus=True),
@@ -46,21 +46,21 @@ class Case:
     """Series in promtool's notation, one value a minute, and how many instances of the alert then fire at
     `minute`. `_` is a missing value: `0+60x40` starts at 0 and grows by 60 forty times."""
 
-    what: str
+    description: str
     series: dict[str, str]
     minute: int = 30
     firing: int = 1
 
 
-fires, rests = Case, partial(Case, firing=0)
+fires, does_not_fire = Case, partial(Case, firing=0)
 
 
-def buckets(metric: str, job: str, **grows: int) -> dict[str, str]:
+def buckets(metric: str, job: str, **rates: int) -> dict[str, str]:
     """A histogram's series: `le_0_5=50` are 50 more values a minute of at most 0.5."""
-    bounds = {key.removeprefix("le_").replace("_", "."): by for key, by in grows.items()}
+    bounds = {key.removeprefix("le_").replace("_", "."): rate for key, rate in rates.items()}
     return {
-        f'{metric}_bucket{{{job}, le="{"+Inf" if bound == "inf" else bound}"}}': f"0+{by}x40"
-        for bound, by in bounds.items()
+        f'{metric}_bucket{{{job}, le="{"+Inf" if bound == "inf" else bound}"}}': f"0+{rate}x40"
+        for bound, rate in bounds.items()
     }
 
 
@@ -71,48 +71,48 @@ def requests(good: int, bad: int) -> dict[str, str]:
     }
 
 
-def each(metric: str, where: str, *values: str, by: str = "pod") -> dict[str, str]:
+def series_of(metric: str, labels: str, *values: str, by: str = "pod") -> dict[str, str]:
     """One series for each value, told apart by a label."""
-    return {f'{metric}{{{where}, {by}="{number}"}}': value for number, value in enumerate(values)}
+    return {f'{metric}{{{labels}, {by}="{number}"}}': value for number, value in enumerate(values)}
 
 
-def lasting(*values: float) -> tuple[str, ...]:
+def constant(*values: float) -> tuple[str, ...]:
     return tuple(f"{value}x40" for value in values)
 
 
-leaders = partial(each, "novacron_consensus_has_leader", CONSENSUS)
-nodes = partial(each, "kube_node_status_condition", 'condition="Ready", status="true"', by="node")
+leaders = partial(series_of, "novacron_consensus_has_leader", CONSENSUS)
+nodes = partial(series_of, "kube_node_status_condition", 'condition="Ready", status="true"', by="node")
 
 
-def certificates(*days: int, of: str = "consensus") -> dict[str, str]:
+def certificates(*days: int, component: str = "consensus") -> dict[str, str]:
     """Of members or agents, that end so many days after the test's beginning."""
-    job = {"consensus": CONSENSUS, "dwcp": DWCP}[of]
-    ends = lasting(*(end * 86400 for end in days))
-    return each(f"novacron_{of}_certificate_end_timestamp_seconds", job, *ends)
+    job = {"consensus": CONSENSUS, "dwcp": DWCP}[component]
+    expiries = constant(*(day * 86400 for day in days))
+    return series_of(f"novacron_{component}_certificate_end_timestamp_seconds", job, *expiries)
 
 
-def token_ends(**days: int) -> dict[str, str]:
+def token_expiries(**days: int) -> dict[str, str]:
     """Of tokens that end so many days after the test's beginning, as two pods tell it."""
     return {
-        f'novacron_api_token_end_timestamp_seconds{{{API}, pod="{pod}", name="{name}"}}': f"{end * 86400}x40"
+        f'novacron_api_token_end_timestamp_seconds{{{API}, pod="{pod}", name="{name}"}}': f"{day * 86400}x40"
         for pod in range(2)
-        for name, end in days.items()
+        for name, day in days.items()
     }
 
 
 VM_DRILL_DUE = f"novacron_dwcp_vm_drill_due_timestamp_seconds{{{DWCP}}}"
 
 
-def copy_due(vm: str) -> str:
+def replication_due(vm: str) -> str:
     """The series that says when a machine's newest copy is older than asked."""
     return f'novacron_dwcp_vm_copy_due_timestamp_seconds{{{DWCP}, vm="{vm}"}}'
 
 
-def when_nobody_answers(job: str) -> tuple[Case, ...]:
+def job_down_cases(job: str) -> tuple[Case, ...]:
     return (
         fires("there is no pod", {}),
-        fires("each pod is gone or mute", each("up", job, "1x10", "0x40")),
-        rests("one pod of three answers", each("up", job, "1x10", "0x40", "1x40")),
+        fires("each pod is gone or mute", series_of("up", job, "1x10", "0x40")),
+        does_not_fire("one pod of three answers", series_of("up", job, "1x10", "0x40", "1x40")),
     )
 
 
@@ -131,7 +131,7 @@ def encoded(blocks: int, failures: int) -> dict[str, str]:
 
 
 def loss(peer: str, *ratios: float, job: str = DWCP) -> dict[str, str]:
-    return each("novacron_dwcp_packet_loss_ratio", f'{job}, peer="{peer}"', *lasting(*ratios))
+    return series_of("novacron_dwcp_packet_loss_ratio", f'{job}, peer="{peer}"', *constant(*ratios))
 
 
 def waiting(reason: str) -> dict[str, str]:
@@ -139,16 +139,16 @@ def waiting(reason: str) -> dict[str, str]:
 
 
 def region(ready: str, degraded: str) -> dict[str, str]:
-    where = f'{{{OPERATOR}, region="lab-1"}}'
-    return {f"novacron_region_ready{where}": ready, f"novacron_region_degraded{where}": degraded}
+    labels = f'{{{OPERATOR}, region="lab-1"}}'
+    return {f"novacron_region_ready{labels}": ready, f"novacron_region_degraded{labels}": degraded}
 
 
-def voters(away: str) -> dict[str, str]:
+def voters(unreachable: str) -> dict[str, str]:
     """What each of three members says of one that is away, and of the others."""
     return {
-        f'novacron_consensus_members{{{CONSENSUS}, pod="{pod}", role="voter", reachable="{answer}"}}': values
+        f'novacron_consensus_members{{{CONSENSUS}, pod="{pod}", role="voter", reachable="{flag}"}}': values
         for pod in range(3)
-        for answer, values in (("no", away), ("yes", "2x40"))
+        for flag, values in (("no", unreachable), ("yes", "2x40"))
     }
 
 
@@ -166,15 +166,15 @@ def memory(used: int, limit: int, cache: int | None = None) -> dict[str, str]:
     }
 
 
-def cpu(seconds_a_minute: int, cores: int) -> dict[str, str]:
+def cpu(seconds_per_minute: int, cores: int) -> dict[str, str]:
     return {
-        f"container_cpu_usage_seconds_total{{{POD}}}": f"0+{seconds_a_minute}x40",
+        f"container_cpu_usage_seconds_total{{{POD}}}": f"0+{seconds_per_minute}x40",
         f'kube_pod_container_resource_requests{{{POD}, resource="cpu"}}': f"{cores}x40",
     }
 
 
-def volume(free: int, capacity: int, claim: str = MEMBER) -> dict[str, str]:
-    labels = f'{{namespace="novacron", persistentvolumeclaim="{claim}"}}'
+def volume(free: int, capacity: int, pvc: str = MEMBER) -> dict[str, str]:
+    labels = f'{{namespace="novacron", persistentvolumeclaim="{pvc}"}}'
     return {
         f"kubelet_volume_stats_available_bytes{labels}": f"{free}x40",
         f"kubelet_volume_stats_capacity_bytes{labels}": f"{capacity}x40",
@@ -192,12 +192,12 @@ def last_backups(**at: str) -> dict[str, str]:
     return by_schedule("successful_timestamp", **at) | counted
 
 
-def failed_backups(schedule: str, partly: str, last_success: str) -> dict[str, str]:
+def failed_backups(schedule: str, partial_failures: str, last_success: str) -> dict[str, str]:
     """What Velero says of a schedule, of which it also says that the last backup succeeded."""
     label = f'{{schedule="{SCHEDULES[schedule]}"}}'
     return {
         f"velero_backup_failure_total{label}": "0x200",
-        f"velero_backup_partial_failure_total{label}": partly,
+        f"velero_backup_partial_failure_total{label}": partial_failures,
         f"velero_backup_validation_failure_total{label}": "0x200",
         f"velero_backup_last_status{label}": "1x200",
         f"velero_backup_last_successful_timestamp{label}": last_success,
@@ -220,39 +220,39 @@ SCHEDULES = {
 SNAPSHOT_PODS = (
     'kube_deployment_status_replicas_available{namespace="novacron", deployment="novacron-consensus-backup"}'
 )
-FOUNDED_ANEW = f"novacron_region_founded_anew{{{OPERATOR}}}"
+REINITIALIZED = f"novacron_region_founded_anew{{{OPERATOR}}}"
 WAITING = f"kube_pod_container_status_waiting_reason{{{POD}, "
 DRILL_PASSED = 'novacron_drill_passed{job="novacron-operator"}'
-DRILL_BEGUN = 'novacron_drill_begun_timestamp_seconds{job="novacron-operator"}'
+DRILL_STARTED = 'novacron_drill_begun_timestamp_seconds{job="novacron-operator"}'
 DRILLS_SINCE = 'kube_cronjob_created{namespace="novacron-drill", cronjob="novacron-drill"}'
 FIVE_WEEKS_AGO = f"-{35 * 86400}x100"
-streaming = partial(each, "cnpg_pg_replication_streaming_replicas", POSTGRESQL)
-lag = partial(each, "cnpg_pg_replication_lag", POSTGRESQL)
-receives = partial(each, "cnpg_pg_replication_is_wal_receiver_up", POSTGRESQL)
-replays = partial(each, "cnpg_pg_replication_in_recovery", POSTGRESQL)
-following = partial(each, "cnpg_collector_replica_mode", POSTGRESQL)
-wal = partial(each, "cnpg_collector_pg_wal_archive_status", f'{POSTGRESQL}, value="ready"')
-base_backup = partial(each, "barman_cloud_cloudnative_pg_io_last_available_backup_timestamp", POSTGRESQL)
-slots = partial(each, "redis_cluster_slots_ok", REDIS)
+streaming = partial(series_of, "cnpg_pg_replication_streaming_replicas", POSTGRESQL)
+lag = partial(series_of, "cnpg_pg_replication_lag", POSTGRESQL)
+receives = partial(series_of, "cnpg_pg_replication_is_wal_receiver_up", POSTGRESQL)
+replays = partial(series_of, "cnpg_pg_replication_in_recovery", POSTGRESQL)
+following = partial(series_of, "cnpg_collector_replica_mode", POSTGRESQL)
+wal = partial(series_of, "cnpg_collector_pg_wal_archive_status", f'{POSTGRESQL}, value="ready"')
+base_backup = partial(series_of, "barman_cloud_cloudnative_pg_io_last_available_backup_timestamp", POSTGRESQL)
+slots = partial(series_of, "redis_cluster_slots_ok", REDIS)
 STORE_PODS = 'kube_statefulset_status_replicas_ready{namespace="novacron", statefulset="novacron-dwcp-store"}'
 NOW = "0+60x2400"
 DURATION = "http_request_duration_seconds"
 COMMIT = "novacron_consensus_commit_duration_seconds"
 FAILING = f'novacron_api_failing_copies{{{API}, pod="%s"}}'
-CHANGES = f"novacron_consensus_leader_changes_total{{{CONSENSUS}}}"
+LEADER_CHANGES = f"novacron_consensus_leader_changes_total{{{CONSENSUS}}}"
 MEMBER_POD = 'namespace="novacron", pod="novacron-consensus-0", container="consensus"'
 MEMORY_KILLS = f"novacron_consensus_memory_kills_total{{{CONSENSUS}, {MEMBER_POD}}}"
 RESTARTS = f"kube_pod_container_status_restarts_total{{{POD}}}"
-LAST_END = f"kube_pod_container_status_last_terminated_reason{{{POD}, "
+LAST_TERMINATION = f"kube_pod_container_status_last_terminated_reason{{{POD}, "
 
 
 def snapshots(*taken: str | None) -> dict[str, str]:
     """When each member took its last one; None: never."""
-    found = each("novacron_consensus_last_snapshot_timestamp_seconds", CONSENSUS, *map(str, taken))
-    return leaders(*["1x400"] * len(taken)) | {name: at for name, at in found.items() if at != "None"}
+    series = series_of("novacron_consensus_last_snapshot_timestamp_seconds", CONSENSUS, *map(str, taken))
+    return leaders(*["1x400"] * len(taken)) | {name: at for name, at in series.items() if at != "None"}
 
 
-def store_of_keys(size: int | str, limit: int) -> dict[str, str]:
+def etcd_database(size: int | str, limit: int) -> dict[str, str]:
     values = size if isinstance(size, str) else f"{size}x40"
     return {
         f'novacron_consensus_database_bytes{{{CONSENSUS}, pod="a"}}': values,
@@ -261,47 +261,47 @@ def store_of_keys(size: int | str, limit: int) -> dict[str, str]:
 
 
 CASES = {
-    "NovaCronApiDown": when_nobody_answers(API),
-    "NovaCronDwcpDown": when_nobody_answers(DWCP),
-    "NovaCronOperatorDown": when_nobody_answers(OPERATOR),
+    "NovaCronApiDown": job_down_cases(API),
+    "NovaCronDwcpDown": job_down_cases(DWCP),
+    "NovaCronOperatorDown": job_down_cases(OPERATOR),
     "NovaCronApiErrorRate": (
         fires("one request in seven fails", requests(60, 10)),
-        rests("one in a hundred fails", requests(99, 1)),
-        rests("nobody asks", requests(0, 0)),
+        does_not_fire("one in a hundred fails", requests(99, 1)),
+        does_not_fire("nobody asks", requests(0, 0)),
     ),
     "NovaCronApiErrorBudget": (
         fires("two of a hundred requests fail", requests(98, 2)),
-        rests(
+        does_not_fire(
             "two of a hundred requests find the store away",
             requests(98, 2) | {f"novacron_api_store_away_total{{{API}}}": "0+2x40"},
         ),
-        rests("one of two thousand fails", requests(1999, 1)),
+        does_not_fire("one of two thousand fails", requests(1999, 1)),
     ),
     "NovaCronConsensusErrorBudget": (
         fires(
             "no quorum for the last minutes", {f"novacron_consensus_quorum_held{{{CONSENSUS}}}": "1x25 0x15"}
         ),
-        rests("a quorum all the time", {f"novacron_consensus_quorum_held{{{CONSENSUS}}}": "1x40"}),
+        does_not_fire("a quorum all the time", {f"novacron_consensus_quorum_held{{{CONSENSUS}}}": "1x40"}),
     ),
     "NovaCronApiLatency": (
         fires(
             "half of the requests take longer than half a second",
             buckets(DURATION, API, le_0_1=10, le_0_5=50, le_1=100, le_inf=100),
         ),
-        rests(
+        does_not_fire(
             "one request in a hundred takes longer",
             buckets(DURATION, API, le_0_1=90, le_0_5=99, le_1=100, le_inf=100),
         ),
     ),
     "NovaCronCrashLoop": (
         fires("it crashes", waiting("CrashLoopBackOff")),
-        rests("it is being created", waiting("ContainerCreating")),
+        does_not_fire("it is being created", waiting("ContainerCreating")),
     ),
     "NovaCronRegionNotReady": (
         fires("it is broken", region("1x5 0x35", "0x5 1x35")),
         fires("nobody knows how it is", {}),
-        rests("a roll-out takes long and gets further", region("0x40", "0x40")),
-        rests("it is ready", region("1x40", "0x40")),
+        does_not_fire("a roll-out takes long and gets further", region("0x40", "0x40")),
+        does_not_fire("it is ready", region("1x40", "0x40")),
     ),
     "NovaCronPodNotStarting": (
         fires(
@@ -316,49 +316,52 @@ CASES = {
             {f'kube_pod_init_container_status_waiting_reason{{{POD}, reason="PodInitializing"}}': "1x40"},
         ),
         fires("it fits on no node", unscheduled("novacron-api-0")),
-        rests(
+        does_not_fire(
             "it keeps room free, or crashes",
             unscheduled("novacron-spare-room-6c5d-x2x") | waiting("CrashLoopBackOff"),
         ),
     ),
     "NovaCronConsensusFoundedAnew": (
-        fires("nobody has said that it is right", {FOUNDED_ANEW: "0x10 1x30"}),
-        rests("it is the group that was there", {FOUNDED_ANEW: "0x40"}),
+        fires("nobody has said that it is right", {REINITIALIZED: "0x10 1x30"}),
+        does_not_fire("it is the group that was there", {REINITIALIZED: "0x40"}),
     ),
     "NovaCronConsensusMemberAway": (
         fires("one of three is away", voters("0x5 1x35")),
-        rests("its node restarts", voters("0x20 1x5 0x15")),
+        does_not_fire("its node restarts", voters("0x20 1x5 0x15")),
     ),
     "NovaCronConsensusQuorumLost": (
         fires("every member is gone", {}),
         fires("every member vanished after a while", leaders("1x10", "1x10", "1x10")),
         fires("the members left see no leader", leaders("1x10 0x30", "1x10", "1x10")),
-        rests("one member of three is gone and one is cut off", leaders("1x40", "0x40", "1x10")),
+        does_not_fire("one member of three is gone and one is cut off", leaders("1x40", "0x40", "1x10")),
     ),
     "NovaCronConsensusCommitLatency": (
         fires(
             "one commit in ten takes longer than a quarter of a second",
             buckets(COMMIT, CONSENSUS, le_0_1=80, le_0_25=90, le_0_5=100, le_inf=100),
         ),
-        rests(
+        does_not_fire(
             "every commit is quick",
             buckets(COMMIT, CONSENSUS, le_0_1=100, le_0_25=100, le_0_5=100, le_inf=100),
         ),
     ),
     "NovaCronConsensusLeaderElections": (
-        fires("a leader every five minutes", {CHANGES: "0x4 1x4 2x4 3x4 4x4 5x4 6x4 7x4 8x4"}, minute=44),
-        rests("a roll-out moves the leader twice", {CHANGES: "0x10 1x10 2x20"}, minute=40),
+        fires(
+            "a leader every five minutes", {LEADER_CHANGES: "0x4 1x4 2x4 3x4 4x4 5x4 6x4 7x4 8x4"}, minute=44
+        ),
+        does_not_fire("a roll-out moves the leader twice", {LEADER_CHANGES: "0x10 1x10 2x20"}, minute=40),
     ),
     "NovaCronConsensusStoreFilling": (
-        fires("nine tenths are in use", store_of_keys(90, 100)),
-        rests("it is defragmented within minutes", store_of_keys("90x10 30x30", 100)),
+        fires("nine tenths are in use", etcd_database(90, 100)),
+        does_not_fire("it is defragmented within minutes", etcd_database("90x10 30x30", 100)),
     ),
     "NovaCronApiTokenExpiry": (
         fires(
-            "one token ends in 13 days, another one in 80, and both pods tell it", token_ends(ann=13, ci=80)
+            "one token ends in 13 days, another one in 80, and both pods tell it",
+            token_expiries(ann=13, ci=80),
         ),
-        fires("a token has ended, and its line is still there", token_ends(ann=0)),
-        rests("tokens that last", token_ends(ann=15)),
+        fires("a token has ended, and its line is still there", token_expiries(ann=0)),
+        does_not_fire("tokens that last", token_expiries(ann=15)),
     ),
     "NovaCronCopiesFail": (
         fires(
@@ -366,15 +369,15 @@ CASES = {
             {FAILING % "a": "2x60", FAILING % "b": "0x60"},
             minute=40,
         ),
-        rests("a region was away for ten minutes", {FAILING % "a": "0x5 1x10 0x60"}, minute=40),
+        does_not_fire("a region was away for ten minutes", {FAILING % "a": "0x5 1x10 0x60"}, minute=40),
     ),
     "NovaCronVmCopyLate": (
         fires(
             "one of two machines has had no copy for long",
-            {copy_due("web-1"): "60x30", copy_due("db"): "86400x30"},
+            {replication_due("web-1"): "60x30", replication_due("db"): "86400x30"},
             minute=20,
         ),
-        rests("a copy comes a minute late", {copy_due("web-1"): "600x11 7200x30"}, minute=20),
+        does_not_fire("a copy comes a minute late", {replication_due("web-1"): "600x11 7200x30"}, minute=20),
     ),
     "NovaCronVmCopyDamaged": (
         fires(
@@ -382,7 +385,7 @@ CASES = {
             {f'novacron_dwcp_vm_damaged_copies{{{DWCP}, vm="web-1"}}': "0x5 3x1 0x30"},
             minute=20,
         ),
-        rests(
+        does_not_fire(
             "the damaged recovery points were deleted over an hour ago",
             {f'novacron_dwcp_vm_damaged_copies{{{DWCP}, vm="web-1"}}': "3x5 0x90"},
             minute=80,
@@ -394,7 +397,7 @@ CASES = {
             {f'novacron_dwcp_vm_verification_due_timestamp_seconds{{{DWCP}, vm="web-1"}}': "600x90"},
             minute=80,
         ),
-        rests(
+        does_not_fire(
             "a scrub completes half an hour late",
             {f'novacron_dwcp_vm_verification_due_timestamp_seconds{{{DWCP}, vm="web-1"}}': "600x40 86400x50"},
             minute=80,
@@ -402,11 +405,11 @@ CASES = {
     ),
     "NovaCronVmDrillLate": (
         fires("the last one held too long ago, or not at all", {VM_DRILL_DUE: "600x30"}, minute=20),
-        rests("the next one holds in time", {VM_DRILL_DUE: "600x9 86400x30"}, minute=20),
-        rests("nobody wants any", {}, minute=20),
+        does_not_fire("the next one holds in time", {VM_DRILL_DUE: "600x9 86400x30"}, minute=20),
+        does_not_fire("nobody wants any", {}, minute=20),
     ),
     "NovaCronVmCopyMissing": (
-        rests(
+        does_not_fire(
             "the first copy comes after some hours",
             {f'novacron_dwcp_vm_copies{{{DWCP}, vm="web-1"}}': "0x600 1x1200"},
             minute=1500,
@@ -416,11 +419,11 @@ CASES = {
     "NovaCronConsensusCertificateExpiry": (
         fires("one of three certificates ends in 13 days", certificates(80, 13, 80)),
         fires("a certificate has ended", certificates(0)),
-        rests("certificates that are renewed in time", certificates(29, 30, 31)),
+        does_not_fire("certificates that are renewed in time", certificates(29, 30, 31)),
     ),
     "NovaCronDwcpCertificateExpiry": (
-        fires("one agent of two has the old certificate", certificates(80, 13, of="dwcp")),
-        rests("certificates that are renewed in time", certificates(29, 30, of="dwcp")),
+        fires("one agent of two has the old certificate", certificates(80, 13, component="dwcp")),
+        does_not_fire("certificates that are renewed in time", certificates(29, 30, component="dwcp")),
     ),
     "NovaCronDwcpPacketLoss": (
         fires(
@@ -429,65 +432,68 @@ CASES = {
             firing=2,
         ),
         fires("the store loses packets", loss("eu", 0.05, job='job="novacron-dwcp-store"')),
-        rests("a single node of many loses packets", loss("eu", 0.05, 0.0, 0.0, 0.0)),
+        does_not_fire("a single node of many loses packets", loss("eu", 0.05, 0.0, 0.0, 0.0)),
     ),
     "NovaCronDwcpCompressionFailures": (
         fires("one block in twenty", encoded(100, 5)),
-        rests("one block in a thousand", encoded(1000, 1)),
+        does_not_fire("one block in a thousand", encoded(1000, 1)),
     ),
     "NovaCronDwcpConnectionsDegraded": (
         fires("three of ten", connections(healthy=7, degraded=3)),
-        rests("one of ten", connections(healthy=9, degraded=1)),
+        does_not_fire("one of ten", connections(healthy=9, degraded=1)),
     ),
     "NovaCronDwcpStoreAway": (
         fires("its pod can't start", {STORE_PODS: "0x40"}),
         fires("its StatefulSet is gone", {}),
-        rests("its pod moves to another node", {STORE_PODS: "1x10 0x8 1x20"}, minute=19),
+        does_not_fire("its pod moves to another node", {STORE_PODS: "1x10 0x8 1x20"}, minute=19),
     ),
     "NovaCronMemoryHigh": (
         fires("95 % of the limit", memory(95, 100)),
-        rests("half of the limit", memory(50, 100)),
-        rests("95 % of the limit, mostly files that the kernel may drop", memory(95, 100, cache=60)),
+        does_not_fire("half of the limit", memory(50, 100)),
+        does_not_fire("95 % of the limit, mostly files that the kernel may drop", memory(95, 100, cache=60)),
         fires("95 % of the limit, hardly any files among it", memory(95, 100, cache=1)),
     ),
     "NovaCronOutOfMemory": (
         fires("etcd was ended beside its agent", {MEMORY_KILLS: "0x10 1x30"}),
-        rests("nothing was ended", {MEMORY_KILLS: "0x40"}),
+        does_not_fire("nothing was ended", {MEMORY_KILLS: "0x40"}),
         fires(
             "the whole container was ended",
-            {RESTARTS: "0x10 1x30", f'{LAST_END}reason="OOMKilled"}}': "_x10 1x30"},
+            {RESTARTS: "0x10 1x30", f'{LAST_TERMINATION}reason="OOMKilled"}}': "_x10 1x30"},
         ),
-        rests(
+        does_not_fire(
             "it was ended for another reason",
-            {RESTARTS: "0x10 1x30", f'{LAST_END}reason="Error"}}': "_x10 1x30"},
+            {RESTARTS: "0x10 1x30", f'{LAST_TERMINATION}reason="Error"}}': "_x10 1x30"},
         ),
-        rests(
+        does_not_fire(
             "it was ended long ago",
-            {RESTARTS: "3x200", f'{LAST_END}reason="OOMKilled"}}': "1x200"},
+            {RESTARTS: "3x200", f'{LAST_TERMINATION}reason="OOMKilled"}}': "1x200"},
             minute=120,
         ),
     ),
     "NovaCronNodeLost": (
         fires("one node of two is silent", nodes("1x40", "1x10 0x30")),
-        rests("a node restarted", nodes("1x40", "1x10 0x3 1x30")),
+        does_not_fire("a node restarted", nodes("1x40", "1x10 0x3 1x30")),
     ),
     "NovaCronConsensusSnapshotLate": (
         fires("one member of two has taken none for hours", snapshots("0+60x400", "0x400"), minute=300),
         fires("one member of two never took one", snapshots("0+60x400", None), minute=300),
-        rests("each takes them", snapshots("0+60x400", "0+60x400"), minute=300),
+        does_not_fire("each takes them", snapshots("0+60x400", "0+60x400"), minute=300),
     ),
-    "NovaCronCpuHigh": (fires("95 % of one core", cpu(57, 1)), rests("half of two cores", cpu(60, 2))),
+    "NovaCronCpuHigh": (
+        fires("95 % of one core", cpu(57, 1)),
+        does_not_fire("half of two cores", cpu(60, 2)),
+    ),
     "NovaCronPostgresqlWritesBlocked": (
         fires("the primary is gone, and its replicas wait", streaming("3x10", "0x40", "0x40", "0x40")),
         fires("all replicas are gone", streaming("3x10 0x30")),
-        rests("another server takes over", streaming("3x28", "0x29 2x11", "0x40", "0x40")),
+        does_not_fire("another server takes over", streaming("3x28", "0x29 2x11", "0x40", "0x40")),
     ),
     "NovaCronPostgresqlReplicaLag": (
         fires(
             "one of three replicas is ten minutes behind",
             lag("0x40", "600x40", "1x40", "0x40") | following(*["0x40"] * 4),
         ),
-        rests(
+        does_not_fire(
             "nobody has written to the region that this one follows",
             lag("0+60x40", "0+60x40")
             | receives("0x40", "1x40")
@@ -505,19 +511,21 @@ CASES = {
     "NovaCronPostgresqlArchiveLate": (
         fires("changes can't be archived", wal("0+1x60") | base_backup("0x60"), minute=50),
         fires("the last base backup is two days old", wal("0x2900") | base_backup("0x2900"), minute=2880),
-        rests("the last base backup is a day old", wal("1x1500") | base_backup("0x1500"), minute=1440),
+        does_not_fire(
+            "the last base backup is a day old", wal("1x1500") | base_backup("0x1500"), minute=1440
+        ),
     ),
     "NovaCronRedisKeysUnserved": (
         fires("a master and its replica are gone", slots(*["16384x10 10923x30"] * 4)),
         fires("all servers are gone", {}),
-        rests("a server has not found its cluster yet", slots("0x40", *["16384x40"] * 5)),
+        does_not_fire("a server has not found its cluster yet", slots("0x40", *["16384x40"] * 5)),
     ),
     "NovaCronVolumeSpace": (
         fires("a tenth is left", volume(10, 100)),
         fires(
             "a tenth is left to a member and to the store", volume(10, 100) | volume(10, 100, STORE), firing=2
         ),
-        rests("half is left", volume(50, 100)),
+        does_not_fire("half is left", volume(50, 100)),
     ),
     "NovaCronBackupFailed": (
         fires(
@@ -526,10 +534,12 @@ CASES = {
             minute=100,
         ),
         fires("the first one of all failed", failed_backups("daily", "0x10 1x30", "_x40")),
-        rests("the next one succeeded", failed_backups("hourly", "0x10 1x200", "60x70 4200x130"), minute=100),
-        rests("somebody else's failed", failed_backups("theirs", "0x10 1x30", "60x40")),
-        rests("Velero was started anew", failed_backups("hourly", "3x10 0x30", "60x40")),
-        rests(
+        does_not_fire(
+            "the next one succeeded", failed_backups("hourly", "0x10 1x200", "60x70 4200x130"), minute=100
+        ),
+        does_not_fire("somebody else's failed", failed_backups("theirs", "0x10 1x30", "60x40")),
+        does_not_fire("Velero was started anew", failed_backups("hourly", "3x10 0x30", "60x40")),
+        does_not_fire(
             "its schedule was removed since",
             by_schedule("successful_timestamp", daily="0x200")
             | {
@@ -551,8 +561,8 @@ CASES = {
         ),
         fires("there never was one", {}, minute=95),
         fires("the daily ones have never succeeded", last_backups(hourly=NOW, daily="_x2400"), minute=1900),
-        rests("the daily one is a day old", last_backups(hourly=NOW, daily="0x1500"), minute=1500),
-        rests(
+        does_not_fire("the daily one is a day old", last_backups(hourly=NOW, daily="0x1500"), minute=1500),
+        does_not_fire(
             "Velero still tells of a schedule that was removed",
             last_backups(hourly=NOW) | by_schedule("successful_timestamp", far="0x2400"),
             minute=2160,
@@ -561,21 +571,21 @@ CASES = {
     "NovaCronBackupUploadFailed": (
         fires("one upload was cancelled", uploads("0x40", "0x20 1x20")),
         fires("an agent cancelled one as it started, before it was asked", uploads("0x40", "_x20 1x20")),
-        rests("those that failed did so long ago", uploads("3x200", "0x200"), minute=150),
+        does_not_fire("those that failed did so long ago", uploads("3x200", "0x200"), minute=150),
     ),
     "NovaCronBackupWithoutConsensus": (
         fires("its pod can't start", {SNAPSHOT_PODS: "0x40"}),
         fires("its Deployment is gone", {}),
-        rests("its pod moves to another node", {SNAPSHOT_PODS: "1x20 0x5 1x20"}),
+        does_not_fire("its pod moves to another node", {SNAPSHOT_PODS: "1x20 0x5 1x20"}),
     ),
     "NovaCronDrillFailed": (
         fires("the last one did not pass", {DRILL_PASSED: "0x200"}, minute=160),
-        rests("one runs for an hour and passes", {DRILL_PASSED: "1x60 0x60 1x100"}, minute=160),
+        does_not_fire("one runs for an hour and passes", {DRILL_PASSED: "1x60 0x60 1x100"}, minute=160),
     ),
     "NovaCronDrillMissed": (
         fires(
             "the last one was five weeks ago",
-            {DRILL_BEGUN: FIVE_WEEKS_AGO, DRILLS_SINCE: FIVE_WEEKS_AGO},
+            {DRILL_STARTED: FIVE_WEEKS_AGO, DRILLS_SINCE: FIVE_WEEKS_AGO},
             minute=70,
         ),
         fires(
@@ -584,9 +594,9 @@ CASES = {
             minute=70,
         ),
         fires("their CronJob is gone", {}, minute=70),
-        rests(
+        does_not_fire(
             "they were asked for long ago, and the last one was this month",
-            {DRILL_BEGUN: "0x100", DRILLS_SINCE: FIVE_WEEKS_AGO},
+            {DRILL_STARTED: "0x100", DRILLS_SINCE: FIVE_WEEKS_AGO},
             minute=70,
         ),
     ),
@@ -603,11 +613,11 @@ CASES = {
 def program(request: pytest.FixtureRequest) -> Path:
     """What evaluates rules. $NOVACRON_PROMTOOL is taken for promtool."""
     name: str = request.param
-    given = os.environ.get("NOVACRON_PROMTOOL") if name == "promtool" else None
-    found = Path(given or ROOT / ".novacron" / "bin" / name)
-    if not found.is_file():
-        pytest.fail(f"{found} is missing; run `python tools/build.py {name}`", pytrace=False)
-    return found
+    override = os.environ.get("NOVACRON_PROMTOOL") if name == "promtool" else None
+    path = Path(override or ROOT / ".novacron" / "bin" / name)
+    if not path.is_file():
+        pytest.fail(f"{path} is missing; run `python tools/build.py {name}`", pytrace=False)
+    return path
 
 
 @pytest.fixture(scope="session")
@@ -625,23 +635,23 @@ def expected(alert: str, firing: int) -> list[dict[str, Any]]:
     return [{"labels": labels, "value": firing}] if firing else []
 
 
-def judged(
-    program: Path, folder: Path, rules: Path, alert: str, case: Case, samples: list[dict[str, Any]]
+def evaluate(
+    program: Path, directory: Path, rules: Path, alert: str, case: Case, samples: list[dict[str, Any]]
 ) -> subprocess.CompletedProcess[str]:
     """Nothing may fire at first, and `samples` must at the minute of the case."""
-    found = json.loads(rules.read_text(encoding="utf-8"))
-    for group in found["groups"]:
+    spec = json.loads(rules.read_text(encoding="utf-8"))
+    for group in spec["groups"]:
         # None looks at another one, and all of them take their time.
         group["rules"] = [rule for rule in group["rules"] if rule["alert"] == alert]
-    (folder / "rule.json").write_text(json.dumps(found), encoding="utf-8")
+    (directory / "rule.json").write_text(json.dumps(spec), encoding="utf-8")
     # One that lacks a label of which its text speaks would leave a gap there, so it doesn't count.
-    (rule,) = (rule for group in found["groups"] for rule in group["rules"])
-    spoken_of = sorted(set(re.findall(r"\$labels\.(\w+)", str(rule["annotations"]))))
-    matchers = [f'alertname="{alert}"', 'alertstate="firing"', *(f'{label}!=""' for label in spoken_of)]
+    (rule,) = (rule for group in spec["groups"] for rule in group["rules"])
+    used_labels = sorted(set(re.findall(r"\$labels\.(\w+)", str(rule["annotations"]))))
+    matchers = [f'alertname="{alert}"', 'alertstate="firing"', *(f'{label}!=""' for label in used_labels)]
     firing = f"ALERTS{{{', '.join(matchers)}}}"
     counted = f"count by (environment, region, severity) ({firing})"
     test = {
-        "name": case.what,
+        "name": case.description,
         "interval": "1m",
         "input_series": [{"series": name, "values": values} for name, values in case.series.items()],
         "promql_expr_test": [
@@ -649,56 +659,60 @@ def judged(
             {"expr": counted, "eval_time": f"{case.minute}m", "exp_samples": samples},
         ],
     }
-    asked = {"rule_files": [str(folder / "rule.json")], "evaluation_interval": "1m", "tests": [test]}
-    (folder / "test.json").write_text(json.dumps(asked), encoding="utf-8")
-    return ran(program, "test", "rules", str(folder / "test.json"))
+    test_file = {"rule_files": [str(directory / "rule.json")], "evaluation_interval": "1m", "tests": [test]}
+    (directory / "test.json").write_text(json.dumps(test_file), encoding="utf-8")
+    return run_program(program, "test", "rules", str(directory / "test.json"))
 
 
 @pytest.mark.parametrize(
     ("alert", "case"),
     [
-        pytest.param(alert, case, id=f"{alert}: {case.what}")
+        pytest.param(alert, case, id=f"{alert}: {case.description}")
         for alert, cases in CASES.items()
         for case in cases
     ],
 )
-def test_an_alert_fires_on_its_cause_after_its_time_and_nothing_else(alert, case, program, rules, tmp_path):
-    done = judged(program, tmp_path, rules, alert, case, expected(alert, case.firing))
-    assert done.returncode == 0, done.stdout + done.stderr
+def test_alert_fires_only_for_its_cause_and_only_after_its_delay(alert, case, program, rules, tmp_path):
+    result = evaluate(program, tmp_path, rules, alert, case, expected(alert, case.firing))
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
-def test_what_is_not_as_expected_is_told(program: Path, rules: Path, tmp_path: Path) -> None:
+def test_rule_tester_fails_on_an_unexpected_result(program: Path, rules: Path, tmp_path: Path) -> None:
     alert = "NovaCronCrashLoop"
-    firing, resting = CASES[alert]
-    for case, samples in ((firing, []), (resting, expected(alert, 1))):
-        done = judged(program, tmp_path, rules, alert, case, samples)
-        assert done.returncode == 1
-        assert alert in done.stdout + done.stderr
+    firing, quiet = CASES[alert]
+    for case, samples in ((firing, []), (quiet, expected(alert, 1))):
+        result = evaluate(program, tmp_path, rules, alert, case, samples)
+        assert result.returncode == 1
+        assert alert in result.stdout + result.stderr
 
 
 @pytest.mark.parametrize("alert", [alert.name for alert in ALERTS])
-def test_every_alert_has_a_case_that_fires_and_one_that_rests(alert: str) -> None:
-    there = {bool(case.firing) for case in CASES.get(alert, ())}
-    for wanted, example in ((True, "fires"), (False, "rests")):
-        assert wanted in there, (
+def test_every_alert_has_a_firing_and_a_non_firing_case(alert: str) -> None:
+    outcomes = {bool(case.firing) for case in CASES.get(alert, ())}
+    for should_fire, example in ((True, "fires"), (False, "rests")):
+        assert should_fire in outcomes, (
             f'nothing says when {alert} {example}: add {example}("what happens", {{"series": "values"}}) '
             f'below "{alert}" to CASES in tests/alert_rules_test.py'
         )
 
 
-def test_somebody_tells_each_metric_that_an_alert_watches() -> None:
-    unknown = {alert.name: names for alert in ALERTS if (names := metrics_of(alert.expression) - KNOWN)}
+def test_every_metric_in_an_alert_has_an_exporter() -> None:
+    unknown = {
+        alert.name: names for alert in ALERTS if (names := metric_names(alert.expression) - KNOWN_SERIES)
+    }
     assert not unknown, (
         f"nobody tells these metrics: {unknown}. Correct the name, or add it to its exporter in "
         "charts_py/contract/processes/exporters.py"
     )
 
 
-def test_prometheus_accepts_the_rules_and_their_templates(program: Path, rules: Path, tmp_path: Path) -> None:
-    done = ran(program, "check", "rules", str(rules))
-    assert done.returncode == 0, done.stdout + done.stderr
+def test_prometheus_accepts_the_rules_and_rejects_a_broken_template(
+    program: Path, rules: Path, tmp_path: Path
+) -> None:
+    result = run_program(program, "check", "rules", str(rules))
+    assert result.returncode == 0, result.stdout + result.stderr
     broken = tmp_path / "rules.json"
     broken.write_text(
         rules.read_text(encoding="utf-8").replace("{{ $value", "{{ $vlaue", 1), encoding="utf-8"
     )
-    assert ran(program, "check", "rules", str(broken)).returncode != 0
+    assert run_program(program, "check", "rules", str(broken)).returncode != 0

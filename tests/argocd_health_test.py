@@ -16,12 +16,14 @@ pytestmark = pytest.mark.validator
 OLD, NEW = "1" * 40, "2" * 40
 
 
-def health(script: str, **found: Any) -> dict[str, str]:
-    question = json.dumps({"script": script, "objects": [found]})
-    done = subprocess.run([ROOT / ".novacron/bin/lua-health"], input=question, capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
-    (answer,) = json.loads(done.stdout)
-    return dict(answer)
+def health(script: str, **resource: Any) -> dict[str, str]:
+    request = json.dumps({"script": script, "objects": [resource]})
+    process = subprocess.run(
+        [ROOT / ".novacron/bin/lua-health"], input=request, capture_output=True, text=True
+    )
+    assert process.returncode == 0, process.stderr
+    (result,) = json.loads(process.stdout)
+    return dict(result)
 
 
 def region(observed: int | None = 2, **conditions: str) -> dict[str, str]:
@@ -33,7 +35,7 @@ def region(observed: int | None = 2, **conditions: str) -> dict[str, str]:
             for kind, value in conditions.items()
         ],
     }
-    return health(argocd.SCRIPT, metadata={"generation": 2}, status=status)
+    return health(argocd.HEALTH_SCRIPT, metadata={"generation": 2}, status=status)
 
 
 @pytest.mark.parametrize(
@@ -48,49 +50,51 @@ def region(observed: int | None = 2, **conditions: str) -> dict[str, str]:
     ],
     ids=["ready", "broken, though something moves", "on its way"],
 )
-def test_a_region_is_as_healthy_as_the_operator_finds_it(conditions, expected):
-    found = region(**conditions)
-    assert (found["status"], found["message"]) == expected
+def test_region_health_follows_the_operator_conditions(conditions, expected):
+    result = region(**conditions)
+    assert (result["status"], result["message"]) == expected
 
 
-def test_a_region_waits_until_the_operator_has_seen_its_newest_edit() -> None:
+def test_region_is_progressing_until_the_operator_observes_its_generation() -> None:
     assert region(observed=1, Ready="True")["status"] == "Progressing"
-    found = health(argocd.SCRIPT, metadata={"generation": 1})
-    assert found == {"status": "Progressing", "message": "Waiting for the operator"}
+    result = health(argocd.HEALTH_SCRIPT, metadata={"generation": 1})
+    assert result == {"status": "Progressing", "message": "Waiting for the operator"}
 
 
-def application(*, told=NEW, compared=NEW, sync="Synced", own="Healthy", phase="Succeeded", since=0):
+def application(*, target=NEW, compared=NEW, sync="Synced", app_health="Healthy", phase="Succeeded", since=0):
     """The health of an Application; `phase` is that of its last sync. It has been so for `since` seconds."""
-    begun = (datetime.now(UTC) - timedelta(seconds=since)).strftime("%Y-%m-%dT%H:%M:%SZ")
+    started_at = (datetime.now(UTC) - timedelta(seconds=since)).strftime("%Y-%m-%dT%H:%M:%SZ")
     status = {
-        "health": {"status": own, "lastTransitionTime": begun},
+        "health": {"status": app_health, "lastTransitionTime": started_at},
         "sync": {"status": sync, "revision": compared},
-        "operationState": {"phase": phase, "startedAt": begun},
+        "operationState": {"phase": phase, "startedAt": started_at},
     }
-    spec = {"source": {"targetRevision": told}}
-    return health(argocd_rollout.HEALTH, spec=spec, status=status)["status"]
+    spec = {"source": {"targetRevision": target}}
+    return health(argocd_rollout.HEALTH_SCRIPT, spec=spec, status=status)["status"]
 
 
-def test_an_application_is_healthy_when_the_commit_that_it_was_told_runs() -> None:
+def test_application_is_healthy_only_when_its_target_revision_is_running() -> None:
     assert application() == "Healthy"
-    assert application(own="Progressing") == "Progressing"
+    assert application(app_health="Progressing") == "Progressing"
     assert application(compared=OLD) == "Progressing"
     assert application(phase="Running") == "Progressing"
 
 
 @pytest.mark.parametrize(("phase", "expected"), [("Running", "Progressing"), ("Failed", "Degraded")])
-def test_a_sync_that_failed_for_good_holds_the_next_regions_back(phase: str, expected: str) -> None:
+def test_out_of_sync_application_is_degraded_only_after_its_sync_has_failed(
+    phase: str, expected: str
+) -> None:
     assert application(sync="OutOfSync", phase=phase) == expected
 
 
 @pytest.mark.parametrize("zone", ["UTC", "Asia/Kolkata", "America/Lima"])
 @pytest.mark.parametrize("slow", [{"own": "Progressing"}, {"phase": "Running"}])
-def test_a_region_that_takes_long_lets_its_rollout_look_for_a_newer_commit(monkeypatch, slow, zone):
+def test_application_that_progresses_too_long_is_degraded_in_any_time_zone(monkeypatch, slow, zone):
     monkeypatch.setenv("TZ", zone)
-    assert application(**slow, since=argocd_rollout.PATIENCE - 30) == "Progressing"
-    assert application(**slow, since=argocd_rollout.PATIENCE + 30) == "Degraded"
-    assert application(since=argocd_rollout.PATIENCE + 30) == "Healthy"
+    assert application(**slow, since=argocd_rollout.REGION_WAIT_SECONDS - 30) == "Progressing"
+    assert application(**slow, since=argocd_rollout.REGION_WAIT_SECONDS + 30) == "Degraded"
+    assert application(since=argocd_rollout.REGION_WAIT_SECONDS + 30) == "Healthy"
 
 
-def test_an_application_that_follows_a_branch_is_as_healthy_as_what_it_delivers() -> None:
-    assert application(told="main", sync="OutOfSync") == "Healthy"
+def test_application_that_tracks_a_branch_keeps_the_health_of_its_resources() -> None:
+    assert application(target="main", sync="OutOfSync") == "Healthy"

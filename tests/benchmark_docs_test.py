@@ -20,7 +20,7 @@ def rows():
 
 
 @pytest.mark.parametrize(("cells", "file"), list(rows()))
-def test_headline_figure_is_in_the_results_file(cells: str, file: str):
+def test_benchmark_number_on_the_performance_page_is_in_its_results_file(cells: str, file: str):
     figures = FIGURE.findall(cells)
     assert figures
     results = (ROOT / file).read_text()
@@ -28,7 +28,7 @@ def test_headline_figure_is_in_the_results_file(cells: str, file: str):
     assert not missing, f"{file} has changed: update the row in docs/reference/performance.md"
 
 
-def test_the_figures_of_the_readme_are_headline_figures():
+def test_benchmark_numbers_in_the_readme_are_on_the_performance_page():
     page = PAGE.read_text()
     readme = (ROOT / "README.md").read_text()
     figures = {

@@ -18,18 +18,18 @@ from charts_py.contract.access.certificates import Role
 from charts_py.contract.access.clients import (
     AGENT,
     API,
+    AUTHENTICATED_ENDPOINTS,
     CLIENTS,
     ETCD,
-    GUARDED,
     KEYS,
     RAFT,
     STORE,
-    STORE_ORDERS,
+    STORE_ADMIN,
 )
 from charts_py.contract.access.ports import PORT_GUARDS
 from dwcp_runtime.api.auth import scoped_token, tokens
-from tests.harness.wait import until
-from tests.port_guards_test import STORE_TOKEN, Place, running
+from tests.harness.wait import wait_until
+from tests.port_guards_test import STORE_TOKEN, Endpoint, running_programs
 
 POINT: Final = "20260101T000000.000Z"
 DISK: Final = f"{http_paths.API_VMS}/db/points/{POINT}/vda"
@@ -38,42 +38,42 @@ FILE: Final = "sent/peer/ca.crt"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Player:
+class Credentials:
     """What somebody has who took a client over."""
 
     certificate: str | None = None
     """The folder of it."""
     token: str = ""
 
-    def ask(self, place: Place, method: str, path: str, body: str = "") -> int:
-        return place.get(path, method, who=self.certificate, token=self.token, body=body)[0]
+    def request(self, endpoint: Endpoint, method: str, path: str, body: str = "") -> int:
+        return endpoint.get(path, method, identity=self.certificate, token=self.token, body=body)[0]
 
 
-def players(folder: Path) -> Mapping[str, Player]:
+def create_credentials(token_dir: Path) -> Mapping[str, Credentials]:
     """`folder`: the API's tokens."""
-    made = {role.value: tokens.make(role.value, role) for role in tokens.Role}
-    for name, each in made.items():
-        (folder / name).write_text(each.line)
-    admin = tokens.Caller(name="admin", kept=tokens.parse(made["admin"].line))
-    right = scoped_token.give(STORE_TOKEN.encode(), admin, "db", POINT, datetime.now(UTC))
-    member, nobody = Player(certificate="member"), Player()
+    issued = {role.value: tokens.issue_token(role.value, role) for role in tokens.Role}
+    for name, token in issued.items():
+        (token_dir / name).write_text(token.line)
+    admin = tokens.Caller(name="admin", record=tokens.parse_record(issued["admin"].line))
+    scoped = scoped_token.issue(STORE_TOKEN.encode(), admin, "db", POINT, datetime.now(UTC))
+    member, anonymous = Credentials(certificate="member"), Credentials()
     return {
-        "host": Player(certificate="host"),
-        "agent": Player(certificate="peer"),
-        "api": Player(certificate="api"),
+        "host": Credentials(certificate="host"),
+        "agent": Credentials(certificate="peer"),
+        "api": Credentials(certificate="api"),
         "member": member,
         "operator": member,
         "backup": member,
-        "program": Player(certificate="program"),
-        **{name: Player(token=each.token) for name, each in made.items()},
-        "start": Player(token=right.token),
-        "postgresql": nobody,
-        "redis": nobody,
-        "prometheus": nobody,
+        "program": Credentials(certificate="program"),
+        **{name: Credentials(token=token.token) for name, token in issued.items()},
+        "start": Credentials(token=scoped.token),
+        "postgresql": anonymous,
+        "redis": anonymous,
+        "prometheus": anonymous,
     }
 
 
-def no_keys(place: Place, player: Player, lease: str) -> None:
+def assert_no_key_access(endpoint: Endpoint, client: Credentials, lease: str) -> None:
     for method, path in (
         ("GET", KEY),
         ("PUT", KEY),
@@ -85,137 +85,148 @@ def no_keys(place: Place, player: Player, lease: str) -> None:
         ("POST", http_paths.CONSENSUS_MEMBERS),
         ("POST", http_paths.CONSENSUS_SNAPSHOTS),
     ):
-        assert player.ask(place, method, path) == 403, f"{method} {path}"
+        assert client.request(endpoint, method, path) == 403, f"{method} {path}"
 
 
-def not_let_in(place: Place, player: Player, _lease: str) -> None:
-    assert not place.lets_in(player.certificate)
+def assert_tls_rejected(endpoint: Endpoint, client: Credentials, _lease: str) -> None:
+    assert not endpoint.accepts_tls(client.certificate)
 
 
-def no_files(place: Place, player: Player, _lease: str) -> None:
-    if player.certificate is None:
-        assert not place.lets_in(None)
+def assert_cannot_send_files(endpoint: Endpoint, client: Credentials, _lease: str) -> None:
+    if client.certificate is None:
+        assert not endpoint.accepts_tls(None)
     else:
-        assert place.takes_file(player.certificate)[0] != 0
+        assert endpoint.send_file(client.certificate)[0] != 0
 
 
-def no_orders(place: Place, player: Player, _lease: str) -> None:
+def assert_no_admin_access(endpoint: Endpoint, client: Credentials, _lease: str) -> None:
     for method, path in (("DELETE", f"{http_paths.DWCP_FILES}/{FILE}"), ("POST", http_paths.DWCP_TRANSFERS)):
-        status = Player(token=player.token).ask(place, method, path)
+        status = Credentials(token=client.token).request(endpoint, method, path)
         assert status in (401, 403), f"{method} {path}: {status}"
 
 
-def nothing_of_the_api(place: Place, player: Player, _lease: str) -> None:
+def assert_no_api_access(endpoint: Endpoint, client: Credentials, _lease: str) -> None:
     for path in (http_paths.API_REGION, http_paths.API_VMS, DISK):
-        assert Player(token=player.token).ask(place, "GET", path) == 401, path
+        assert Credentials(token=client.token).request(endpoint, "GET", path) == 401, path
 
 
-REFUSED: Final[Mapping[object, Callable[[Place, Player, str], None]]] = {
-    API: nothing_of_the_api,
-    KEYS: no_keys,
-    ETCD: not_let_in,
-    RAFT: not_let_in,
-    AGENT: no_files,
-    STORE: no_files,
-    STORE_ORDERS: no_orders,
+REFUSED: Final[Mapping[object, Callable[[Endpoint, Credentials, str], None]]] = {
+    API: assert_no_api_access,
+    KEYS: assert_no_key_access,
+    ETCD: assert_tls_rejected,
+    RAFT: assert_tls_rejected,
+    AGENT: assert_cannot_send_files,
+    STORE: assert_cannot_send_files,
+    STORE_ADMIN: assert_no_admin_access,
 }
 """What a port gives to a client that has no business there."""
 
 
-def brings_copies_alone(place: Place, player: Player, lease: str) -> None:
-    assert place.takes_file("host")[0] != 0
+def assert_only_recovery_points(endpoint: Endpoint, client: Credentials, lease: str) -> None:
+    assert endpoint.send_file("host")[0] != 0
 
 
-def takes_files(place: Place, player: Player, lease: str) -> None:
-    code, told = place.takes_file("peer")
-    assert code == 0, told
+def assert_can_send_files(endpoint: Endpoint, client: Credentials, lease: str) -> None:
+    code, stderr = endpoint.send_file("peer")
+    assert code == 0, stderr
 
 
-def keys_below_api(place: Place, player: Player, lease: str) -> None:
-    assert player.ask(place, "PUT", f"{http_paths.CONSENSUS_KEYS}/api/x", "1") == 200
-    no_keys(place, player, lease)
+def assert_only_api_keys(endpoint: Endpoint, client: Credentials, lease: str) -> None:
+    assert client.request(endpoint, "PUT", f"{http_paths.CONSENSUS_KEYS}/api/x", "1") == 200
+    assert_no_key_access(endpoint, client, lease)
 
 
-def every_key(place: Place, player: Player, lease: str) -> None:
-    assert player.ask(place, "GET", KEY) == 200
+def assert_key_access(endpoint: Endpoint, client: Credentials, lease: str) -> None:
+    assert client.request(endpoint, "GET", KEY) == 200
 
 
-def orders_by_token(place: Place, player: Player, lease: str) -> None:
-    no_orders(place, player, lease)
+def assert_admin_needs_token(endpoint: Endpoint, client: Credentials, lease: str) -> None:
+    assert_no_admin_access(endpoint, client, lease)
     path = f"{http_paths.DWCP_FILES}/none"
-    assert Player(token=STORE_TOKEN).ask(place, "DELETE", path) not in (401, 403)
+    assert Credentials(token=STORE_TOKEN).request(endpoint, "DELETE", path) not in (401, 403)
 
 
-def let_in(place: Place, player: Player, lease: str) -> None:
-    assert place.lets_in(player.certificate)
+def assert_tls_accepted(endpoint: Endpoint, client: Credentials, lease: str) -> None:
+    assert endpoint.accepts_tls(client.certificate)
 
 
-def looks(place: Place, player: Player, lease: str) -> None:
-    assert player.ask(place, "GET", http_paths.API_REGION) == 200
+def assert_read_only(endpoint: Endpoint, client: Credentials, lease: str) -> None:
+    assert client.request(endpoint, "GET", http_paths.API_REGION) == 200
     for method, path in (("GET", DISK), ("POST", http_paths.API_REPLICATIONS)):
-        assert player.ask(place, method, path) == 403, path
+        assert client.request(endpoint, method, path) == 403, path
 
 
-def changes(place: Place, player: Player, lease: str) -> None:
+def assert_read_write(endpoint: Endpoint, client: Credentials, lease: str) -> None:
     for method, path in (("GET", DISK), ("POST", http_paths.API_REPLICATIONS)):
-        assert player.ask(place, method, path) not in (401, 403), path
+        assert client.request(endpoint, method, path) not in (401, 403), path
 
 
-def gets_one_copy(place: Place, player: Player, lease: str) -> None:
-    assert player.ask(place, "GET", DISK) not in (401, 403)
+def assert_one_recovery_point(endpoint: Endpoint, client: Credentials, lease: str) -> None:
+    assert client.request(endpoint, "GET", DISK) not in (401, 403)
     for path in (http_paths.API_REGION, DISK.replace("2026", "2025"), DISK.replace("db", "web")):
-        assert player.ask(place, "GET", path) in (401, 403), path
+        assert client.request(endpoint, "GET", path) in (401, 403), path
 
 
-ALLOWED: Final[Mapping[object, Callable[[Place, Player, str], None]]] = {
-    ("host", AGENT): brings_copies_alone,
-    ("host", STORE): brings_copies_alone,
-    ("agent", AGENT): takes_files,
-    ("agent", STORE): takes_files,
-    ("api", KEYS): keys_below_api,
-    ("api", STORE_ORDERS): orders_by_token,
-    **{(who, KEYS): every_key for who in ("member", "operator", "backup", "program")},
-    **{(who, place): let_in for who in ("member", "operator", "backup") for place in (ETCD, RAFT)},
-    ("reader", API): looks,
-    ("admin", API): changes,
-    ("start", API): gets_one_copy,
+ALLOWED: Final[Mapping[object, Callable[[Endpoint, Credentials, str], None]]] = {
+    ("host", AGENT): assert_only_recovery_points,
+    ("host", STORE): assert_only_recovery_points,
+    ("agent", AGENT): assert_can_send_files,
+    ("agent", STORE): assert_can_send_files,
+    ("api", KEYS): assert_only_api_keys,
+    ("api", STORE_ADMIN): assert_admin_needs_token,
+    **{(client_name, KEYS): assert_key_access for client_name in ("member", "operator", "backup", "program")},
+    **{
+        (client_name, endpoint): assert_tls_accepted
+        for client_name in ("member", "operator", "backup")
+        for endpoint in (ETCD, RAFT)
+    },
+    ("reader", API): assert_read_only,
+    ("admin", API): assert_read_write,
+    ("start", API): assert_one_recovery_point,
 }
 """What a client does where it may do something, and what it may not do there."""
 
-PLAYED: Final = tuple(place for place in GUARDED if place in REFUSED)
+TESTED_PORTS: Final = tuple(endpoint for endpoint in AUTHENTICATED_ENDPOINTS if endpoint in REFUSED)
 """PostgreSQL and Redis run in tests of their own."""
 
 
-def test_no_kind_of_client_is_forgotten(tmp_path: Path) -> None:
+def test_every_client_and_authenticated_port_is_covered(tmp_path: Path) -> None:
     assert {client.role for client in CLIENTS.values()} == {None, *get_args(Role)}
-    assert set(CLIENTS) == set(players(tmp_path)) >= set(tokens.Role)
+    assert set(CLIENTS) == set(create_credentials(tmp_path)) >= set(tokens.Role)
     assert set(ALLOWED) == {
-        (who, place) for who, client in CLIENTS.items() for place in client.may if place in PLAYED
+        (client_name, guarded)
+        for client_name, client in CLIENTS.items()
+        for guarded in client.permissions
+        if guarded in TESTED_PORTS
     }
     for app, guards in PORT_GUARDS.items():
-        asking = {(app, port) for port, guard in guards.items() if not guard.asks.startswith("none")}
-        assert app == names.REDIS or asking <= set(GUARDED), app
+        authenticated = {
+            (app, port) for port, guard in guards.items() if not guard.authentication.startswith("none")
+        }
+        assert app == names.REDIS or authenticated <= set(AUTHENTICATED_ENDPOINTS), app
 
 
 @pytest.mark.long(seconds=60)
-def test_a_client_that_was_taken_over_gets_what_is_its_own_and_nothing_else(tmp_path: Path) -> None:
+def test_compromised_client_gets_only_its_own_permissions(tmp_path: Path) -> None:
     (tmp_path / "tokens").mkdir()
-    playing = players(tmp_path / "tokens")
-    with running(tmp_path) as places:
-        keys, store = places[KEYS], places[STORE_ORDERS]
-        member = playing["member"]
-        until("the members ready", lambda: keys.get("/ready")[0] == 200, seconds=60)
-        _, told = keys.get(http_paths.CONSENSUS_LEASES, "POST", who="member", body='{"seconds": 3600}')
-        lease = json.loads(told)["lease"]
-        assert member.ask(keys, "PUT", f"{KEY}?lease={lease}", "mine") == 200
-        takes_files(places[STORE], playing["agent"], lease)
-        for who, client in CLIENTS.items():
-            for place in PLAYED:
-                check = ALLOWED[who, place] if place in client.may else REFUSED[place]
+    credentials = create_credentials(tmp_path / "tokens")
+    with running_programs(tmp_path) as endpoints:
+        keys, store = endpoints[KEYS], endpoints[STORE_ADMIN]
+        member = credentials["member"]
+        wait_until("the members ready", lambda: keys.get("/ready")[0] == 200, seconds=60)
+        _, body = keys.get(http_paths.CONSENSUS_LEASES, "POST", identity="member", body='{"seconds": 3600}')
+        lease = json.loads(body)["lease"]
+        assert member.request(keys, "PUT", f"{KEY}?lease={lease}", "mine") == 200
+        assert_can_send_files(endpoints[STORE], credentials["agent"], lease)
+        for client_name, client in CLIENTS.items():
+            for guarded in TESTED_PORTS:
+                check = ALLOWED[client_name, guarded] if guarded in client.permissions else REFUSED[guarded]
                 try:
-                    check(places[place], playing[who], lease)
+                    check(endpoints[guarded], credentials[client_name], lease)
                 except AssertionError as error:
-                    raise AssertionError(f"{who} at {place[0]} {place[1].number}: {error}") from error
-        assert keys.get(KEY, who="member") == (200, "mine")
-        assert keys.get(f"{http_paths.CONSENSUS_LEASES}/{lease}", who="member")[0] == 200
+                    raise AssertionError(
+                        f"{client_name} at {guarded[0]} {guarded[1].number}: {error}"
+                    ) from error
+        assert keys.get(KEY, identity="member") == (200, "mine")
+        assert keys.get(f"{http_paths.CONSENSUS_LEASES}/{lease}", identity="member")[0] == 200
         assert "sent/peer" in store.get(http_paths.DWCP_FILES)[1]

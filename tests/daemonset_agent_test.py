@@ -27,12 +27,12 @@ from dwcp_runtime.cli.roles import runtime_exit_codes
 from dwcp_runtime.encoding.pages import PAGE
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
 from tests import worker
-from tests.fakes.transfer_agent import issue
-from tests.repository import ROOT, printed
+from tests.fakes.transfer_agent import write_certificate
+from tests.repository import ROOT, program_output
 
 REGIONS = ["example/local", "production/us-east-1"]
 
-START = (
+ENTRY_POINT = (
     "import dataclasses, json, sys\n"
     "from charts_py.contract.access import ports\n"
     "from charts_py.contract.processes import commands\n"
@@ -50,16 +50,16 @@ START = (
 
 def manifest(region: str, kind: str, name: str) -> dict[str, Any]:
     (file,) = (ROOT / "generated" / region / "dwcp" / "dwcp").glob(f"{kind}*_{name}.yaml")
-    found: dict[str, Any] = yaml.safe_load(file.read_text())
-    return found
+    document: dict[str, Any] = yaml.safe_load(file.read_text())
+    return document
 
 
 AGENT, STORE = ("DaemonSet", names.DWCP), ("StatefulSet", names.DWCP_STORE)
 
 
 def pod(region: str, workload: tuple[str, str] = AGENT) -> dict[str, Any]:
-    found: dict[str, Any] = manifest(region, *workload)["spec"]["template"]["spec"]
-    return found
+    spec: dict[str, Any] = manifest(region, *workload)["spec"]["template"]["spec"]
+    return spec
 
 
 def config(region: str) -> str:
@@ -67,61 +67,63 @@ def config(region: str) -> str:
     return text
 
 
-def own_names(region: str) -> list[str]:
+def certificate_names(region: str) -> list[str]:
     """As the Certificate says; where the operator issues, it takes the agent's name."""
     if region.startswith("example/"):
         return [agent_name(*region.split("/"))]
-    found: list[str] = manifest(region, "Certificate", f"{names.DWCP}-tls")["spec"]["dnsNames"]
-    return found
+    dns_names: list[str] = manifest(region, "Certificate", f"{names.DWCP}-tls")["spec"]["dnsNames"]
+    return dns_names
 
 
 class Container:
     """The generated container as a process, its mounts below a folder."""
 
     def __init__(
-        self, region: str, folder: Path, authority: trustme.CA, workload: tuple[str, str] = AGENT
+        self, region: str, directory: Path, ca: trustme.CA, workload: tuple[str, str] = AGENT
     ) -> None:
-        folder.mkdir(exist_ok=True)
+        directory.mkdir(exist_ok=True)
         self.spec = pod(region, workload)["containers"][0]
         volumes = {volume["name"]: volume for volume in pod(region, workload)["volumes"]}
         self.mounts: dict[str, str] = {}
         for mount in self.spec["volumeMounts"]:
-            place = folder / mount["name"]
-            place.mkdir()
-            self.mounts[mount["mountPath"]] = str(place)
+            mount_dir = directory / mount["name"]
+            mount_dir.mkdir()
+            self.mounts[mount["mountPath"]] = str(mount_dir)
             volume = volumes.get(mount["name"], {})  # claims have none
             if "configMap" in volume:
-                found = manifest(region, "ConfigMap", volume["configMap"]["name"])
-                for name, text in found["data"].items():
-                    (place / name).write_text(text)
+                config_map = manifest(region, "ConfigMap", volume["configMap"]["name"])
+                for name, text in config_map["data"].items():
+                    (mount_dir / name).write_text(text)
             elif volume.get("secret", {}).get("secretName") == names.DWCP_TOKEN:
-                (place / names.DWCP_TOKEN_KEY).write_text("0123456789abcdef" * 4)
+                (mount_dir / names.DWCP_TOKEN_KEY).write_text("0123456789abcdef" * 4)
             elif "secret" in volume:
-                issue(authority, place, *own_names(region))
+                write_certificate(ca, mount_dir, *certificate_names(region))
         self.data = Path(self.mounts[commands.DATA_MOUNT])
         numbers = [port["containerPort"] for port in self.spec["ports"]]
-        self.published = {str(number): worker.port() for number in numbers}
-        self.ports = {port["name"]: self.published[str(port["containerPort"])] for port in self.spec["ports"]}
+        self.host_ports = {str(number): worker.port() for number in numbers}
+        self.ports = {
+            port["name"]: self.host_ports[str(port["containerPort"])] for port in self.spec["ports"]
+        }
 
     def environment(self) -> dict[str, str]:
         """Exactly what the container gets, and where the image would find Python's modules."""
-        found = {"PYTHONPATH": str(ROOT)}
+        variables = {"PYTHONPATH": str(ROOT)}
         for entry in self.spec["env"]:
-            found[entry["name"]] = self.mounted(entry.get("value", "from the pod"))
-        return found
+            variables[entry["name"]] = self.host_path(entry.get("value", "from the pod"))
+        return variables
 
-    def mounted(self, value: str) -> str:
+    def host_path(self, value: str) -> str:
         """A path of the container as one of this machine."""
-        for path, place in self.mounts.items():
+        for path, mount_dir in self.mounts.items():
             if value.startswith(f"{path}/"):
-                return place + value.removeprefix(path)
+                return mount_dir + value.removeprefix(path)
         return value
 
     @contextmanager
     def started(self) -> Iterator[subprocess.Popen[str]]:
         process = subprocess.Popen(
-            [sys.executable, "-c", START, json.dumps(self.mounts), json.dumps(self.published)]
-            + [self.mounted(each) for each in self.spec["args"]],
+            [sys.executable, "-c", ENTRY_POINT, json.dumps(self.mounts), json.dumps(self.host_ports)]
+            + [self.host_path(each) for each in self.spec["args"]],
             cwd="/",
             env=self.environment(),
             stderr=subprocess.PIPE,
@@ -135,18 +137,18 @@ class Container:
 
     def probe(self, name: str) -> int:
         """The status of one of the pod's probes, as the kubelet asks; 0 while nobody answers."""
-        wanted = self.spec[name]["httpGet"]
-        url = f"http://127.0.0.1:{self.ports[wanted['port']]}{wanted['path']}"
+        http_get = self.spec[name]["httpGet"]
+        url = f"http://127.0.0.1:{self.ports[http_get['port']]}{http_get['path']}"
         try:
-            with urllib.request.urlopen(url, timeout=self.spec[name]["timeoutSeconds"]) as answer:
-                return int(answer.status)
-        except urllib.error.HTTPError as answer:
-            return answer.code
+            with urllib.request.urlopen(url, timeout=self.spec[name]["timeoutSeconds"]) as response:
+                return int(response.status)
+        except urllib.error.HTTPError as response:
+            return response.code
         except OSError:
             return 0
 
 
-def serving(process: subprocess.Popen[str]) -> list[str]:
+def wait_until_serving(process: subprocess.Popen[str]) -> list[str]:
     """What the agent logged until it serves."""
     assert process.stderr is not None
     events = []
@@ -160,10 +162,10 @@ def serving(process: subprocess.Popen[str]) -> list[str]:
 @pytest.mark.slow
 @pytest.mark.parametrize("workload", [AGENT, STORE], ids=["agent", "store"])
 @pytest.mark.parametrize("region", REGIONS)
-def test_the_generated_container_is_live_and_ready_by_its_own_probes(tmp_path, region, workload):
+def test_generated_container_passes_its_probes_and_exits_on_sigterm(tmp_path, region, workload):
     container = Container(region, tmp_path, trustme.CA(), workload)
     with container.started() as process:
-        assert serving(process) == ["serving"]
+        assert wait_until_serving(process) == ["serving"]
         startup = container.spec["startupProbe"]
         end = time.monotonic() + startup["periodSeconds"] * startup["failureThreshold"]
         while container.probe("startupProbe") != 200 and time.monotonic() < end:
@@ -174,34 +176,34 @@ def test_the_generated_container_is_live_and_ready_by_its_own_probes(tmp_path, r
 
 
 @pytest.mark.slow
-def test_a_peers_file_reaches_the_stores_data_volume_through_the_agent_that_it_dials(tmp_path: Path):
+def test_agent_forwards_a_file_from_a_peer_to_the_replica_store_volume(tmp_path: Path):
     region = "production/us-east-1"
-    authority = trustme.CA()
+    ca = trustme.CA()
     (peer, *_) = load(AgentConfig, yaml.safe_load(config(region))).peers
-    issue(authority, tmp_path / "peer", agent_name("production", peer.region))
+    write_certificate(ca, tmp_path / "peer", agent_name("production", peer.region))
     (tmp_path / "disk.img").write_bytes(os.urandom(1 << 20))
-    store = Container(region, tmp_path / "store", authority, STORE)
-    with store.started() as keeping:
-        serving(keeping)
-        container = Container(region, tmp_path / "pod", authority)
-        (place,) = (each for each in container.spec["env"] if each["name"] == commands.STORE_VARIABLE)
-        assert place["value"] == f"{names.DWCP_STORE}:{ports.DWCP_TRANSPORT.number}"
-        place["value"] = f"127.0.0.1:{store.ports['dwcp']}"
+    store = Container(region, tmp_path / "store", ca, STORE)
+    with store.started() as store_process:
+        wait_until_serving(store_process)
+        container = Container(region, tmp_path / "pod", ca)
+        (variable,) = (each for each in container.spec["env"] if each["name"] == commands.STORE_VARIABLE)
+        assert variable["value"] == f"{names.DWCP_STORE}:{ports.DWCP_TRANSPORT.number}"
+        variable["value"] = f"127.0.0.1:{store.ports['dwcp']}"
         with container.started() as process:
-            serving(process)
+            wait_until_serving(process)
             send(tmp_path, container.ports["dwcp"], region)
     assert (store.data / "vm" / "disk.img").read_bytes() == (tmp_path / "disk.img").read_bytes()
     assert not (container.data / "vm").exists()
 
 
-def send(folder: Path, port: str, region: str) -> None:
-    words = ["send", str(folder / "disk.img"), f"127.0.0.1:{port}/vm/disk.img", "--patience", "5"]
-    words += ["--tls", str(folder / "peer"), "--peer", agent_name(*region.split("/"))]
-    printed(sys.executable, "-m", "dwcp_runtime.cli.dwcp", *words)
+def send(directory: Path, port: str, region: str) -> None:
+    argv = ["send", str(directory / "disk.img"), f"127.0.0.1:{port}/vm/disk.img", "--patience", "5"]
+    argv += ["--tls", str(directory / "peer"), "--peer", agent_name(*region.split("/"))]
+    program_output(sys.executable, "-m", "dwcp_runtime.cli.dwcp", *argv)
 
 
 @pytest.mark.parametrize("region", REGIONS)
-def test_only_the_data_and_scratch_folders_can_be_written_to(region: str):
+def test_only_the_data_and_tmp_directories_are_writable(region: str):
     (container,) = pod(region)["containers"]
     writable = {mount["mountPath"] for mount in container["volumeMounts"] if not mount.get("readOnly")}
     assert writable == {commands.DATA_MOUNT, "/tmp"}
@@ -209,13 +211,13 @@ def test_only_the_data_and_scratch_folders_can_be_written_to(region: str):
 
 
 @pytest.mark.parametrize("region", REGIONS)
-def test_the_agent_has_drained_before_the_kubelet_kills_it(region: str):
+def test_agent_drains_within_the_termination_grace_period(region: str):
     (container,) = pod(region)["containers"]
     sleep = container["lifecycle"]["preStop"]["sleep"]["seconds"]
     assert "--grace" not in container["args"]
     assert sleep + shutdown_timing.AGENT_DRAIN_SECONDS < pod(region)["terminationGracePeriodSeconds"]
 
 
-def test_the_contract_counts_memory_in_the_agents_own_units():
+def test_memory_contract_uses_the_block_and_page_sizes_of_the_agent():
     assert agent_memory.BLOCK_BYTES == DEFAULT_BLOCK
     assert agent_memory.PAGE_BYTES == PAGE

@@ -2,7 +2,7 @@
 
 import pytest
 
-from charts_py.fleet.check import FleetSource, check
+from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.resources import redis
 from charts_py.resources.postgresql import postgresql
@@ -32,15 +32,17 @@ GUIDE = """\
 
 def checked(defaults, region=""):
     text = f"{HEAD}{defaults}regions:\n  - name: a\n    {region}\n"
-    return check(read_yaml(text.encode(), "lab.yaml"), "lab")
+    return check_document(read_yaml(text.encode(), "lab.yaml"), "lab")
 
 
 def generated(defaults, region=""):
     """PostgreSQL's parameters and the lines of the Redis configuration."""
     source = checked(defaults, region)
     assert isinstance(source, FleetSource), source
-    (found,) = source.environment.regions
-    objects = {each["kind"]: each for each in (*postgresql.manifests(found), *redis.manifests(found))}
+    (loaded_region,) = source.environment.regions
+    objects = {
+        each["kind"]: each for each in (*postgresql.manifests(loaded_region), *redis.manifests(loaded_region))
+    }
     lines = objects["ConfigMap"]["data"][redis.CONFIGURATION_FILE].splitlines()
     return objects["Cluster"]["spec"]["postgresql"]["parameters"], lines
 

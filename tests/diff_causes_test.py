@@ -5,9 +5,9 @@ import shutil
 
 import pytest
 
-from tests.in_process_cli import ended, novacron
+from tests.in_process_cli import novacron, novacron_output
 from tests.repository import Repository, git
-from tests.review.mutations import SHOP
+from tests.review.mutations import SHOP_DIR
 from tests.review.pull_requests import commit, open_pull_request, production
 
 FLEET = "fleet/lab.yaml"
@@ -27,10 +27,10 @@ HPA = "HorizontalPodAutoscaler.autoscaling novacron/novacron-api-hpa"
 
 
 @pytest.fixture(scope="module")
-def start(tmp_path_factory):
+def template(tmp_path_factory):
     root = tmp_path_factory.mktemp("fleet")
     (root / WEB).parent.mkdir(parents=True)
-    shutil.copy(SHOP / "web.yaml", root / WEB)
+    shutil.copy(SHOP_DIR / "web.yaml", root / WEB)
     (root / FLEET).write_text(TEXT)
     (root / "requirements.txt").write_text("novacron==3.0.0\n")
     (root / ".gitignore").write_text("/.novacron/\n__pycache__/\n")
@@ -40,19 +40,20 @@ def start(tmp_path_factory):
 
 
 @pytest.fixture
-def lab(start, tmp_path):
-    shutil.copytree(start, tmp_path / "a fleet")
+def lab(template, tmp_path):
+    shutil.copytree(template, tmp_path / "a fleet")
     return Repository(root=tmp_path / "a fleet")
 
 
 def causes(repository):
-    ended(repository, "synth")
+    novacron_output(repository, "synth")
     return reported(repository)
 
 
 def reported(repository):
     return {
-        each["object"]: each["causes"] for each in json.loads(ended(repository, "diff", "--json"))["verdicts"]
+        each["object"]: each["causes"]
+        for each in json.loads(novacron_output(repository, "diff", "--json"))["verdicts"]
     }
 
 
@@ -63,10 +64,10 @@ def test_each_object_names_exactly_the_fleet_lines_that_changed_it(lab):
     lab.change(FLEET, "minReplicas: 2", "minReplicas: 3")
     version, nodes = f"{FLEET}:2:10: version", f"{FLEET}:7:25: regions[0].dwcp.acp.nodes"
     replicas = f"{FLEET}:4:22: defaults.api.minReplicas"
-    found = causes(lab)
-    assert found[REGION] == [version, replicas, nodes]
-    assert found[API] == [version]
-    assert found[HPA] == [replicas]
+    by_object = causes(lab)
+    assert by_object[REGION] == [version, replicas, nodes]
+    assert by_object[API] == [version]
+    assert by_object[HPA] == [replicas]
 
 
 @pytest.mark.slow
@@ -76,13 +77,13 @@ def test_users_object_names_its_manifest_lines_and_the_fleet_lines_that_apply_to
     lab.change(FLEET, "defaults:\n", "defaults:\n  labels: {owner: platform}\n")
     lab.change(FLEET, "nodes: 5", "nodes: 7")
     container, label = "spec.template.spec.containers[web]", f"{FLEET}:4:19: defaults.labels.owner"
-    found = causes(lab)
-    assert found["Deployment.apps shop/web"] == [
+    by_object = causes(lab)
+    assert by_object["Deployment.apps shop/web"] == [
         f"{WEB}:31:9: {container}.image",
         f"{WEB}:33:24: {container}.env[HOST].value",
         label,
     ]
-    assert found["Service shop/web"] == [label]
+    assert by_object["Service shop/web"] == [label]
 
 
 def test_removed_manifest_is_the_cause_of_its_pruning(lab):
@@ -99,10 +100,10 @@ def test_upgrade_is_distinguished_from_a_fleet_edit_in_the_same_pull_request(lab
     lab.change("requirements.txt", "3.0.0", "3.1.0")
     lab.change(FLEET, "nodes: 5", "nodes: 7")
     nodes = f"{FLEET}:7:25: regions[0].dwcp.acp.nodes"
-    found = causes(lab)
-    assert found[API] == ["NovaCron upgrade"]
-    assert found[REGION] == [nodes, "NovaCron upgrade"]
-    assert found["NovaCronCluster.novacron.io novacron/lab"] == [nodes]
+    by_object = causes(lab)
+    assert by_object[API] == ["NovaCron upgrade"]
+    assert by_object[REGION] == [nodes, "NovaCron upgrade"]
+    assert by_object["NovaCronCluster.novacron.io novacron/lab"] == [nodes]
 
 
 APP = """\
@@ -130,10 +131,10 @@ def test_line_of_the_app_is_the_cause_of_what_it_creates_patches_and_stops_patch
     lab.change(FLEET, "3.0.0", "3.1.0")
     version = f"{FLEET}:2:10: version"
     lab.synth()
-    found = reported(lab)
-    assert found[CONSENSUS] == [f"{main}:8:1: spec.minReadySeconds", version]
-    assert found["ConfigMap shop/reports"] == [f"{main}:10:1", f"{main}:11:1: data"]
-    assert found[API] == [version]
+    by_object = reported(lab)
+    assert by_object[CONSENSUS] == [f"{main}:8:1: spec.minReadySeconds", version]
+    assert by_object["ConfigMap shop/reports"] == [f"{main}:10:1", f"{main}:11:1: data"]
+    assert by_object[API] == [version]
     git(lab.root, "add", "--all")
     git(lab.root, "commit", "-qm", "Add an app")
     lab.change(main, "app.core.consensus", "# app.core.consensus")
@@ -149,7 +150,7 @@ def test_line_of_the_app_is_the_cause_of_what_it_creates_patches_and_stops_patch
 def test_inputs_of_a_kustomization_are_the_cause_of_its_objects(lab):
     directory = "fleet/manifests/lab/conf"
     (lab.root / directory).mkdir()
-    shutil.copy(SHOP / "nginx.yaml", lab.root / directory)
+    shutil.copy(SHOP_DIR / "nginx.yaml", lab.root / directory)
     (lab.root / directory / "kustomization.yaml").write_text("resources: [nginx.yaml]\n")
     commit(lab)
     lab.change(f"{directory}/nginx.yaml", "30s", "60s")
@@ -168,8 +169,8 @@ def test_diff_never_runs_the_app(lab):
     (lab.root / "fleet/app/main.py").write_text(f"open({str(marker)!r}, 'w').close()\n")
     lab.change(FLEET, "nodes: 5", "nodes: 7")
     for form in ((), ("--json",), ("--markdown",), ("--html",)):
-        assert "never runs" in ended(lab, "diff", *form)
-    assert "never runs" not in ended(lab, "diff", "--synth-check", "success")
+        assert "never runs" in novacron_output(lab, "diff", *form)
+    assert "never runs" not in novacron_output(lab, "diff", "--synth-check", "success")
     assert not marker.exists()
 
 
@@ -178,18 +179,18 @@ def test_color_is_used_only_on_request_or_on_a_terminal(lab, monkeypatch):
     file.write_text(file.read_text().replace("replicas: 3", "replicas: 4"))
     for name in ("NO_COLOR", "FORCE_COLOR"):
         monkeypatch.delenv(name, raising=False)
-    assert "\n-  replicas: 3\n+  replicas: 4\n" in ended(lab, "diff")
+    assert "\n-  replicas: 3\n+  replicas: 4\n" in novacron_output(lab, "diff")
     monkeypatch.setenv("FORCE_COLOR", "1")
-    assert "\n\x1b[0;31m-  replicas: 3\n\x1b[0;32m+  replicas: 4\n\x1b[0m" in ended(lab, "diff")
+    assert "\n\x1b[0;31m-  replicas: 3\n\x1b[0;32m+  replicas: 4\n\x1b[0m" in novacron_output(lab, "diff")
     monkeypatch.setenv("NO_COLOR", "1")
-    assert "\x1b" not in ended(lab, "diff")
+    assert "\x1b" not in novacron_output(lab, "diff")
 
 
 @pytest.mark.long(seconds=20)
 def test_new_region_has_one_notice_for_its_built_in_rbac(tmp_path):
     repository = production(tmp_path)
     open_pull_request(repository, "new-region")
-    comment = ended(repository, "diff", "--markdown")
+    comment = novacron_output(repository, "diff", "--markdown")
     risks = comment.partition("#### Risks\n\n")[2].partition("\n\n")[0].splitlines()
     assert [risk.partition(": ")[0].split()[-1] for risk in risks] == [
         "`weaker-pod-security`",  # the user's privileged namespace
@@ -198,4 +199,4 @@ def test_new_region_has_one_notice_for_its_built_in_rbac(tmp_path):
     ]
     assert risks[-1].startswith("- **Notice**")
     assert novacron(repository, "diff", "--fail-on", "danger").returncode == 0
-    assert "do not fit" not in ended(repository, "diff", "--markdown", "--full")
+    assert "do not fit" not in novacron_output(repository, "diff", "--markdown", "--full")

@@ -7,20 +7,20 @@ import pytest
 import yaml
 
 from charts_py.review import report_formats
-from charts_py.review.console import lines
+from charts_py.review.console import console_lines
 from charts_py.review.git_tree import ChangedFile, WorkingTree
 from charts_py.review.github_comment import markdown
 from charts_py.review.model import Effect, Report
 from charts_py.review.redact import redacted
-from charts_py.review.review import other_files, verdicts
+from charts_py.review.review import other_files, review_files
 from charts_py.review.unified_diff import object_diff
 from charts_py.tree.canonical import to_yaml
 from tests.repository import ROOT
-from tests.review.mutations import MUTATIONS, mutated, patched, shop
+from tests.review.mutations import MUTATIONS, mutated, patched, shop_manifests
 
 PATH = "generated/production/us-east-1/core/own/object.yaml"
 TREE = WorkingTree(ROOT)
-SHOP = {each["kind"]: each for each in shop()}
+SHOP = {each["kind"]: each for each in shop_manifests()}
 
 
 @pytest.fixture(scope="module")
@@ -32,8 +32,8 @@ def production():
 
 
 def report_of(*files):
-    found = verdicts(files, TREE)
-    return Report(verdicts=found, other_files=other_files(files, found))
+    results = review_files(files, TREE)
+    return Report(verdicts=results, other_files=other_files(files, results))
 
 
 def report(old, new):
@@ -59,24 +59,24 @@ def with_hunks(old, diff):
 
 
 def check(manifests, kinds, seed):
-    chance, checked = random.Random(seed), 0
+    rng, checked = random.Random(seed), 0
     for old in manifests:
         new, paths = old, []
-        for kind in kinds(chance):
-            if found := mutated(new, kind, chance):
-                new, paths = found[0], [*paths, f"{kind} {found[1]}"]
+        for kind in kinds(rng):
+            if mutation := mutated(new, kind, rng):
+                new, paths = mutation[0], [*paths, f"{kind} {mutation[1]}"]
         if exact(old) == exact(new):
             continue
         checked += 1
-        where = f"{old['kind']} {old['metadata']['name']}: {paths}"
+        context = f"{old['kind']} {old['metadata']['name']}: {paths}"
         result = report(old, new)
-        (verdict,) = json.loads(json.dumps(report_formats.data(result)))["verdicts"]
+        (verdict,) = json.loads(json.dumps(report_formats.to_json(result)))["verdicts"]
         old, new = redacted(old, new)
-        assert exact(patched(old, verdict["changes"])) == exact(new), where
+        assert exact(patched(old, verdict["changes"])) == exact(new), context
         before, after = ([line.text for line in object_diff(None, side)] for side in (old, new))
-        assert after in with_hunks(before, verdict["diff"].split("\n")), where
-        assert verdict["diff"] in markdown(result, full=True), where
-        assert verdict["diff"] in "\n".join(line for _, line in lines(result)), where
+        assert after in with_hunks(before, verdict["diff"].split("\n")), context
+        assert verdict["diff"] in markdown(result, full=True), context
+        assert verdict["diff"] in "\n".join(line for _, line in console_lines(result)), context
     return checked
 
 
@@ -89,13 +89,13 @@ def test_reported_changes_turn_a_production_object_into_its_mutation(production,
 
 @pytest.mark.slow
 def test_reported_changes_turn_a_users_object_into_several_mutations():
-    assert check([*SHOP.values()] * 20, lambda chance: chance.choices(list(MUTATIONS), k=4), seed=2) > 120
+    assert check([*SHOP.values()] * 20, lambda rng: rng.choices(list(MUTATIONS), k=4), seed=2) > 120
 
 
 @pytest.mark.long(seconds=60)
 @pytest.mark.parametrize("seed", range(3))
 def test_reported_changes_turn_every_production_object_into_several_mutations(production, seed):
-    assert check(production, lambda chance: chance.choices(list(MUTATIONS), k=5), seed) > 200
+    assert check(production, lambda rng: rng.choices(list(MUTATIONS), k=5), seed) > 200
 
 
 def test_redaction_hides_nothing_in_the_production_manifests(production):
@@ -108,7 +108,7 @@ def test_reordering_a_list_in_a_pod_template_is_a_restart(field):
     pod = new["spec"]["template"]["spec"]
     (pod if field in pod else pod["containers"][0])[field].reverse()
     (verdict,) = report(SHOP["Deployment"], new).verdicts
-    assert (verdict.effect, verdict.words) == (Effect.RESTARTED, "3 pods, maxSurge 25%, maxUnavailable 25%")
+    assert (verdict.effect, verdict.detail) == (Effect.RESTARTED, "3 pods, maxSurge 25%, maxUnavailable 25%")
 
 
 def test_both_edits_of_a_file_in_a_config_map_are_shown():
@@ -132,7 +132,7 @@ def test_both_edits_of_a_file_in_a_config_map_are_shown():
 )
 def test_file_that_changes_no_object_is_counted_with_the_command_that_shows_it(path, old, new):
     result = report_of(ChangedFile(path=path, old=old, new=new))
-    for output in (markdown(result), "\n".join(line for _, line in lines(result))):
+    for output in (markdown(result), "\n".join(line for _, line in console_lines(result))):
         assert "nothing changes" not in output.lower()
         assert path in output
         assert "git diff BASE -- generated argocd" in output

@@ -3,8 +3,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.in_process_cli import ended
-from tests.repository import Repository, differing
+from tests.in_process_cli import novacron_output
+from tests.repository import Repository, changed_paths
 
 NEW_REGION = """
   - name: sa-east-1
@@ -21,7 +21,7 @@ NEW_REGION = """
 EU = "generated/production/eu-west-1"
 US = "generated/production/us-east-1"
 CLUSTER = f"{US}/core/operator/NovaCronCluster.novacron.io_novacron_production.yaml"
-SPREAD = {
+FEDERATION_FILES = {
     f"{EU}/federation/api/{kind}_novacron_novacron-api{rest}.yaml"
     for kind, rest in (
         ("Deployment.apps", ""),
@@ -38,13 +38,13 @@ def repository(tmp_path):
 
 
 def changed_by(repository):
-    before = repository.published()
-    ended(repository, "synth")
-    return differing(before, repository.published())
+    before = repository.generated_files()
+    novacron_output(repository, "synth")
+    return changed_paths(before, repository.generated_files())
 
 
 @pytest.mark.slow
-def test_a_changed_value_touches_only_the_files_that_show_it(repository):
+def test_changed_value_changes_only_the_files_that_contain_it(repository):
     repository.change("fleet/production.yaml", "minReplicas: 20", "minReplicas: 21")
     repository.change("fleet/production.yaml", "minReplicas: 15", "minReplicas: 16")
 
@@ -52,19 +52,19 @@ def test_a_changed_value_touches_only_the_files_that_show_it(repository):
         f"{US}/core/api/HorizontalPodAutoscaler.autoscaling_novacron_novacron-api-hpa.yaml",
         f"{US}/core/api/MutatingAdmissionPolicy.admissionregistration.k8s.io_novacron-api-size.yaml",
         f"{US}/core/operator/NovaCronRegion.novacron.io_novacron_us-east-1.yaml",
-        *SPREAD,
+        *FEDERATION_FILES,
         f"{EU}/core/operator/NovaCronRegion.novacron.io_novacron_eu-west-1.yaml",
         CLUSTER,
     }
 
 
 @pytest.mark.slow
-def test_a_new_region_touches_only_the_lists_of_regions_and_restarts_no_pod_of_the_others(repository):
+def test_new_region_changes_only_region_lists_and_restarts_no_other_pods(repository):
     templates = pod_templates(repository)
     assert "generated/production/us-east-1/dwcp/dwcp" in {str(Path(path).parent) for path in templates}
     with (repository.root / "fleet/production.yaml").open("a") as fleet:
         fleet.write(NEW_REGION)
-    before = repository.published()
+    before = repository.generated_files()
     changed = changed_by(repository)
     outside = {path for path in changed if not path.startswith("generated/production/sa-east-1/")}
 
@@ -74,10 +74,10 @@ def test_a_new_region_touches_only_the_lists_of_regions_and_restarts_no_pod_of_t
     }
     lists = {
         f"argocd/{name}"
-        for part in ("core", "dwcp", "monitoring")
+        for layer in ("core", "dwcp", "monitoring")
         for name in (
-            f"rollouts/production/{part}/applications.jsonnet",
-            f"applicationsets/{part}/AppProject.argoproj.io_argocd_novacron-{part}.yaml",
+            f"rollouts/production/{layer}/applications.jsonnet",
+            f"applicationsets/{layer}/AppProject.argoproj.io_argocd_novacron-{layer}.yaml",
         )
     } | {"argocd/rollouts/production/federation/applications.jsonnet"}
     add_ons = {
@@ -87,7 +87,7 @@ def test_a_new_region_touches_only_the_lists_of_regions_and_restarts_no_pod_of_t
     }
     policy = "OverridePolicy.policy.karmada.io_novacron_novacron-api-0-initial-sa-east-1.yaml"
     initial = {f"{EU}/federation/api/{policy}", f"{EU}/.novacron-index"}
-    assert outside == {CLUSTER, *peers, *lists, *SPREAD, *add_ons, *initial}
+    assert outside == {CLUSTER, *peers, *lists, *FEDERATION_FILES, *add_ons, *initial}
     assert (
         not {path for path in changed if path.startswith("generated/production/sa-east-1/")} & before.keys()
     )
@@ -97,17 +97,17 @@ def test_a_new_region_touches_only_the_lists_of_regions_and_restarts_no_pod_of_t
 
 def pod_templates(repository):
     """Of each object that has one, by path: a pod restarts when its template changes, and not otherwise."""
-    found = {}
-    for path, content in repository.published().items():
+    templates = {}
+    for path, content in repository.generated_files().items():
         if path.startswith("generated/") and b"template:" in content:
             template = yaml.load(content, yaml.CSafeLoader).get("spec", {}).get("template")
             if template is not None:
-                found[path] = template
-    return found
+                templates[path] = template
+    return templates
 
 
 @pytest.mark.slow
-def test_a_region_that_leaves_takes_its_files_along_and_nothing_else(repository):
+def test_renamed_region_changes_no_generated_files_of_other_regions(repository):
     repository.change("fleet/staging.yaml", "  - name: us-east-1", "  - name: us-west-2")
     changed = changed_by(repository)
 

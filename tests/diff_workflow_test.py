@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from charts_py.review.github_comment import HEADING
-from tests.in_process_cli import ended
-from tests.repository import ROOT, Repository, git, ran
+from tests.in_process_cli import novacron_output
+from tests.repository import ROOT, Repository, git, run_program
 from tests.review.pull_requests import commit
 
 URL = "https://github.example/fleet/actions/runs/1"
@@ -20,7 +20,7 @@ def fleet(tmp_path):
     repository = Repository(root=tmp_path / "a fleet")
     repository.root.mkdir()
     git(repository.root, "init", "-qb", "main")
-    ended(repository, "init")
+    novacron_output(repository, "init")
     commit(repository)
     return repository
 
@@ -37,7 +37,7 @@ def report(fleet, check):
     (step,) = (each for each in steps(fleet) if each.get("id") == "report")
     temp = fleet.root.parent
     (temp / "summary.md").touch()
-    done = ran(
+    result = run_program(
         *("bash", "-e", "-c", step["run"]),
         cwd=fleet.root,
         PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}",
@@ -46,7 +46,7 @@ def report(fleet, check):
         RUNNER_TEMP=str(temp),
         GITHUB_STEP_SUMMARY=str(temp / "summary.md"),
     )
-    return done.returncode, (temp / "review.md").read_text(), (temp / "summary.md").read_text()
+    return result.returncode, (temp / "review.md").read_text(), (temp / "summary.md").read_text()
 
 
 @pytest.mark.slow
@@ -58,9 +58,11 @@ def test_comment_says_what_to_run_when_the_check_has_failed(fleet):
         assert text.startswith(f"{HEADING}\n\n> [!WARNING]\n> `novacron synth --check` failed")
         assert "Run `novacron synth` and commit the result" in text
         assert "Nothing changes" not in text
-    own = yaml.safe_load((ROOT / ".github/workflows/review.yaml").read_text())["jobs"]["review"]["steps"]
-    for listed in (steps(fleet), own):
-        after_check = listed[[each.get("id") for each in listed].index("check") + 1 :]
+    our_steps = yaml.safe_load((ROOT / ".github/workflows/review.yaml").read_text())["jobs"]["review"][
+        "steps"
+    ]
+    for job_steps in (steps(fleet), our_steps):
+        after_check = job_steps[[each.get("id") for each in job_steps].index("check") + 1 :]
         assert ["!cancelled()" in each["if"] for each in after_check[:2]] == [True, True]
 
 

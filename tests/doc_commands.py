@@ -11,7 +11,7 @@ from typing import Final
 from charts_py.contract import names
 
 PROGRAMS: Final = ("kubectl", "velero")
-LOOK: Final = ("get", "list")
+READ_VERBS: Final = ("get", "list")
 
 _CORE: Final = (
     "pods pods/log pods/exec events services secrets configmaps persistentvolumeclaims resourcequotas"
@@ -33,7 +33,7 @@ _KINDS: Final = {
 }
 """By API group."""
 
-_SHORT: Final = {
+_SHORT_NAMES: Final = {
     "deploy": "deployments",
     "hpa": "horizontalpodautoscalers",
     "pdb": "poddisruptionbudgets",
@@ -42,14 +42,24 @@ _SHORT: Final = {
     "quota": "resourcequotas",
     "vpa": "verticalpodautoscalers",
 }
-_EVERYWHERE: Final = ("nodes", "namespaces", "persistentvolumes")
+_CLUSTER_SCOPED: Final = ("nodes", "namespaces", "persistentvolumes")
 """Kinds that are in no namespace."""
 
-_WITH_VALUE: Final = ("--context", "--kubecontext", "-n", "-l", "-o", "-c", "-p", "-L", "--field-selector")
+_OPTIONS_WITH_VALUE: Final = (
+    "--context",
+    "--kubecontext",
+    "-n",
+    "-l",
+    "-o",
+    "-c",
+    "-p",
+    "-L",
+    "--field-selector",
+)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Right:
+class Permission:
     group: str
     resource: str
     """With its subresource."""
@@ -59,45 +69,47 @@ class Right:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Typed:
-    words: tuple[str, ...]
-    place: int
+class Command:
+    argv: tuple[str, ...]
+    offset: int
     """Where in the page its code begins."""
 
     @property
     def text(self) -> str:
-        return " ".join(self.words)
+        return " ".join(self.argv)
 
     @property
     def context(self) -> str | None:
-        return self._value("--context" if self.words[0] == "kubectl" else "--kubecontext")
+        return self._value("--context" if self.argv[0] == "kubectl" else "--kubecontext")
 
-    def rights(self) -> Iterator[Right]:
+    def permissions(self) -> Iterator[Permission]:
         """Raises KeyError for what isn't known here."""
-        program, *own = self.words
-        own = own[: own.index("--")] if "--" in own else own
-        words = [
+        program, *arguments = self.argv
+        arguments = arguments[: arguments.index("--")] if "--" in arguments else arguments
+        args = [
             word
-            for before, word in zip(("", *own), own, strict=False)
-            if not word.startswith("-") and before not in _WITH_VALUE
+            for previous, word in zip(("", *arguments), arguments, strict=False)
+            if not word.startswith("-") and previous not in _OPTIONS_WITH_VALUE
         ]
-        yield from (_of_velero if program == "velero" else _of_kubectl)(words, self._value("-n") or "default")
+        yield from (_velero_permissions if program == "velero" else _kubectl_permissions)(
+            args, self._value("-n") or "default"
+        )
 
     def _value(self, option: str) -> str | None:
-        return self.words[self.words.index(option) + 1] if option in self.words else None
+        return self.argv[self.argv.index(option) + 1] if option in self.argv else None
 
 
-def typed(page: str, programs: tuple[str, ...] = PROGRAMS) -> Iterator[Typed]:
+def parse_commands(page: str, programs: tuple[str, ...] = PROGRAMS) -> Iterator[Command]:
     """Every command of these programs in a page's examples and between its words."""
-    for found in re.finditer(
+    for match in re.finditer(
         r"^ *```bash\n(.*?)^ *```$|(?<!`)`([^`\n]+)`(?!`)", page, re.MULTILINE | re.DOTALL
     ):
-        code = (found[1] or found[2]).replace("\\\n", " ")
-        if found[1] or code.startswith(programs):
+        code = (match[1] or match[2]).replace("\\\n", " ")
+        if match[1] or code.startswith(programs):
             for line in code.splitlines():
                 if any(f"{program} " in line for program in programs):
-                    for words in _commands(line, programs):
-                        yield Typed(words=words, place=found.start())
+                    for args in _commands(line, programs):
+                        yield Command(argv=args, offset=match.start())
 
 
 def _commands(line: str, programs: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
@@ -113,49 +125,49 @@ def _commands(line: str, programs: tuple[str, ...]) -> Iterator[tuple[str, ...]]
             command.append(word)
 
 
-def _kind(word: str, verb: str, namespace: str, part: str = "") -> Right:
+def _permission(word: str, verb: str, namespace: str, subresource: str = "") -> Permission:
     """Of `pod`, `cluster.postgresql.cnpg.io` or `deployment/novacron-api`. A variable is a pod."""
     word = "pod" if word.startswith("$") else word
     name, _, group = word.partition("/")[0].partition(".")
-    called = {name, f"{name}s", _SHORT.get(name, "")}
-    for each, kinds in _KINDS.items():
+    spellings = {name, f"{name}s", _SHORT_NAMES.get(name, "")}
+    for api_group, kinds in _KINDS.items():
         for kind in kinds.split():
-            if kind in called and group in ("", each):
-                where = "" if kind in _EVERYWHERE else namespace
-                return Right(group=each, resource=kind + part, verb=verb, namespace=where)
+            if kind in spellings and group in ("", api_group):
+                scope = "" if kind in _CLUSTER_SCOPED else namespace
+                return Permission(group=api_group, resource=kind + subresource, verb=verb, namespace=scope)
     raise KeyError(f"{word}: add it to _KINDS in {__file__}")
 
 
-def _of_kubectl(words: list[str], namespace: str) -> Iterator[Right]:
-    match words:
+def _kubectl_permissions(args: list[str], namespace: str) -> Iterator[Permission]:
+    match args:
         case ["get" | "describe" | "wait", kinds, *_]:
             for kind in kinds.split(","):
-                yield from (_kind(kind, verb, namespace) for verb in LOOK)
+                yield from (_permission(kind, verb, namespace) for verb in READ_VERBS)
         case ["logs" | "exec" as verb, *_]:
-            part, needed = ("/log", "get") if verb == "logs" else ("/exec", "create")
-            yield _kind("pods", needed, namespace, part)
+            subresource, needed = ("/log", "get") if verb == "logs" else ("/exec", "create")
+            yield _permission("pods", needed, namespace, subresource)
         case ["top", kind, *_]:
-            yield Right(group="metrics.k8s.io", resource=kind, verb="list", namespace=namespace)
+            yield Permission(group="metrics.k8s.io", resource=kind, verb="list", namespace=namespace)
         case ["scale", kind, *_]:
-            yield _kind(kind, "patch", namespace, "/scale")
+            yield _permission(kind, "patch", namespace, "/scale")
         case ["delete" | "patch" | "create" as verb, kind, *_]:
-            yield _kind(kind, verb, namespace)
+            yield _permission(kind, verb, namespace)
         case ["taint", *_]:
-            yield _kind("nodes", "patch", namespace)
+            yield _permission("nodes", "patch", namespace)
         case ["cnpg", "backup", *_]:
-            yield _kind("backups.postgresql.cnpg.io", "create", namespace)
+            yield _permission("backups.postgresql.cnpg.io", "create", namespace)
         case ["config", *_]:
             pass
         case _:
-            raise KeyError(f"kubectl {' '.join(words)}: say in {__file__} what it needs")
+            raise KeyError(f"kubectl {' '.join(args)}: say in {__file__} what it needs")
 
 
-def _of_velero(words: list[str], _: str) -> Iterator[Right]:
-    kind, verb, *_others = words
+def _velero_permissions(args: list[str], _: str) -> Iterator[Permission]:
+    kind, verb, *_others = args
     resource, needed = {
         "get": (f"{kind}s", "list"),
         "create": (f"{kind}s", "create"),
         "unpause": (f"{kind}s", "patch"),
         "logs": ("downloadrequests", "create"),
     }[verb]
-    yield _kind(f"{resource}.velero.io", needed, names.VELERO_NAMESPACE)
+    yield _permission(f"{resource}.velero.io", needed, names.VELERO_NAMESPACE)

@@ -14,13 +14,13 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Final
 
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 from tests.repository import ROOT
 
 _BLOCK: Final = re.compile(
     r"^( *)```bash\n(.*?)^\1```$(?:\n\n\1```\n(.*?)^\1```$)?", re.MULTILINE | re.DOTALL
 )
-_DIFFERS: Final = re.compile(r"\.\.\.|\b[0-9a-f]{16}\b|\d{4}-\d\d-\d\dT[\d:.]+Z|\b\d+(?=[,}])")
+_VARIABLE_OUTPUT: Final = re.compile(r"\.\.\.|\b[0-9a-f]{16}\b|\d{4}-\d\d-\d\dT[\d:.]+Z|\b\d+(?=[,}])")
 """What is another one each time: what a page leaves out, an id, a time, a number in JSON."""
 
 
@@ -30,12 +30,12 @@ class Example:
     shown: str = ""
     """What the page says that it prints."""
 
-    def is_shown(self, told: str) -> bool:
-        lines = [".*".join(map(re.escape, _DIFFERS.split(line))) for line in self.shown.splitlines()]
-        return all(re.search(line, told) for line in lines)
+    def matches_output(self, output: str) -> bool:
+        lines = [".*".join(map(re.escape, _VARIABLE_OUTPUT.split(line))) for line in self.shown.splitlines()]
+        return all(re.search(line, output) for line in lines)
 
 
-END: Final = Example(text="kill $(jobs -p) 2> /dev/null || true\nwait\n")
+STOP_JOBS: Final = Example(text="kill $(jobs -p) 2> /dev/null || true\nwait\n")
 
 
 def every_example(page: str) -> list[Example]:
@@ -45,73 +45,75 @@ def every_example(page: str) -> list[Example]:
     ]
 
 
-def examples(page: str, words: str) -> list[str]:
+def examples(page: str, substring: str) -> list[str]:
     """The text of those that have these words."""
-    return [example.text for example in every_example(page) if words in example.text]
+    return [example.text for example in every_example(page) if substring in example.text]
 
 
-def with_novacron() -> dict[str, str]:
+def activated_environment() -> dict[str, str]:
     """The environment of a shell in which `. .venv/bin/activate` was typed."""
     path = f"{ROOT / '.venv/bin'}:{os.environ['PATH']}"
     return {**os.environ, "PYTHONPATH": str(ROOT), "PATH": path}
 
 
-def follow(typed: Iterable[Example], folder: Path) -> str:
+def run_examples(steps: Iterable[Example], directory: Path) -> str:
     """Type them one after the other in `folder`, and end what they have started. All that they print.
 
     `folder` gets the tools of the checkout. The ports of pages are fixed, so the shell has a network of its
     own; where none can be had, one runs at a time. No process may be left behind.
     """
-    (folder / ".novacron").mkdir()
-    (folder / ".novacron/bin").symlink_to(ROOT / ".novacron/bin")
-    (folder / "tools").symlink_to(ROOT / "tools")
-    with Path(__file__).open() as turn, (folder / ".said").open("w") as said:
-        if not _own_network():
-            fcntl.flock(turn, fcntl.LOCK_EX)
+    (directory / ".novacron").mkdir()
+    (directory / ".novacron/bin").symlink_to(ROOT / ".novacron/bin")
+    (directory / "tools").symlink_to(ROOT / "tools")
+    with Path(__file__).open() as lock_file, (directory / ".said").open("w") as output_file:
+        if not _network_namespace_prefix():
+            fcntl.flock(lock_file, fcntl.LOCK_EX)
         shell = subprocess.Popen(
-            [*_own_network(), "bash", "-euo", "pipefail"],
-            cwd=folder,
-            env=with_novacron(),
+            [*_network_namespace_prefix(), "bash", "-euo", "pipefail"],
+            cwd=directory,
+            env=activated_environment(),
             stdin=subprocess.PIPE,
-            stdout=said,
+            stdout=output_file,
             stderr=subprocess.STDOUT,
             start_new_session=True,
             text=True,
         )
-        left = True
+        leftovers = True
         try:
-            for example in (*typed, END):
-                _type(example, shell, folder)
+            for example in (*steps, STOP_JOBS):
+                _run_example(example, shell, directory)
             shell.communicate(timeout=60)
         finally:
             try:
                 os.killpg(shell.pid, signal.SIGKILL)
             except ProcessLookupError:
-                left = False
-    assert not left, f"processes are left behind: {(folder / '.said').read_text()}"
-    return (folder / ".said").read_text()
+                leftovers = False
+    assert not leftovers, f"processes are left behind: {(directory / '.said').read_text()}"
+    return (directory / ".said").read_text()
 
 
-def _type(example: Example, shell: subprocess.Popen[str], folder: Path) -> None:
-    said, typed = folder / ".said", folder / ".typed"
-    before = len(said.read_text())
-    typed.write_text(example.text)
+def _run_example(example: Example, shell: subprocess.Popen[str], directory: Path) -> None:
+    output_file, script = directory / ".said", directory / ".typed"
+    before = len(output_file.read_text())
+    script.write_text(example.text)
     assert shell.stdin
-    shell.stdin.write(f". ./{typed.name} < /dev/null\nrm {typed.name}\n")
+    shell.stdin.write(f". ./{script.name} < /dev/null\nrm {script.name}\n")
     shell.stdin.flush()
-    wait = partial(until, seconds=180, seen=said.read_text, interval=0.05)
-    wait(f"the end of\n{example.text}", lambda: not typed.exists() or shell.poll() is not None)
-    assert shell.poll() is None, f"{example.text}fails:\n{said.read_text()}"
+    wait = partial(wait_until, seconds=180, details=output_file.read_text, interval=0.05)
+    wait(f"the end of\n{example.text}", lambda: not script.exists() or shell.poll() is not None)
+    assert shell.poll() is None, f"{example.text}fails:\n{output_file.read_text()}"
     wait(
-        f"{example.shown}by\n{example.text}", lambda: example.is_shown(said.read_text()[before:]), seconds=30
+        f"{example.shown}by\n{example.text}",
+        lambda: example.matches_output(output_file.read_text()[before:]),
+        seconds=30,
     )
 
 
 @cache
-def _own_network() -> tuple[str, ...]:
+def _network_namespace_prefix() -> tuple[str, ...]:
     """What begins a command that shall have one; nothing where the system gives none."""
-    inside = ("sh", "-c", 'ip link set lo up && exec "$@"', "sh")
-    command = ("unshare", "--user", "--map-root-user", "--net", *inside)
+    setup = ("sh", "-c", 'ip link set lo up && exec "$@"', "sh")
+    command = ("unshare", "--user", "--map-root-user", "--net", *setup)
     try:
         subprocess.run([*command, "true"], check=True, capture_output=True)
     except (OSError, subprocess.CalledProcessError):

@@ -7,30 +7,30 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parent.parent
-NOT_OURS = {".git", ".novacron", ".venv", "node_modules"}
+SKIPPED_DIRS = {".git", ".novacron", ".venv", "node_modules"}
 CODE = re.compile(r"^(`{3,}).*?^\1|`[^`\n]+`", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 
 
 def pages() -> Iterator[Path]:
-    for folder, folders, files in os.walk(ROOT):
-        folders[:] = sorted(set(folders) - NOT_OURS)
-        yield from (Path(folder, name) for name in sorted(files) if name.endswith(".md"))
+    for directory, subdirectories, files in os.walk(ROOT):
+        subdirectories[:] = sorted(set(subdirectories) - SKIPPED_DIRS)
+        yield from (Path(directory, name) for name in sorted(files) if name.endswith(".md"))
 
 
 @cache
 def anchors(page: Path) -> frozenset[str]:
     """Those that GitHub gives to the page's headings."""
     text = re.sub(r"^```.*?^```", "", page.read_text(), flags=re.MULTILINE | re.DOTALL)
-    found: set[str] = set()
+    slugs: set[str] = set()
     for heading in re.findall(r"^#+ +(.+?) *$", text, re.MULTILINE):
-        shown = LINK.sub("]", heading).lower()
-        anchor = re.sub(r"[^\w\- ]", "", shown).replace(" ", "-")
-        again = 0
-        while (name := f"{anchor}-{again}" if again else anchor) in found:
-            again += 1
-        found.add(name)
-    return frozenset(found)
+        title = LINK.sub("]", heading).lower()
+        anchor = re.sub(r"[^\w\- ]", "", title).replace(" ", "-")
+        suffix = 0
+        while (name := f"{anchor}-{suffix}" if suffix else anchor) in slugs:
+            suffix += 1
+        slugs.add(name)
+    return frozenset(slugs)
 
 
 def problem(page: Path, link: str) -> str | None:
@@ -47,18 +47,18 @@ def problem(page: Path, link: str) -> str | None:
 
 
 @pytest.mark.parametrize("page", list(pages()), ids=lambda page: page.relative_to(ROOT).as_posix())
-def test_every_link_leads_somewhere(page: Path):
+def test_every_relative_link_resolves(page: Path):
     links = LINK.findall(CODE.sub("", page.read_text()))
-    assert [found for link in links if (found := problem(page, link))] == []
+    assert [message for link in links if (message := problem(page, link))] == []
 
 
 @pytest.mark.parametrize("page", list(pages()), ids=lambda page: page.relative_to(ROOT).as_posix())
-def test_no_page_shows_a_token_to_all_users_of_a_machine(page: Path):
+def test_no_example_passes_a_token_on_the_command_line(page: Path):
     """They see the options of its programs."""
     assert re.findall(r"(?:-H|--header|-u|--user) *[\"'](?:Authorization|\$).*", page.read_text()) == []
 
 
-def test_a_link_to_nowhere_is_noticed(tmp_path: Path):
+def test_link_checker_detects_missing_files_and_anchors(tmp_path: Path):
     page = tmp_path / "page.md"
     page.write_text("# What `it` is, today\n\n## Again\n\n```\n# no heading\n```\n\n## Again\n")
     assert [

@@ -9,39 +9,39 @@ import pytest
 
 from charts_py import cli
 from dwcp_runtime.cli import dwcp, runtime
-from tests.doc_commands import PROGRAMS, Typed, typed
+from tests.doc_commands import PROGRAMS, Command, parse_commands
 from tests.repository import ROOT
 
-OURS = {"novacron": cli.main, "dwcp": dwcp.main, "dwcp-runtime": runtime.run}
+ENTRY_POINTS = {"novacron": cli.main, "dwcp": dwcp.main, "dwcp-runtime": runtime.run}
 
 
 @cache
-def help_of(*words: str) -> str:
-    with contextlib.redirect_stdout(io.StringIO()) as said, contextlib.suppress(SystemExit):
-        OURS[words[0]]([*words[1:], "--help"])
-    return said.getvalue()
+def help_of(*argv: str) -> str:
+    with contextlib.redirect_stdout(io.StringIO()) as output, contextlib.suppress(SystemExit):
+        ENTRY_POINTS[argv[0]]([*argv[1:], "--help"])
+    return output.getvalue()
 
 
-def unknown(command: Typed) -> set[str]:
+def unknown_options(command: Command) -> set[str]:
     """The options that the help of a command doesn't have."""
-    known = command.words[:1]
-    for word in command.words[1:]:
+    known = command.argv[:1]
+    for word in command.argv[1:]:
         # The help lists a subcommand as "name" or "name (alias)".
         if not re.search(rf"^    (?:\S+ \()?{re.escape(word)}\b", help_of(*known), re.MULTILINE):
             break
         known = (*known, word)
-    long = {word.partition("=")[0] for word in command.words if re.match("--[a-z]", word)}
-    short = {f"-{letter}" for word in command.words if re.match("-[a-z]", word) for letter in word[1:]}
+    long = {word.partition("=")[0] for word in command.argv if re.match("--[a-z]", word)}
+    short = {f"-{letter}" for word in command.argv if re.match("-[a-z]", word) for letter in word[1:]}
     return (long | short) - set(re.findall(r"(?<![\w-])-[\w-]+", help_of(*known)))
 
 
 @pytest.mark.slow
-def test_every_option_that_a_page_types_is_in_the_help_of_its_command():
+def test_every_option_in_the_docs_is_in_the_help_of_its_command():
     """Other programs are read, too: some have a namespace `novacron`."""
-    found = [
+    problems = [
         (page.name, command.text, missing)
         for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
-        for command in typed(page.read_text(), (*OURS, *PROGRAMS, "argocd", "helm", "git"))
-        if command.words[0] in OURS and (missing := unknown(command))
+        for command in parse_commands(page.read_text(), (*ENTRY_POINTS, *PROGRAMS, "argocd", "helm", "git"))
+        if command.argv[0] in ENTRY_POINTS and (missing := unknown_options(command))
     ]
-    assert found == []
+    assert problems == []

@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from dwcp_runtime.vms.hardware import Wishes
-from dwcp_runtime.vms.recover.sandbox_boot import LocalCopy, command_line
+from dwcp_runtime.vms.hardware import StartOverrides
+from dwcp_runtime.vms.recover.sandbox_boot import LocalPoint, command_line
 from dwcp_runtime.vms.start.cross_hypervisor_test import here_document, many_disks, source
-from dwcp_runtime.vms.start.kubevirt_hardware import hardware
-from dwcp_runtime.vms.start.targets import _READERS, Place, recipe
+from dwcp_runtime.vms.start.kubevirt_hardware import read_hardware
+from dwcp_runtime.vms.start.targets import _HARDWARE_READERS, Hypervisor, generate_start_script
 from tests.harness.processes import Supervisor
 from tests.vm.libvirt import Libvirt
 
@@ -57,7 +57,7 @@ def libvirt():
     with Supervisor() as supervisor:
         daemon = Libvirt(supervisor, "target")
         yield daemon
-        daemon.end()
+        daemon.destroy()
 
 
 def inventory(execute):
@@ -95,7 +95,11 @@ def inventory(execute):
 
 
 def failover(libvirt, point, directory):
-    text = here_document(recipe(Place.LIBVIRT, point, Wishes(folder=str(directory), network="user")).commands)
+    text = here_document(
+        generate_start_script(
+            Hypervisor.LIBVIRT, point, StartOverrides(directory=str(directory), network="user")
+        ).commands
+    )
     (directory / "domain.xml").write_text(text)
     libvirt.virsh("define", "--validate", str(directory / "domain.xml"))
 
@@ -113,14 +117,14 @@ def failover(libvirt, point, directory):
 
 def drill(point, disks):
     listed = subprocess.run(["qemu-system-x86_64", "-machine", "help"], capture_output=True, text=True).stdout
-    (monitor, its_monitor), (agent, its_agent) = socket.socketpair(), socket.socketpair()
-    words = command_line(
-        LocalCopy(record=point.record, disks=disks), agent=its_agent.fileno(), machine_types=listed.split()
+    (monitor, qemu_monitor), (agent, qemu_agent) = socket.socketpair(), socket.socketpair()
+    argv = command_line(
+        LocalPoint(record=point.record, disks=disks), agent=qemu_agent.fileno(), machine_types=listed.split()
     )
-    words += ["-S", "-chardev", f"socket,id=qmp,fd={its_monitor.fileno()}", "-mon", "qmp,mode=control"]
-    with its_monitor, its_agent:
+    argv += ["-S", "-chardev", f"socket,id=qmp,fd={qemu_monitor.fileno()}", "-mon", "qmp,mode=control"]
+    with qemu_monitor, qemu_agent:
         qemu = subprocess.Popen(
-            words, stdin=subprocess.DEVNULL, pass_fds=[its_monitor.fileno(), its_agent.fileno()]
+            argv, stdin=subprocess.DEVNULL, pass_fds=[qemu_monitor.fileno(), qemu_agent.fileno()]
         )
     with qemu, monitor, agent, monitor.makefile() as responses:
 
@@ -145,7 +149,9 @@ def test_drill_and_failover_have_the_same_hardware(libvirt, tmp_path, monkeypatc
         subprocess.run(["qemu-img", "create", "-q", "-f", "qcow2", path, "1M"], check=True)
     if point.record.hypervisor == "kubevirt":
         # KubeVirt always uses KVM, which the computer that runs this test may lack.
-        monkeypatch.setitem(_READERS, "kubevirt", lambda *given: replace(hardware(*given), emulated=True))
+        monkeypatch.setitem(
+            _HARDWARE_READERS, "kubevirt", lambda *given: replace(read_hardware(*given), emulated=True)
+        )
     real = failover(libvirt, point, tmp_path)
     assert {each[1] for each in real["disks"].values()} == {controller}
     assert len(real["disks"]) == len(disks)

@@ -13,7 +13,7 @@ from tests.e2e.control_plane import ControlPlane, start_control_plane, start_etc
 from tests.e2e.kubectl import run
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
-from tests.repository import Repository, ran
+from tests.repository import Repository, run_program
 
 NEEDED = ("kube-apiserver", "etcd", "kubectl")
 pytestmark = [
@@ -58,7 +58,7 @@ spec:
                 capabilities: {drop: [ALL]}
                 readOnlyRootFilesystem: true
 """
-CLAIM = """
+PVC = """
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: claim, namespace: tools}
@@ -72,76 +72,82 @@ def cluster() -> Iterator[ControlPlane]:
         yield start_control_plane(supervisor, start_etcd(supervisor), "lab", controllers=False)
 
 
-def ask(repository: Repository, cluster: ControlPlane, *words: str):
+def dry_run(repository: Repository, cluster: ControlPlane, *argv: str):
     variables = {**cluster.kubectl.environment, "PATH": f"{BINARIES}:/usr/bin:/bin"}
-    return repository.novacron("dry-run", *words, **variables)
+    return repository.novacron("dry-run", *argv, **variables)
 
 
-def there(cluster: ControlPlane) -> str:
+def list_objects(cluster: ControlPlane) -> str:
     return cluster.kubectl("get", "namespaces,crds,services,clusterroles", "-A", "-o", "name")
 
 
-def test_our_own_tree_passes_in_an_empty_cluster_and_leaves_it_so(tmp_path: Path, cluster: ControlPlane):
+def test_production_manifests_pass_in_an_empty_cluster_and_leave_it_unchanged(
+    tmp_path: Path, cluster: ControlPlane
+):
     repository = Repository.copy(tmp_path)
-    before = there(cluster)
-    done = ask(repository, cluster, "production/us-east-1")
+    before = list_objects(cluster)
+    result = dry_run(repository, cluster, "production/us-east-1")
 
-    assert done.returncode == exit_codes.OK, done.stdout + done.stderr
-    assert "objects: their CRD is in the generated manifests" in done.stdout
-    assert there(cluster) == before
+    assert result.returncode == exit_codes.OK, result.stdout + result.stderr
+    assert "objects: their CRD is in the generated manifests" in result.stdout
+    assert list_objects(cluster) == before
 
 
-def test_what_the_api_server_refuses_is_told_with_its_place_in_the_fleet(
+def test_objects_that_the_api_server_rejects_are_reported_with_their_source(
     tmp_path: Path, cluster: ControlPlane
 ):
     repository = Repository.copy(tmp_path, published=False, only="example")
     repository.change("fleet/example.yaml", "\nregions:\n", f"{SETTINGS}\nregions:\n")
-    folder = tmp_path / "fleet/manifests/example"
-    folder.mkdir(parents=True)
-    for name, text in {"namespace": NAMESPACE, "job": JOB, "claim": CLAIM}.items():
-        (folder / f"{name}.yaml").write_text(text.lstrip())
+    directory = tmp_path / "fleet/manifests/example"
+    directory.mkdir(parents=True)
+    for name, text in {"namespace": NAMESPACE, "job": JOB, "claim": PVC}.items():
+        (directory / f"{name}.yaml").write_text(text.lstrip())
     assert repository.novacron("synth").returncode == exit_codes.OK
-    done = ask(repository, cluster, "--json")
-    said = {each["object"]: each for each in json.loads(done.stdout)["findings"] if each["how"] == "refused"}
+    result = dry_run(repository, cluster, "--json")
+    refused = {
+        each["object"]: each for each in json.loads(result.stdout)["findings"] if each["how"] == "refused"
+    }
 
-    assert done.returncode == exit_codes.DIFFERENT
-    for found, words in {
+    assert result.returncode == exit_codes.CHECK_FAILED
+    for object_id, message in {
         "CronJob.batch tools/nightly": "expected exactly 5 fields, found 6",
         "PersistentVolumeClaim tools/claim": "at least 1 access mode is required",
         "Service novacron/novacron-api": "may only be set for externally-accessible services",
         "Deployment.apps novacron/novacron-api": "operator must be Exists when `key` is empty",
         "Deployment.apps novacron-system/novacron-operator": "may not be specified when strategy `type`",
     }.items():
-        assert words in said[found]["message"]
-        assert (tmp_path / said[found]["file"]).is_file()
-    claim = said["PersistentVolumeClaim tools/claim"]
-    assert claim["field"] == "spec.accessModes"
-    assert claim["cause"] == "fleet/manifests/example/claim.yaml:1:1: spec.accessModes"
+        assert message in refused[object_id]["message"]
+        assert (tmp_path / refused[object_id]["file"]).is_file()
+    pvc = refused["PersistentVolumeClaim tools/claim"]
+    assert pvc["field"] == "spec.accessModes"
+    assert pvc["cause"] == "fleet/manifests/example/claim.yaml:1:1: spec.accessModes"
 
 
-def test_admission_policies_and_later_definitions_count(tmp_path: Path, cluster: ControlPlane):
+def test_unknown_field_is_reported_unless_the_change_also_updates_its_crd(
+    tmp_path: Path, cluster: ControlPlane
+):
     """In a cluster that runs the region already, one of whose kinds gets a new field."""
     repository = Repository.copy(tmp_path, only="example")
-    tree = sorted((tmp_path / "generated/example/local").rglob("*.yaml"))
-    for part in ("Namespace_", "CustomResourceDefinition", "ValidatingAdmissionPolicy"):
-        cluster.kubectl.apply_files([file for file in tree if file.name.startswith(part)])
-    (region,) = (file for file in tree if file.name.startswith("NovaCronRegion"))
+    files = sorted((tmp_path / "generated/example/local").rglob("*.yaml"))
+    for prefix in ("Namespace_", "CustomResourceDefinition", "ValidatingAdmissionPolicy"):
+        cluster.kubectl.apply_files([file for file in files if file.name.startswith(prefix)])
+    (region,) = (file for file in files if file.name.startswith("NovaCronRegion"))
     region.write_text(region.read_text().replace("spec:\n", "spec:\n  later: true\n"))
-    assert "later" in ask(repository, cluster).stdout
+    assert "later" in dry_run(repository, cluster).stdout
 
-    (definition,) = (file for file in tree if file.name.endswith("_novacronregions.novacron.io.yaml"))
-    text = definition.read_text()
+    (crd,) = (file for file in files if file.name.endswith("_novacronregions.novacron.io.yaml"))
+    text = crd.read_text()
     properties = text.index("            properties:\n", text.index("          spec:\n"))
-    definition.write_text(
+    crd.write_text(
         f"{text[:properties]}            properties:\n              later: {{type: boolean}}\n"
         f"{text[properties + len('            properties:') + 1 :]}"
     )
-    done = ask(repository, cluster)
-    assert "this change also updates their CRD, which must be applied first" in done.stdout
-    assert done.returncode == exit_codes.OK, done.stdout
+    result = dry_run(repository, cluster)
+    assert "this change also updates their CRD, which must be applied first" in result.stdout
+    assert result.returncode == exit_codes.OK, result.stdout
 
 
-def test_whoever_may_not_apply_the_tree_is_told_so(tmp_path: Path, cluster: ControlPlane):
+def test_missing_permission_to_apply_is_reported(tmp_path: Path, cluster: ControlPlane):
     repository = Repository.copy(tmp_path, only="example")
     cluster.kubectl("create", "serviceaccount", "reader", "-n", "default")
     cluster.kubectl(
@@ -158,13 +164,13 @@ def test_whoever_may_not_apply_the_tree_is_told_so(tmp_path: Path, cluster: Cont
         [BINARIES / "kubectl", "config", "set-credentials", "lab", f"--token={token}"],
         environment=environment,
     )
-    done = repository.novacron("dry-run", KUBECONFIG=str(kubeconfig), PATH=f"{BINARIES}:/usr/bin:/bin")
+    result = repository.novacron("dry-run", KUBECONFIG=str(kubeconfig), PATH=f"{BINARIES}:/usr/bin:/bin")
 
-    assert done.returncode == exit_codes.BAD_INPUT
-    assert "a dry run needs the same permissions as applying the manifests" in done.stderr
+    assert result.returncode == exit_codes.BAD_INPUT
+    assert "a dry run needs the same permissions as applying the manifests" in result.stderr
 
 
-def test_the_check_of_pull_requests_asks_the_clusters_whose_login_it_has(
+def test_pull_request_workflow_dry_runs_the_clusters_that_it_has_credentials_for(
     tmp_path: Path, cluster: ControlPlane
 ):
     repository = Repository(root=tmp_path)
@@ -177,15 +183,15 @@ def test_the_check_of_pull_requests_asks_the_clusters_whose_login_it_has(
     rename = ("config", "rename-context", "lab", "staging/region-1")
     run([BINARIES / "kubectl", *rename], environment={"KUBECONFIG": str(kubeconfig)})
 
-    def asked(clusters: str):
+    def run_step(clusters: str):
         path = f"{Path(sys.executable).parent}:{BINARIES}:/usr/bin:/bin"
         variables = {"CLUSTERS": clusters, "RUNNER_TEMP": str(tmp_path), "PATH": path}
-        return ran("bash", "-ec", step["run"], cwd=tmp_path, **variables)
+        return run_program("bash", "-ec", step["run"], cwd=tmp_path, **variables)
 
-    assert (asked("").returncode, asked("").stdout) == (0, "")
-    done = asked(kubeconfig.read_text())
-    assert "staging/region-1 (context staging/region-1)" in done.stdout, done.stderr
-    assert done.returncode == exit_codes.OK
+    assert (run_step("").returncode, run_step("").stdout) == (0, "")
+    result = run_step(kubeconfig.read_text())
+    assert "staging/region-1 (context staging/region-1)" in result.stdout, result.stderr
+    assert result.returncode == exit_codes.OK
     (service,) = (tmp_path / "generated/staging/region-1").rglob("Service_novacron_novacron-api.yaml")
     service.write_text(service.read_text().replace("protocol: TCP", "protocol: TPC"))
-    assert asked(kubeconfig.read_text()).returncode == exit_codes.DIFFERENT
+    assert run_step(kubeconfig.read_text()).returncode == exit_codes.CHECK_FAILED

@@ -5,14 +5,14 @@ from dwcp_runtime.cli import runtime
 from dwcp_runtime.consensus import agent, cluster_recorder, observe
 from dwcp_runtime.consensus.decisions import maintenance
 
-TIMES = 10
+SPEEDUP = 10
 
-agent.RECONCILE_SECONDS /= TIMES  # type: ignore[misc]
-agent.RETRY_SECONDS /= TIMES  # type: ignore[misc]
-cluster_recorder.FENCE_SECONDS /= TIMES  # type: ignore[misc]
-maintenance.FULL_HISTORY_SECONDS /= TIMES  # type: ignore[misc]
-maintenance.NO_SPACE_RETRY_SECONDS /= TIMES  # type: ignore[misc]
-observe.ASK_OTHERS_SECONDS /= TIMES  # type: ignore[misc]
+agent.RECONCILE_INTERVAL_SECONDS /= SPEEDUP  # type: ignore[misc]
+agent.START_RETRY_SECONDS /= SPEEDUP  # type: ignore[misc]
+cluster_recorder.FENCE_CHECK_INTERVAL_SECONDS /= SPEEDUP  # type: ignore[misc]
+maintenance.FULL_RETENTION_SECONDS /= SPEEDUP  # type: ignore[misc]
+maintenance.NO_SPACE_RETRY_SECONDS /= SPEEDUP  # type: ignore[misc]
+observe.PEER_POLL_INTERVAL_SECONDS /= SPEEDUP  # type: ignore[misc]
 
 if __name__ == "__main__":
     raise SystemExit(runtime.main())

@@ -22,7 +22,7 @@ from charts_py.resources import federation, region_layers
 from charts_py.resources.argocd import argocd
 from charts_py.resources.prerequisites.externals import externals
 from charts_py.tree.checks import registry
-from charts_py.tree.file_names import place
+from charts_py.tree.file_names import assign_paths
 from charts_py.tree.schemas.check import SchemaCheck
 from tests.repository import ROOT
 
@@ -87,7 +87,7 @@ ENVIRONMENT: Final = "lab"
 
 def pairwise() -> Iterator[Choices]:
     """Few choices in which every two values of two factors meet. Always the same ones."""
-    chance = random.Random(0)
+    rng = random.Random(0)
 
     def pairs(row: Mapping[str, int]) -> set[Any]:
         return set(itertools.combinations(row.items(), 2))
@@ -101,8 +101,8 @@ def pairwise() -> Iterator[Choices]:
         )
     }
     while missing:
-        met = dict(min(missing))
-        rows = [{name: met.get(name, chance.choice(indexes[name])) for name in indexes} for _ in range(20)]
+        fixed = dict(min(missing))
+        rows = [{name: fixed.get(name, rng.choice(indexes[name])) for name in indexes} for _ in range(20)]
         row = max(rows, key=lambda row: len(missing & pairs(row)))
         missing -= pairs(row)
         yield {name: FACTORS[name][index] for name, index in row.items()}
@@ -110,31 +110,31 @@ def pairwise() -> Iterator[Choices]:
 
 def single() -> Iterator[Choices]:
     """Each value alone, everything else plain."""
-    plain = {name: values[0] for name, values in FACTORS.items()}
+    baseline = {name: values[0] for name, values in FACTORS.items()}
     for name, values in FACTORS.items():
         for value in values[1:]:
-            yield {**plain, name: value}
+            yield {**baseline, name: value}
 
 
 def fleet(choices: Choices) -> dict[str, Any]:
     """The fleet file that says so, but for what can't go together."""
-    said = {name: choices[name] for name in SETTINGS}
-    if said["defaults.api.strategy"] != "rolling":
-        said["defaults.monitoring.prometheus"] = True
-        said["defaults.kubernetes"] = max(said["defaults.kubernetes"], "1.36")
-    if said["defaults.api.strategy"] != "rolling" or said["argocd.mode"] == "per-cluster":
-        said["defaults.federation"] = None
-    if said["argocd.mode"] == "none":
-        said["defaults.addOns"] = None
+    settings = {name: choices[name] for name in SETTINGS}
+    if settings["defaults.api.strategy"] != "rolling":
+        settings["defaults.monitoring.prometheus"] = True
+        settings["defaults.kubernetes"] = max(settings["defaults.kubernetes"], "1.36")
+    if settings["defaults.api.strategy"] != "rolling" or settings["argocd.mode"] == "per-cluster":
+        settings["defaults.federation"] = None
+    if settings["argocd.mode"] == "none":
+        settings["defaults.addOns"] = None
     else:
-        said["argocd.repoURL"] = "https://git.example/novacron.git"
+        settings["argocd.repoURL"] = "https://git.example/novacron.git"
     if choices["nodes"] != "none":
-        said["defaults.nodes"] = node_settings(choices)
+        settings["defaults.nodes"] = node_settings(choices)
     file: dict[str, Any] = {"environment": ENVIRONMENT, "version": "3.0.0"}
-    for path, value in said.items():
+    for path, value in settings.items():
         *outer, last = path.split(".")
         if value is not None:
-            functools.reduce(lambda found, name: found.setdefault(name, {}), outer, file)[last] = value
+            functools.reduce(lambda mapping, name: mapping.setdefault(name, {}), outer, file)[last] = value
     return {**file, "regions": [region(choices, position) for position in range(choices["regions"])]}
 
 
@@ -158,9 +158,9 @@ def node_settings(choices: Choices) -> dict[str, Any]:
     """Who scales the cluster's nodes: on AWS one of two autoscalers, elsewhere nobody of ours."""
     if choices["nodes"] == "room" or choices["defaults.provider"] != "aws":
         return {"sparePods": 3}
-    most = choices["defaults.agent.maxNodes"]
-    groups = [{"name": "steady", "maxNodes": most if most == 1 else most - 1}]
-    if most > 1:
+    max_nodes = choices["defaults.agent.maxNodes"]
+    groups = [{"name": "steady", "maxNodes": max_nodes if max_nodes == 1 else max_nodes - 1}]
+    if max_nodes > 1:
         groups.append({"name": "cheap", "maxNodes": 1, "spot": True})
     return {
         "autoscaler": "karpenter" if choices["defaults.api.spot"] else "cluster-autoscaler",
@@ -174,29 +174,29 @@ def bucket(choices: Choices, name: str) -> dict[str, str]:
     return {"name": name, "region": "eu-west-1", **account}
 
 
-def read(folder: Path, choices: Choices) -> tuple[Environment, ...]:
+def load_environments(directory: Path, choices: Choices) -> tuple[Environment, ...]:
     """The environment, read as users' files are: JSON is YAML."""
-    file = folder / f"{ENVIRONMENT}.yaml"
+    file = directory / f"{ENVIRONMENT}.yaml"
     file.write_text(json.dumps(fleet(choices)))
     return read_fleet([file])
 
 
-def made(region: Region) -> dict[str, list[Manifest]]:
+def manifests_by_layer(region: Region) -> dict[str, list[Manifest]]:
     """All objects of a region, by part."""
     return {
-        part: [manifest for held in components.values() for manifest in held]
-        for part, components in region_layers.manifests(region).items()
+        layer: [manifest for manifests in components.values() for manifest in manifests]
+        for layer, components in region_layers.manifests(region).items()
     }
 
 
-def differing(choices: Choices) -> str:
+def describe(choices: Choices) -> str:
     """What a failure shows: the choices that aren't plain."""
     return ", ".join(f"{name}={value}" for name, value in choices.items() if value != FACTORS[name][0])
 
 
 CASES: Final = [*single(), *pairwise()]
 SCHEMAS: Final = SchemaCheck(ROOT / "schemas")
-SETTLED: Final = {
+IMMEDIATELY_HEALTHY_KINDS: Final = {
     *("Namespace", "LimitRange", "ResourceQuota", "PriorityClass", "StorageClass"),
     *("ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"),
     *("ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"),
@@ -206,26 +206,30 @@ SETTLED: Final = {
 """Kinds that Argo CD finds well as soon as they are there."""
 
 
-@pytest.mark.parametrize("choices", CASES, ids=differing)
-def test_any_two_settings_go_together(tmp_path, choices):
+@pytest.mark.parametrize("choices", CASES, ids=describe)
+def test_any_two_settings_can_be_combined_without_findings(tmp_path, choices):
     findings = []
-    (environment,) = read(tmp_path, choices)
-    holds: dict[tuple[str, str, str], list[ObjectId]] = {}
+    (environment,) = load_environments(tmp_path, choices)
+    object_ids: dict[tuple[str, str, str], list[ObjectId]] = {}
     files: dict[str, list[Manifest]] = {}
-    for each in environment.regions:
-        found = made(each)
-        if each is environment.regions[0]:
-            own = [held for objects in found.values() for held in objects]
-            findings += SCHEMAS.run(each.path, each.kubernetes, own)
-            early = [held for held in own if int(held["metadata"]["annotations"][SYNC_WAVE]) < max(Wave)]
-            assert {held["kind"] for held in early} <= SETTLED, "a newer commit must replace one that hangs"
-        for part, objects in found.items():
-            holds[ENVIRONMENT, each.name, part] = [ObjectId.of(held) for held in objects]
-            placed = place([(part, held) for held in objects])
-            files |= {f"generated/{each.path}/{path}": [held] for path, held in placed.items()}
-        findings += registry.run(each.path, federation.in_cluster(each, found), externals(each))
-    delivered = argocd.files([environment], holds)
-    files |= {f"argocd/{path}": list(held) for path, held in delivered.items()}
+    for lab_region in environment.regions:
+        layers = manifests_by_layer(lab_region)
+        if lab_region is environment.regions[0]:
+            all_objects = [obj for objects in layers.values() for obj in objects]
+            findings += SCHEMAS.run(lab_region.path, lab_region.kubernetes, all_objects)
+            early = [obj for obj in all_objects if int(obj["metadata"]["annotations"][SYNC_WAVE]) < max(Wave)]
+            assert {obj["kind"] for obj in early} <= IMMEDIATELY_HEALTHY_KINDS, (
+                "a newer commit must replace one that hangs"
+            )
+        for layer, objects in layers.items():
+            object_ids[ENVIRONMENT, lab_region.name, layer] = [ObjectId.of(obj) for obj in objects]
+            placed = assign_paths([(layer, obj) for obj in objects])
+            files |= {f"generated/{lab_region.path}/{path}": [obj] for path, obj in placed.items()}
+        findings += registry.run(
+            lab_region.path, federation.member_cluster_objects(lab_region, layers), externals(lab_region)
+        )
+    delivered = argocd.files([environment], object_ids)
+    files |= {f"argocd/{path}": list(obj) for path, obj in delivered.items()}
     findings += registry.run_argocd(files, foreign_projects=["platform"])
 
     assert findings == []

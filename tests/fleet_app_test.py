@@ -14,8 +14,8 @@ import yaml
 from charts_py.charts import workloads
 from charts_py.synth import determinism
 from charts_py.synth.user_app import user_app
-from tests.in_process_cli import ended, novacron
-from tests.repository import ROOT, Repository, differing, git, printed, write_program
+from tests.in_process_cli import novacron, novacron_output
+from tests.repository import ROOT, Repository, changed_paths, git, program_output, write_program
 
 EXAMPLE = ROOT / "examples" / "fleet_app"
 REGION = "generated/lab/lab-1"
@@ -63,7 +63,7 @@ def read(fleet, path):
 
 
 def findings(fleet):
-    return json.loads(ended(fleet, "synth", "--json", code=1))["findings"]
+    return json.loads(novacron_output(fleet, "synth", "--json", code=1))["findings"]
 
 
 def test_change_to_a_construct_class_reaches_generated(fleet, monkeypatch):
@@ -74,32 +74,36 @@ def test_change_to_a_construct_class_reaches_generated(fleet, monkeypatch):
         self.autoscaler.add_json_patch(cdk8s.JsonPatch.replace("/spec/maxReplicas", 7))
 
     monkeypatch.setattr(workloads.Api, "__init__", patched)
-    ended(fleet, "synth")
+    novacron_output(fleet, "synth")
     assert read(fleet, HPA)["spec"]["maxReplicas"] == 7
 
 
 def test_app_that_changes_nothing_changes_no_file(quick):
-    ended(quick, "synth")
+    novacron_output(quick, "synth")
     write_app(quick)
-    ended(quick, "synth", "--check")
+    novacron_output(quick, "synth", "--check")
 
 
 @pytest.mark.slow
 def test_patch_changes_one_manifest_and_explain_names_its_line(quick):
-    ended(quick, "synth")
-    before = quick.published()
+    novacron_output(quick, "synth")
+    before = quick.generated_files()
     write_app(
         quick,
         'app.core.api.autoscaler.add_json_patch(cdk8s.JsonPatch.replace("/spec/maxReplicas", 7))',
         'app.core.api.autoscaler.metadata.add_label("audit", "yes")',
     )
-    ended(quick, "synth")
-    assert differing(before, quick.published()) == {HPA, f"{REGION}/app.sources", f"{REGION}/.novacron-index"}
+    novacron_output(quick, "synth")
+    assert changed_paths(before, quick.generated_files()) == {
+        HPA,
+        f"{REGION}/app.sources",
+        f"{REGION}/.novacron-index",
+    }
     (quick.root / "fleet/app/main.py").write_text("raise SystemExit('explain must not run the app')")
-    (row,) = json.loads(ended(quick, "explain", "lab.lab-1.api.maxReplicas", "--json"))
+    (row,) = json.loads(novacron_output(quick, "explain", "lab.lab-1.api.maxReplicas", "--json"))
     assert (row["value"], row["origin"]["file"], row["origin"]["line"]) == (7, "fleet/app/main.py", 6)
-    assert "metadata.labels.audit" in ended(quick, "explain", "lab.lab-1.api").splitlines()[-1]
-    assert "fleet/app" not in ended(quick, "explain", "lab.lab-1.consensus")
+    assert "metadata.labels.audit" in novacron_output(quick, "explain", "lab.lab-1.api").splitlines()[-1]
+    assert "fleet/app" not in novacron_output(quick, "explain", "lab.lab-1.consensus")
 
 
 @pytest.mark.slow
@@ -111,7 +115,7 @@ def test_own_chart_gets_its_own_application_and_project(quick):
         'class_ = cdk8s.ApiObject(chart, "c", api_version="storage.k8s.io/v1", kind="StorageClass")',
         'class_.add_json_patch(cdk8s.JsonPatch.add("/provisioner", "example.com/disk"))',
     )
-    ended(quick, "synth")
+    novacron_output(quick, "synth")
     project = read(quick, "argocd/applicationsets/app/AppProject.argoproj.io_argocd_novacron-app.yaml")[
         "spec"
     ]
@@ -120,12 +124,12 @@ def test_own_chart_gets_its_own_application_and_project(quick):
     source = read(quick, "argocd/applicationsets/app/lab.yaml")["spec"]["template"]["spec"]["source"]
     assert source["path"] == "generated/lab/{{.region}}/app"
     assert "novacron-app-fleet" in (quick.root / "argocd/install/one-fleet.yaml").read_text()
-    assert f"{REGION}/app/shop/ConfigMap_novacron_settings.yaml" in quick.published()
+    assert f"{REGION}/app/shop/ConfigMap_novacron_settings.yaml" in quick.generated_files()
 
     (quick.root / "fleet/app/main.py").unlink()
-    ended(quick, "synth")
+    novacron_output(quick, "synth")
     assert not [
-        path for path in quick.published() if "/app/" in path or path.endswith(("app.yaml", "sources"))
+        path for path in quick.generated_files() if "/app/" in path or path.endswith(("app.yaml", "sources"))
     ]
 
 
@@ -133,7 +137,7 @@ def test_chart_with_only_cluster_scoped_objects_can_be_synced(quick):
     write_app(
         quick, 'cdk8s.ApiObject(chart, "n", api_version="v1", kind="Namespace", metadata={"name": "shop"})'
     )
-    ended(quick, "synth")
+    novacron_output(quick, "synth")
     assert "namespace" not in read(quick, f"{REGION}/app/shop/Namespace_shop.yaml")["metadata"]
 
 
@@ -142,11 +146,11 @@ def test_object_in_a_novacron_chart_stays_in_that_layer_and_gets_fleet_labels(qu
     write_app(
         quick, SETTINGS.replace("chart", "app.core").replace('"name"', '"namespace": "novacron", "name"')
     )
-    ended(quick, "synth")
+    novacron_output(quick, "synth")
     assert read(quick, f"{REGION}/core/app/ConfigMap_novacron_settings.yaml")["metadata"]["labels"] == {
         "team": "a"
     }
-    assert "argocd/novacron-app.yaml" not in quick.published()
+    assert "argocd/novacron-app.yaml" not in quick.generated_files()
 
 
 def test_values_of_an_included_file_and_of_a_fleet_manifest_survive(quick):
@@ -160,7 +164,7 @@ def test_values_of_an_included_file_and_of_a_fleet_manifest_survive(quick):
     (quick.root / "fleet/manifests/lab/a.yaml").write_text(text.replace("NAME", "a"))
     (quick.root / "fleet/app/b.yaml").write_text(text.replace("NAME", "b"))
     write_app(quick, 'cdk8s.Include(chart, "b", url="fleet/app/b.yaml")')
-    ended(quick, "synth", "--root", str(quick.root))
+    novacron_output(quick, "synth", "--root", str(quick.root))
     for directory, name in (("core/own", "a"), ("app/shop", "b")):
         written = read(quick, f"{REGION}/{directory}/Application.argoproj.io_novacron_{name}.yaml")
         assert written == yaml.safe_load(text.replace("NAME", name))
@@ -190,7 +194,7 @@ def test_finding_names_the_line_of_the_app(quick, statements, rule, line):
     write_app(quick, *statements)
     causes = {each["rule"]: each["cause"] for each in findings(quick)}
     assert (causes[rule]["file"], causes[rule]["line"]) == ("fleet/app/main.py", line)
-    assert not quick.published()
+    assert not quick.generated_files()
 
 
 def test_finding_that_the_fleet_causes_is_not_blamed_on_the_app(quick):
@@ -205,7 +209,7 @@ def test_style_finding_on_an_app_object_is_a_warning_with_its_line(quick):
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a", "namespace": "novacron"}}
     service["spec"] = {"selector": {"app": "none"}, "ports": [{"name": "http", "port": 80}]}
     write_app(quick, f'Manifests(chart, "a", [{service}])')
-    assert "warning: fleet/app/main.py:6: service-selects-nothing" in ended(quick, "synth")
+    assert "warning: fleet/app/main.py:6: service-selects-nothing" in novacron_output(quick, "synth")
 
 
 @pytest.mark.parametrize(
@@ -247,10 +251,10 @@ def test_style_finding_on_an_app_object_is_a_warning_with_its_line(quick):
 def test_error_names_the_file_and_line_and_nothing_is_written(quick, statements, expected):
     (quick.root / "fleet/app/helper.py").write_text("\n{}['a']\n")
     write_app(quick, *statements)
-    done = novacron(quick, "synth")
-    assert (done.returncode, quick.published()) == (2, {})
-    assert f"fleet/app/{expected}" in done.stderr
-    assert "Traceback" not in done.stderr
+    result = novacron(quick, "synth")
+    assert (result.returncode, quick.generated_files()) == (2, {})
+    assert f"fleet/app/{expected}" in result.stderr
+    assert "Traceback" not in result.stderr
 
 
 def test_app_without_build_function_is_an_error(quick):
@@ -262,9 +266,11 @@ def test_app_error_in_another_environment_does_not_block_the_chosen_one(quick):
     text = (quick.root / "fleet/lab.yaml").read_text()
     (quick.root / "fleet/test.yaml").write_text(text.replace(": lab", ": test"))
     write_app(quick, 'print("building")', 'assert region.environment == "lab"')
-    (problem,) = json.loads(ended(quick, "synth", "--environment", "lab", "--json", code=2))["unusable"]
+    (problem,) = json.loads(novacron_output(quick, "synth", "--environment", "lab", "--json", code=2))[
+        "unusable"
+    ]
     assert (problem["file"], problem["line"]) == ("fleet/app/main.py", 7)
-    assert HPA in quick.published()
+    assert HPA in quick.generated_files()
 
 
 def test_random_value_is_reported_by_field_without_the_value(quick):
@@ -289,18 +295,18 @@ def test_set_order_is_reported_because_the_second_build_has_another_hash_seed(fl
 @pytest.mark.long(seconds=15)
 def test_init_writes_an_app_whose_test_passes(tmp_path):
     fleet = Repository(root=tmp_path)
-    ended(fleet, "init", "--app")
-    assert "fleet/app" not in ended(fleet, "synth")
-    assert [path for path in fleet.published() if "/app/reports/CronJob" in path]
-    assert "2 passed" in printed(sys.executable, "-m", "pytest", "-q", "fleet/app", cwd=tmp_path)
+    novacron_output(fleet, "init", "--app")
+    assert "fleet/app" not in novacron_output(fleet, "synth")
+    assert [path for path in fleet.generated_files() if "/app/reports/CronJob" in path]
+    assert "2 passed" in program_output(sys.executable, "-m", "pytest", "-q", "fleet/app", cwd=tmp_path)
 
 
 def test_init_adds_an_app_to_an_existing_fleet_and_keeps_an_existing_app(fleet):
-    ended(fleet, "init", "--app")
+    novacron_output(fleet, "init", "--app")
     assert sorted(each.name for each in (fleet.root / "fleet").iterdir()) == ["app", "lab.yaml"]
     (fleet.root / "fleet/app/main.py").write_text("mine")
     (fleet.root / "fleet/app/test_app.py").unlink()
-    ended(fleet, "init", "--app")
+    novacron_output(fleet, "init", "--app")
     assert [each.read_text() for each in (fleet.root / "fleet/app").iterdir()] == ["mine"]
 
 
@@ -316,8 +322,10 @@ def test_code_in_the_guide_runs(fleet):
     shutil.copytree(EXAMPLE / "fleet/app/cache", app / "cache")
     shutil.copy(ROOT / "fleet/production.yaml", fleet.root / "fleet")
     path = f"{ROOT / '.novacron/bin'}{os.pathsep}{os.environ['PATH']}"
-    assert "1 passed" in printed(sys.executable, "-m", "pytest", "-q", "fleet/app", cwd=fleet.root, PATH=path)
-    printed(sys.executable, "-c", standalone, cwd=fleet.root)
+    assert "1 passed" in program_output(
+        sys.executable, "-m", "pytest", "-q", "fleet/app", cwd=fleet.root, PATH=path
+    )
+    program_output(sys.executable, "-c", standalone, cwd=fleet.root)
     assert "minReplicas: 2" in (fleet.root / "dist/platform.k8s.yaml").read_text()
 
 
@@ -329,7 +337,7 @@ def test_helm_runs_once_for_equal_values_in_the_namespace_of_the_chart(quick):
     write_program(quick.root / "helm", script)
     values = '{"size": "large" if region.name == "lab-3" else "small"}'
     write_app(quick, f'cdk8s.Helm(chart, "a", chart="c", helm_executable="./helm", values={values})')
-    ended(quick, "synth")
+    novacron_output(quick, "synth")
     # Two distinct sets of values, in each of the two builds.
     assert (quick.root / "calls").read_text() == "--namespace novacron\n" * 4
     files = (f"generated/lab/lab-{number}/app/shop/ConfigMap_novacron_a.yaml" for number in (1, 2, 3))
@@ -338,13 +346,13 @@ def test_helm_runs_once_for_equal_values_in_the_namespace_of_the_chart(quick):
 
 @pytest.mark.slow
 def test_diff_names_the_line_of_a_patch_without_running_the_app(quick):
-    ended(quick, "synth")
-    for words in (("init", "-qb", "main"), ("add", "."), ("commit", "-qm", "start")):
-        git(quick.root, *words)
+    novacron_output(quick, "synth")
+    for argv in (("init", "-qb", "main"), ("add", "."), ("commit", "-qm", "start")):
+        git(quick.root, *argv)
     patch = 'app.core.api.autoscaler.add_json_patch(cdk8s.JsonPatch.replace("/spec/maxReplicas", 7))'
     write_app(quick, 'open("ran", "w").close()', patch, SETTINGS)
-    ended(quick, "synth")
+    novacron_output(quick, "synth")
     (quick.root / "ran").unlink()
-    output = ended(quick, "diff")
+    output = novacron_output(quick, "diff")
     assert "fleet/app/main.py:7" in output
     assert not (quick.root / "ran").exists()

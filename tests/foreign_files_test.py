@@ -16,11 +16,11 @@ import pytest
 
 from dwcp_runtime.cli.dwcp import main
 from dwcp_runtime.cli.vms import drill
-from dwcp_runtime.vms.hardware import Wishes
-from dwcp_runtime.vms.move.scripts import TargetScripts, protection
+from dwcp_runtime.vms.hardware import StartOverrides
+from dwcp_runtime.vms.move.scripts import TargetScripts, install_protect_service
 from dwcp_runtime.vms.recovery_points.record import StateFile
-from dwcp_runtime.vms.start.targets import Place, recipe
-from dwcp_runtime.vms.start.targets_test import KUBEVIRT, PROXMOX, copy
+from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script
+from dwcp_runtime.vms.start.targets_test import KUBEVIRT, PROXMOX, remote_point
 from tests.fakes.point_store import PointStore
 from tests.fakes.target_host import TargetHost, install_programs
 
@@ -79,7 +79,7 @@ def new_host(tmp_path, programs):
 def recovery_point(host, source, content=b"disk"):
     """Serve a recovery point with UEFI variables, and with TPM state where the host's path is not needed."""
     definition, disk = SOURCES[source]
-    point = copy(definition, disk, hypervisor=source)
+    point = remote_point(definition, disk, hypervisor=source)
     state = {"nvram": b"variables", **({"tpm": b"keys"} if source == "qemu" else {})}
     digest = hashlib.sha256(content).hexdigest()
     served = {f"{disk}.qcow2": content, "SHA256SUMS-qcow2.txt": f"{digest}  {disk}.qcow2\n".encode()}
@@ -94,13 +94,13 @@ def recovery_point(host, source, content=b"disk"):
             for name, data in state.items()
         ),
     )
-    return replace(point, record=record, starts=("c" * 32, "d" * 32))
+    return replace(point, record=record, failover_ids=("c" * 32, "d" * 32))
 
 
 def start_script(host, point, target):
-    wishes = Wishes(folder=str(host.disks), at_once=target == "instant")
-    place = Place.LIBVIRT if target == "instant" else Place(target)
-    script = recipe(place, point, wishes).text("the source VM must be off")
+    overrides = StartOverrides(directory=str(host.disks), instant_recovery=target == "instant")
+    place = Hypervisor.LIBVIRT if target == "instant" else Hypervisor(target)
+    script = generate_start_script(place, point, overrides).render("the source VM must be off")
     # The script checks that the firmware exists, but the stand-in for QEMU does not read it.
     return re.sub(r"/usr/share/OVMF/[\w.]+", "/dev/null", script)
 
@@ -116,20 +116,22 @@ def in_order(*scripts):
 
 def prepare(host, content=b"disk"):
     point = recovery_point(host, "libvirt", content)
-    scripts = TargetScripts(folder=str(host.disks), uuid=UUID)
+    scripts = TargetScripts(directory=str(host.disks), uuid=UUID)
     download = f"UNTIL=defined\n{start_script(host, point, 'libvirt')}"
     return scripts, in_order(scripts.claim(point.record), download, scripts.record_disks(point.record))
 
 
 def migration(host):
     scripts, prepared = prepare(host)
-    return in_order(prepared, scripts.start(), protection("web-1", "home", units=str(host.disks)))
+    return in_order(
+        prepared, scripts.start(), install_protect_service("web-1", "home", units=str(host.disks))
+    )
 
 
 def abandoned_migration(host):
     """`dwcp move` cleans up whether or not the preparation succeeded."""
     scripts, prepared = prepare(host)
-    return f"(\n{prepared})\n{scripts.forget()}"
+    return f"(\n{prepared})\n{scripts.discard()}"
 
 
 def migration_after_an_interrupted_one(host):
@@ -153,8 +155,8 @@ def failback(host):
         (host.root / "earlier").touch()
         (host.objects / f"{UUID}.xml").write_text(earlier)
         (host.disks / "vda.qcow2").write_text("the disk of the earlier instance")
-    scripts = TargetScripts(folder=str(host.disks), uuid=UUID)
-    return in_order(scripts.put_aside(earlier, recovery_point(host, "libvirt").record)[1], migration(host))
+    scripts = TargetScripts(directory=str(host.disks), uuid=UUID)
+    return in_order(scripts.move_aside(earlier, recovery_point(host, "libvirt").record)[1], migration(host))
 
 
 SCRIPTS = {f"{source}-to-{target}": failover(source, target) for source in SOURCES for target in TARGETS} | {
@@ -290,7 +292,14 @@ def test_proxmox_script_leaves_nothing_and_removes_only_a_directory_that_it_crea
     assert host.run(start_script(host, point, "proxmox")).code == 0
     assert list(host.disks.iterdir()) == []
     (host.objects / "100.conf").unlink()
-    assert host.run(recipe(Place.PROXMOX, point, Wishes(folder=f"{host.disks}/new")).text("")).code == 0
+    assert (
+        host.run(
+            generate_start_script(
+                Hypervisor.PROXMOX, point, StartOverrides(directory=f"{host.disks}/new")
+            ).render("")
+        ).code
+        == 0
+    )
     assert list(host.disks.iterdir()) == []
 
 
@@ -306,7 +315,7 @@ def test_proxmox_script_leaves_nothing_and_removes_only_a_directory_that_it_crea
 def test_drill_leaves_the_scratch_directory_as_it_was(new_host, monkeypatch, guest, code):
     host = new_host()
     PointStore(host.served).seal(
-        definition='["-m", "64"]', disks={"vda": b"disk"}, kept={"nvram": b"variables"}
+        definition='["-m", "64"]', disks={"vda": b"disk"}, firmware_state={"nvram": b"variables"}
     )
     qemu = host.root / "qemu-system-x86_64"
     qemu.write_text(f"#!/bin/sh\necho ran | tee nvram.fd console.log vda.qcow2\n{guest}\n")
@@ -339,7 +348,7 @@ def test_abandoned_migration_keeps_a_disk_that_changed_after_the_download(new_ho
     if change == "replaced":
         disk.unlink()
     disk.write_bytes(b"DISK")
-    assert host.run(scripts.forget()).code == 0
+    assert host.run(scripts.discard()).code == 0
     assert disk.read_bytes() == b"DISK"
     assert (host.disks / "nvram.fd").exists()
 
@@ -347,7 +356,7 @@ def test_abandoned_migration_keeps_a_disk_that_changed_after_the_download(new_ho
 def test_migration_of_another_vm_to_the_same_directory_does_not_discard_our_disks(new_host):
     host = new_host()
     assert host.run(prepare(host)[1]).code == 0
-    other = TargetScripts(folder=str(host.disks), uuid="0" * 36)
+    other = TargetScripts(directory=str(host.disks), uuid="0" * 36)
     assert host.run(other.claim(recovery_point(host, "libvirt", b"another disk").record)).code == 1
-    assert host.run(other.forget()).code == 0
+    assert host.run(other.discard()).code == 0
     assert (host.disks / "vda.qcow2").read_bytes() == b"disk"

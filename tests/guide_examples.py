@@ -35,11 +35,11 @@ NEEDS_A_CLOUD: Final = {
 """By the words of an example, what it can't be run without."""
 
 
-def example(words: str) -> str:
-    (found,) = every_example(words)
-    return found
+def example(substring: str) -> str:
+    (script,) = every_example(substring)
+    return script
 
 
-def every_example(words: str = "") -> list[str]:
+def every_example(substring: str = "") -> list[str]:
     """The examples of all these pages that have these words."""
-    return [found for page in PAGES for found in examples(page, words)]
+    return [script for page in PAGES for script in examples(page, substring)]

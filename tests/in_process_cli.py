@@ -8,19 +8,19 @@ from charts_py.cli import main
 from tests.repository import Repository
 
 
-def novacron(repository: Repository, *words: str) -> subprocess.CompletedProcess[str]:
-    said, problems = io.StringIO(), io.StringIO()
+def novacron(repository: Repository, *argv: str) -> subprocess.CompletedProcess[str]:
+    stdout, stderr = io.StringIO(), io.StringIO()
     with (
         contextlib.chdir(repository.root),
-        contextlib.redirect_stdout(said),
-        contextlib.redirect_stderr(problems),
+        contextlib.redirect_stdout(stdout),
+        contextlib.redirect_stderr(stderr),
     ):
-        code = main(words)
-    return subprocess.CompletedProcess(words, code, said.getvalue(), problems.getvalue())
+        code = main(argv)
+    return subprocess.CompletedProcess(argv, code, stdout.getvalue(), stderr.getvalue())
 
 
-def ended(repository: Repository, *words: str, code: int = 0) -> str:
+def novacron_output(repository: Repository, *argv: str, code: int = 0) -> str:
     """What a run says that ends with `code`."""
-    done = novacron(repository, *words)
-    assert done.returncode == code, done.stdout + done.stderr
-    return done.stdout
+    result = novacron(repository, *argv)
+    assert result.returncode == code, result.stdout + result.stderr
+    return result.stdout

@@ -6,136 +6,148 @@ import re
 import pytest
 import yaml
 
-from tests.in_process_cli import ended, novacron
-from tests.repository import ROOT, Repository, differing, git, printed
+from tests.in_process_cli import novacron, novacron_output
+from tests.repository import ROOT, Repository, changed_paths, git, program_output
 
 FLEET = "fleet/staging.yaml"
 
 
 @pytest.fixture
-def new(tmp_path):
+def repository(tmp_path):
     return Repository(root=tmp_path)
 
 
-def paths_of_sources(repository):
+def argocd_source_paths(fleet):
     """Every folder that Argo CD is told to deliver, also by the parameters of generators and programs."""
     return {
         path
-        for name, content in repository.published().items()
+        for name, content in fleet.generated_files().items()
         if name.startswith("argocd/")
         for path in re.findall(r'^ *(?:- )?"?path"?: "?([^\'",\n]+)', content.decode(), re.MULTILINE)
     }
 
 
-def test_a_new_repository_is_synthesised_without_a_change_by_hand(new):
+def test_new_repository_synthesizes_without_manual_edits(repository):
     """Each file says where it comes from, and which command makes it: not every repository has a Makefile."""
-    said = ended(new, "init")
-    assert f"created  {FLEET}" in said
-    assert "  novacron synth" in said
-    own = new.root / "fleet/manifests/staging/settings.yaml"
-    own.parent.mkdir(parents=True)
-    own.write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: ours, namespace: novacron}}\n")
-    ended(new, "synth")
-    assert "nothing changed" in ended(new, "synth", "--check")
-    headers = {path: content.splitlines()[0].decode() for path, content in new.published().items()}
-    made = {header for path, header in headers.items() if path.endswith(".yaml") and "/own/" not in path}
-    assert made == {
+    output = novacron_output(repository, "init")
+    assert f"created  {FLEET}" in output
+    assert "  novacron synth" in output
+    user_manifest = repository.root / "fleet/manifests/staging/settings.yaml"
+    user_manifest.parent.mkdir(parents=True)
+    user_manifest.write_text(
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: ours, namespace: novacron}}\n"
+    )
+    novacron_output(repository, "synth")
+    assert "nothing changed" in novacron_output(repository, "synth", "--check")
+    headers = {
+        path: content.splitlines()[0].decode() for path, content in repository.generated_files().items()
+    }
+    fleet_headers = {
+        header for path, header in headers.items() if path.endswith(".yaml") and "/own/" not in path
+    }
+    assert fleet_headers == {
         f"# Made by novacron from {FLEET}. Do not edit: change it there, then run `novacron synth`."
     }
-    (ours,) = (header for path, header in headers.items() if "/own/" in path)
-    assert ours.startswith("# Made by novacron from fleet/manifests/staging/. ")
-    named = (new.root / FLEET).read_text().splitlines()[0].partition("$schema=")[2]
-    assert "regions" in json.loads((new.root / "fleet" / named).read_text())["properties"]
+    (user_header,) = (header for path, header in headers.items() if "/own/" in path)
+    assert user_header.startswith("# Made by novacron from fleet/manifests/staging/. ")
+    schema_path = (repository.root / FLEET).read_text().splitlines()[0].partition("$schema=")[2]
+    assert "regions" in json.loads((repository.root / "fleet" / schema_path).read_text())["properties"]
 
 
-def test_init_keeps_what_is_there_and_says_so(new):
-    (new.root / "README.md").write_text("ours\n")
-    (new.root / ".gitignore").write_text("/.venv/\n")
-    (new.root / "requirements.txt").write_text("flask\n")
-    (new.root / "fleet").mkdir()
-    (new.root / "fleet/production.yaml").write_text("environment: production\n")
-    said = ended(new, "init")
-    assert "kept     README.md\n" in said
-    assert "kept     .gitignore; add these lines to it: /.novacron/, __pycache__/\n" in said
-    assert "kept     requirements.txt; add these lines to it: novacron @ file://" in said
-    assert "replace that path with the Git URL" in said
-    assert "kept     fleet/production.yaml\n" in said
-    assert (new.root / "README.md").read_text() == "ours\n"
-    assert [file.name for file in (new.root / "fleet").iterdir()] == ["production.yaml"]
-    assert json.loads(ended(new, "init", "--json"))["created"] == []
+def test_init_keeps_and_reports_existing_files(repository):
+    (repository.root / "README.md").write_text("ours\n")
+    (repository.root / ".gitignore").write_text("/.venv/\n")
+    (repository.root / "requirements.txt").write_text("flask\n")
+    (repository.root / "fleet").mkdir()
+    (repository.root / "fleet/production.yaml").write_text("environment: production\n")
+    output = novacron_output(repository, "init")
+    assert "kept     README.md\n" in output
+    assert "kept     .gitignore; add these lines to it: /.novacron/, __pycache__/\n" in output
+    assert "kept     requirements.txt; add these lines to it: novacron @ file://" in output
+    assert "replace that path with the Git URL" in output
+    assert "kept     fleet/production.yaml\n" in output
+    assert (repository.root / "README.md").read_text() == "ours\n"
+    assert [file.name for file in (repository.root / "fleet").iterdir()] == ["production.yaml"]
+    assert json.loads(novacron_output(repository, "init", "--json"))["created"] == []
 
 
-def test_init_from_a_local_clone_writes_that_path_and_says_what_to_replace_it_with(new):
-    assert "replace that path with the Git URL" in ended(new, "init")
-    assert (new.root / "requirements.txt").read_text().endswith(f"\nnovacron @ {ROOT.as_uri()}\n")
+def test_init_from_a_local_clone_writes_that_path_and_says_what_to_replace_it_with(repository):
+    assert "replace that path with the Git URL" in novacron_output(repository, "init")
+    assert (repository.root / "requirements.txt").read_text().endswith(f"\nnovacron @ {ROOT.as_uri()}\n")
 
-    (new.root / "requirements.txt").write_text("novacron @ git+https://git.example.com/novacron.git@abc\n")
-    said = ended(new, "init")
-    assert "kept     requirements.txt\n" in said
-    assert "Git URL" not in said
-
-
-def test_a_name_that_no_region_can_have_is_refused_before_anything_is_written(new):
-    said = novacron(new, "init", "--region", "EU West")
-    assert said.returncode == 2
-    assert "--region EU West" in said.stderr
-    assert list(new.root.iterdir()) == []
+    (repository.root / "requirements.txt").write_text(
+        "novacron @ git+https://git.example.com/novacron.git@abc\n"
+    )
+    output = novacron_output(repository, "init")
+    assert "kept     requirements.txt\n" in output
+    assert "Git URL" not in output
 
 
-def test_below_the_top_of_a_git_repository_the_workflow_lies_at_its_top(new):
-    (new.root / ".git").mkdir()
-    assert "created  .github/workflows/novacron.yaml\n" in ended(new, "init", "infra/platform")
-    workflow = yaml.safe_load((new.root / ".github/workflows/novacron.yaml").read_text())
+def test_init_rejects_an_invalid_region_name_before_writing_anything(repository):
+    result = novacron(repository, "init", "--region", "EU West")
+    assert result.returncode == 2
+    assert "--region EU West" in result.stderr
+    assert list(repository.root.iterdir()) == []
+
+
+def test_init_in_a_subdirectory_writes_the_workflow_at_the_git_root(repository):
+    (repository.root / ".git").mkdir()
+    assert "created  .github/workflows/novacron.yaml\n" in novacron_output(
+        repository, "init", "infra/platform"
+    )
+    workflow = yaml.safe_load((repository.root / ".github/workflows/novacron.yaml").read_text())
     assert workflow["defaults"]["run"]["working-directory"] == "infra/platform"
 
 
 @pytest.mark.long(seconds=12)
-def test_argo_cd_finds_a_fleet_below_the_top_of_its_git_repository(tmp_path):
+def test_argocd_paths_include_the_subdirectory_of_the_fleet(tmp_path):
     top = Repository(root=tmp_path)
     inner = Repository.copy(tmp_path / "infra" / "platform")
-    before, paths = inner.published(), paths_of_sources(inner)
+    before, paths = inner.generated_files(), argocd_source_paths(inner)
     assert "argocd/rollouts/production/core" in paths
 
     (tmp_path / ".git").write_text("gitdir: elsewhere\n")
-    ended(top, "synth", "--root", "infra/platform")
-    assert paths_of_sources(inner) == {f"infra/platform/{path}" for path in paths}
-    assert all(name.startswith("argocd/") for name in differing(before, inner.published()))
-    assert "nothing changed" in ended(inner, "synth", "--check")
+    novacron_output(top, "synth", "--root", "infra/platform")
+    assert argocd_source_paths(inner) == {f"infra/platform/{path}" for path in paths}
+    assert all(name.startswith("argocd/") for name in changed_paths(before, inner.generated_files()))
+    assert "nothing changed" in novacron_output(inner, "synth", "--check")
 
 
 @pytest.mark.slow
-def test_a_fleet_file_can_say_where_the_manifests_lie_in_another_repository(tmp_path):
+def test_argocd_folder_setting_overrides_the_detected_subdirectory(tmp_path):
     inner = Repository.copy(tmp_path / "platform")
-    paths = paths_of_sources(inner)
+    paths = argocd_source_paths(inner)
     (tmp_path / ".git").mkdir()
     for name in ("staging", "production"):
         inner.change(f"fleet/{name}.yaml", "  mode: hub\n", "  mode: hub\n  folder: .\n")
-    ended(inner, "synth")
-    assert paths_of_sources(inner) == paths
+    novacron_output(inner, "synth")
+    assert argocd_source_paths(inner) == paths
 
 
-def test_the_check_of_pull_requests_looks_only_at_those_that_change_the_fleet(new):
-    git(new.root, "init", "-qb", "main")
-    ended(new, "init", "infra/platform")
-    workflow = yaml.safe_load((new.root / ".github/workflows/novacron.yaml").read_text())
-    (look,) = (step["run"] for step in workflow["jobs"]["changed"]["steps"] if "run" in step)
-    (new.root / "README.md").touch()
-    git(new.root, "add", ".")
-    git(new.root, "commit", "-qm", "Begin")
+def test_workflow_checks_only_pull_requests_that_change_the_fleet(repository):
+    git(repository.root, "init", "-qb", "main")
+    novacron_output(repository, "init", "infra/platform")
+    workflow = yaml.safe_load((repository.root / ".github/workflows/novacron.yaml").read_text())
+    (script,) = (step["run"] for step in workflow["jobs"]["changed"]["steps"] if "run" in step)
+    (repository.root / "README.md").touch()
+    git(repository.root, "add", ".")
+    git(repository.root, "commit", "-qm", "Begin")
 
-    def seen(file):
-        git(new.root, "checkout", "-qB", "request", "main")
-        (new.root / file).write_text("x")
-        git(new.root, "commit", "-qam", "Change")
-        git(new.root, "checkout", "-q", "main")
-        git(new.root, "merge", "--no-ff", "-qm", "Merge", "request")
-        said = new.root / ".git/output"
-        said.write_text("")
-        printed("bash", "-ec", look, cwd=new.root / "infra/platform", GITHUB_OUTPUT=str(said))
-        return said.read_text()
+    def step_output(file):
+        git(repository.root, "checkout", "-qB", "request", "main")
+        (repository.root / file).write_text("x")
+        git(repository.root, "commit", "-qam", "Change")
+        git(repository.root, "checkout", "-q", "main")
+        git(repository.root, "merge", "--no-ff", "-qm", "Merge", "request")
+        output_file = repository.root / ".git/output"
+        output_file.write_text("")
+        program_output(
+            "bash", "-ec", script, cwd=repository.root / "infra/platform", GITHUB_OUTPUT=str(output_file)
+        )
+        return output_file.read_text()
 
-    assert seen("README.md") == ""
-    assert seen("infra/platform/fleet/staging.yaml") == "fleet=changed\n"
+    assert step_output("README.md") == ""
+    assert step_output("infra/platform/fleet/staging.yaml") == "fleet=changed\n"
 
 
 REPORT = """\
@@ -179,17 +191,17 @@ EXISTING = """\
 
 
 @pytest.mark.slow
-def test_what_a_cluster_has_already_is_named_and_what_nobody_wants_is_left_out(new):
-    ended(new, "init")
-    fleet, own = new.root / FLEET, new.root / "fleet/manifests/staging"
-    own.mkdir(parents=True)
-    (own / "report.yaml").write_text(REPORT)
+def test_existing_objects_satisfy_references_and_delete_patches_remove_objects(repository):
+    novacron_output(repository, "init")
+    fleet, manifests_dir = repository.root / FLEET, repository.root / "fleet/manifests/staging"
+    manifests_dir.mkdir(parents=True)
+    (manifests_dir / "report.yaml").write_text(REPORT)
     fleet.write_text(fleet.read_text() + PODS)
-    said = ended(new, "synth", code=1)
-    assert 'in the fleet file: existing: {"Secret tools/registry": OWNER}' in said
+    output = novacron_output(repository, "synth", code=1)
+    assert 'in the fleet file: existing: {"Secret tools/registry": OWNER}' in output
     fleet.write_text(fleet.read_text() + EXISTING)
-    ended(new, "synth")
-    names = " ".join(new.published())
+    novacron_output(repository, "synth")
+    names = " ".join(repository.generated_files())
     assert "CronJob.batch_tools_report" in names
     assert "PriorityClass.scheduling.k8s.io_novacron-critical" in names
     assert "novacron-serving" not in names
@@ -197,4 +209,4 @@ def test_what_a_cluster_has_already_is_named_and_what_nobody_wants_is_left_out(n
     fleet.write_text(
         fleet.read_text().replace("PodDisruptionBudget/novacron-api:", "PriorityClass/novacron-critical:")
     )
-    assert "priority-class-missing" in ended(new, "synth", code=1)
+    assert "priority-class-missing" in novacron_output(repository, "synth", code=1)

@@ -6,7 +6,7 @@ from tests.repository import ROOT, git
 
 
 @pytest.mark.parametrize("rules", [".gitattributes", "charts_py/starter/gitattributes"])
-def test_a_clone_that_wants_crlf_has_the_published_files_as_they_are(tmp_path, rules):
+def test_clone_with_autocrlf_keeps_lf_in_generated_files(tmp_path, rules):
     crlf = ("-c", "core.autocrlf=true")
     ours = tmp_path / "ours"
     git(tmp_path, "init", ours)

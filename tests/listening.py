@@ -4,30 +4,30 @@ import ipaddress
 import sys
 from pathlib import Path
 
-_LISTENS = "0A"
+_STATE_LISTEN = "0A"
 """The state of a listening socket in /proc/net/tcp."""
 
 
-def listening(process: int) -> set[str]:
+def listening_addresses(pid: int) -> set[str]:
     """The addresses, each with its port: `127.0.0.1:8080`, `0.0.0.0:8081` or `:::8081`."""
-    links = (link.readlink() for link in Path(f"/proc/{process}/fd").iterdir() if link.is_symlink())
+    links = (link.readlink() for link in Path(f"/proc/{pid}/fd").iterdir() if link.is_symlink())
     sockets = {str(target).removeprefix("socket:[").removesuffix("]") for target in links}
-    found = set()
+    addresses = set()
     for table in ("tcp", "tcp6"):
-        for line in Path(f"/proc/{process}/net/{table}").read_text().splitlines()[1:]:
+        for line in Path(f"/proc/{pid}/net/{table}").read_text().splitlines()[1:]:
             _, local, _, state, *_ = fields = line.split()
-            if state == _LISTENS and fields[9] in sockets:
+            if state == _STATE_LISTEN and fields[9] in sockets:
                 address, _, port = local.partition(":")
-                found.add(f"{_address(address)}:{int(port, 16)}")
-    return found
+                addresses.add(f"{_address(address)}:{int(port, 16)}")
+    return addresses
 
 
 def _address(text: str) -> str:
     """The kernel writes words of four bytes in the order of this machine."""
-    words = [text[start : start + 8] for start in range(0, len(text), 8)]
-    packed = b"".join(int(word, 16).to_bytes(4, sys.byteorder) for word in words)
+    chunks = [text[start : start + 8] for start in range(0, len(text), 8)]
+    packed = b"".join(int(chunk, 16).to_bytes(4, sys.byteorder) for chunk in chunks)
     return str(ipaddress.ip_address(packed))
 
 
 if __name__ == "__main__":
-    print("listens on", *sorted(listening(int(sys.argv[1]))))
+    print("listens on", *sorted(listening_addresses(int(sys.argv[1]))))

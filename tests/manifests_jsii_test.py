@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.repository import ROOT, ran
+from tests.repository import ROOT, run_program
 
 BUILDER = runpy.run_path(str(ROOT / "tools" / "manifests_jsii.py"))
 
@@ -18,15 +18,15 @@ def contents(archive: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize("member", [*BUILDER["TYPESCRIPT"], "package.json"])
-def test_the_committed_archive_was_made_from_the_committed_source(member: str) -> None:
+def test_committed_archive_contains_the_committed_source(member: str) -> None:
     packed = contents(BUILDER["ARCHIVE"])[f"package/{member}"]
     assert packed == (BUILDER["ASSEMBLY"] / member).read_bytes()
 
 
 @pytest.mark.long(seconds=8)
-def test_compiling_the_source_gives_what_is_committed(tmp_path: Path) -> None:
+def test_compiling_the_source_reproduces_the_committed_archive(tmp_path: Path) -> None:
     output = tmp_path / "built.tgz"
-    result = ran(sys.executable, "tools/manifests_jsii.py", output)
+    result = run_program(sys.executable, "tools/manifests_jsii.py", output)
     if result.returncode and any(code in result.stderr for code in BUILDER["NO_REGISTRY"]):
         pytest.skip("npm's registry cannot be reached: compiling was not tried, the source was compared")
     assert result.returncode == 0, result.stdout + result.stderr

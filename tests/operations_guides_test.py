@@ -1,25 +1,27 @@
 import pytest
 
-from tests.doc_examples import with_novacron
+from tests.doc_examples import activated_environment
 from tests.guide_examples import NEEDS_A_CLOUD, RUN_BY, every_example, example
-from tests.repository import GIT, ROOT, Repository, printed
+from tests.repository import GIT_ENVIRONMENT, ROOT, Repository, program_output
 
 
-def test_every_example_of_the_guide_is_in_the_table_once():
-    words = [*RUN_BY, *NEEDS_A_CLOUD]
+def test_every_guide_example_is_in_the_table_exactly_once():
+    substrings = [*RUN_BY, *NEEDS_A_CLOUD]
     for script in every_example():
-        assert len([each for each in words if each in script]) == 1, script
-    assert len(words) == len(every_example())
+        assert len([each for each in substrings if each in script]) == 1, script
+    assert len(substrings) == len(every_example())
 
 
-def test_what_runs_an_example_has_its_words():
-    for words, path in RUN_BY.items():
-        assert words in (ROOT / path).read_text(), f"{path} doesn't run {words!r}"
+def test_file_that_runs_a_guide_example_contains_its_substring():
+    for substring, path in RUN_BY.items():
+        assert substring in (ROOT / path).read_text(), f"{path} doesn't run {substring!r}"
 
 
 @pytest.mark.slow
-def test_a_region_is_planned_into_another_as_the_guide_says(tmp_path):
-    here = Repository.copy(tmp_path, only="production").root
+def test_restore_plan_example_writes_a_restore_manifest(tmp_path):
+    root = Repository.copy(tmp_path, only="production").root
     script = example("novacron restore plan")
-    printed("bash", "-euo", "pipefail", "-c", script, cwd=here, **{**with_novacron(), **GIT})
-    assert "kind: Restore" in (here / "restore.yaml").read_text()
+    program_output(
+        "bash", "-euo", "pipefail", "-c", script, cwd=root, **{**activated_environment(), **GIT_ENVIRONMENT}
+    )
+    assert "kind: Restore" in (root / "restore.yaml").read_text()

@@ -37,13 +37,13 @@ regions:
 
 
 @pytest.mark.slow
-def test_a_region_whose_images_are_all_pinned_goes_with_an_image_policy(tmp_path):
+def test_image_policy_accepts_a_region_only_if_all_images_are_pinned(tmp_path):
     repository = Repository(root=tmp_path)
     (tmp_path / "fleet").mkdir()
     (tmp_path / "fleet/lab.yaml").write_text(FLEET)
-    done = repository.novacron("synth")
-    assert done.returncode == 0, done.stdout + done.stderr
+    result = repository.novacron("synth")
+    assert result.returncode == 0, result.stdout + result.stderr
 
     repository.change("fleet/lab.yaml", f"redis:v7.2.16@{DIGEST}", "redis:v7.2.16")
-    done = repository.novacron("synth")
-    assert (done.returncode, "quay.io/opstree/redis:v7.2.16" in done.stdout) == (1, True), done.stdout
+    result = repository.novacron("synth")
+    assert (result.returncode, "quay.io/opstree/redis:v7.2.16" in result.stdout) == (1, True), result.stdout

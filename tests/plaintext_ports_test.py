@@ -1,7 +1,7 @@
 import pytest
 
 from charts_py.contract.processes import commands
-from tests.doc_examples import Example, follow
+from tests.doc_examples import Example, run_examples
 
 AGENT = "dwcp-runtime network --config dwcp.yaml --insecure --data ."
 API = "dwcp-runtime api --consensus 127.0.9.1:9 --agents none --tokens ."
@@ -18,11 +18,11 @@ API = "dwcp-runtime api --consensus 127.0.9.1:9 --agents none --tokens ."
         (f"env {commands.PLAIN_HOST_VARIABLE}=127.0.7.7 {API}", "127.0.7.7:8080 127.0.7.7:8081"),
     ],
 )
-def test_a_program_without_certificates_listens_on_loopback_unless_told(tmp_path, command, addresses):
+def test_program_without_tls_listens_on_loopback_unless_configured_otherwise(tmp_path, command, addresses):
     (tmp_path / "dwcp.yaml").write_text("environment: lab\nregion: lab-1\n")
     waits = "".join(
         f"until (: > /dev/tcp/{address.replace(':', '/')}) 2> no; do sleep 0.1; done\n"
         for address in addresses.split()
     )
     script = f"{command} &\n{waits}python -m tests.listening $!\n"
-    follow([Example(text=script, shown=f"listens on {addresses}\n")], tmp_path)
+    run_examples([Example(text=script, shown=f"listens on {addresses}\n")], tmp_path)

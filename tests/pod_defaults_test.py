@@ -17,10 +17,10 @@ REGIONS = [region for each in read_fleet(ROOT / "fleet") for region in each.regi
 def images_in(value):
     """Every image that an object names, at whatever place."""
     if isinstance(value, dict):
-        found = [
+        images = [
             each for key, each in value.items() if key in ("image", "imageName") and isinstance(each, str)
         ]
-        return [*found, *images_in(list(value.values()))]
+        return [*images, *images_in(list(value.values()))]
     return [each for entry in value for each in images_in(entry)] if isinstance(value, list) else []
 
 
@@ -30,46 +30,46 @@ def with_defaults(region, **settings):
     return replace(region, federated_others=others, **settings)
 
 
-def with_pods(region):
+def workloads_of(region):
     """All objects that bring pods, each with the account that its pods have."""
-    built = [
+    objects = [
         each
         for components in region_layers.manifests(region).values()
-        for held in components.values()
-        for each in held
+        for manifests in components.values()
+        for each in manifests
     ]
-    accounts = {each["metadata"]["name"]: each for each in built if each["kind"] == "ServiceAccount"}
-    makers = (each for each in built if not each["apiVersion"].startswith("novacron.io/"))
-    own = ((each, accounts.get(each.get("spec", {}).get("serviceAccount"))) for each in makers)
-    found = [(each, account) for each, account in own if images_in(each)]
-    assert len(found) >= len(("api", "consensus", "agent", "store", "operator"))
-    return found
+    accounts = {each["metadata"]["name"]: each for each in objects if each["kind"] == "ServiceAccount"}
+    candidates = (each for each in objects if not each["apiVersion"].startswith("novacron.io/"))
+    with_accounts = ((each, accounts.get(each.get("spec", {}).get("serviceAccount"))) for each in candidates)
+    workloads = [(each, account) for each, account in with_accounts if images_in(each)]
+    assert len(workloads) >= len(("api", "consensus", "agent", "store", "operator"))
+    return workloads
 
 
 @pytest.mark.parametrize("region", REGIONS, ids=lambda region: region.path)
-def test_every_image_comes_from_the_registry_of_the_fleet(region):
+def test_every_image_comes_from_the_fleet_registry(region):
     for flat in (False, True):
         images = replace(region.images, registry="registry.internal/x", others="registry", flat=flat)
-        for each, _ in with_pods(with_defaults(region, images=images)):
-            for image in images_in(each):
+        for workload, _ in workloads_of(with_defaults(region, images=images)):
+            for image in images_in(workload):
                 assert image.startswith("registry.internal/x/")
                 assert image.count("/") == 2 or not flat
-            if each["kind"] == "Pooler":
-                assert images_in(each), "CloudNativePG would take a public one"
+            if workload["kind"] == "Pooler":
+                assert images_in(workload), "CloudNativePG would take a public one"
 
 
 @pytest.mark.parametrize("region", REGIONS, ids=lambda region: region.path)
-def test_what_all_pods_get_reaches_every_pod_where_its_maker_reads_it(region):
-    near = {"weight": 1, "podAffinityTerm": {"topologyKey": "of-pods"}}
+def test_pod_defaults_reach_every_workload_in_fields_that_its_schema_allows(region):
+    affinity_term = {"weight": 1, "podAffinityTerm": {"topologyKey": "of-pods"}}
     added = Pods(
         node_selector={"a": "of-nodes"},
         tolerations=({"key": "of-taints", "operator": "Exists"},),
-        affinity={"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [near]}},
+        affinity={"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [affinity_term]}},
         env={"A": "of-env"},
         image_pull_secrets=("of-registry",),
     )
-    found = with_pods(with_defaults(region, pods=added))
-    assert SCHEMAS.run(region.path, region.kubernetes, [each for each, _ in found]) == []
-    for each, account in found:
-        for mark in ("of-nodes", "of-taints", "of-pods", "of-env", "of-registry"):
-            assert mark in str((each, account)), f"{each['kind']} {each['metadata']['name']}"
+    workloads = workloads_of(with_defaults(region, pods=added))
+    assert SCHEMAS.run(region.path, region.kubernetes, [workload for workload, _ in workloads]) == []
+    for workload, account in workloads:
+        for marker in ("of-nodes", "of-taints", "of-pods", "of-env", "of-registry"):
+            assert marker in str((workload, account)), f"{workload['kind']} {workload['metadata']['name']}"

@@ -21,7 +21,7 @@ import yaml
 
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
-from charts_py.contract.access.certificates import Holder, agent_name
+from charts_py.contract.access.certificates import Identity, agent_name
 from charts_py.contract.access.ports import HEALTH_PATHS, PORT_GUARDS, Port
 from charts_py.contract.processes import commands
 from charts_py.contract.repository import TOOLS
@@ -29,31 +29,31 @@ from charts_py.contract.schema.load import load
 from charts_py.contract.settings.dwcp import AgentConfig
 from dwcp_runtime.consensus.conftest import LAB_METRICS_PORT
 from tests import worker
-from tests.daemonset_agent_test import AGENT, STORE, Container, config, issue
+from tests.daemonset_agent_test import AGENT, STORE, Container, config, write_certificate
 from tests.fakes.certified_lab import CertifiedLab
 from tests.harness.processes import Supervisor
-from tests.harness.wait import listens, until
-from tests.repository import ROOT, ran
+from tests.harness.wait import is_listening, wait_until
+from tests.repository import ROOT, run_program
 
 REGION: Final = "production/us-east-1"
 HOST: Final = "kvm-1.example"
 STORE_TOKEN: Final = "0123456789abcdef" * 4
 """As `Container` has it."""
-SECONDS: Final = 60.0
+TIMEOUT_SECONDS: Final = 60.0
 
-WITH_ORDERS: Final = frozenset({ports.DWCP_ADMIN})
+ADMIN_PORTS: Final = frozenset({ports.DWCP_ADMIN})
 """Whom it takes orders from depends on where they come from: `node_agent/admin_test.py` holds these rows."""
 
 ROWS: Final = [
     (app, port)
     for app in (names.API, names.CONSENSUS, names.DWCP, names.DWCP_STORE, names.OPERATOR)
     for port in PORT_GUARDS[app]
-    if port not in WITH_ORDERS
+    if port not in ADMIN_PORTS
 ]
 
 
 @dataclass(frozen=True, kw_only=True)
-class Place:
+class Endpoint:
     """A port of a program that runs, and the certificates of whoever knocks."""
 
     app: str
@@ -62,227 +62,246 @@ class Place:
     keys: Path
 
     def get(
-        self, path: str, method: str = "GET", *, who: str | None = None, token: str = "", body: str = ""
+        self, path: str, method: str = "GET", *, identity: str | None = None, token: str = "", body: str = ""
     ) -> tuple[int, str]:
         """Status and body, for whoever has the certificate in this folder, or for somebody without any."""
-        line = (
-            http.client.HTTPSConnection(self.host, self.port, timeout=10, context=self._context(who))
-            if who
+        connection = (
+            http.client.HTTPSConnection(self.host, self.port, timeout=10, context=self._context(identity))
+            if identity
             else http.client.HTTPConnection(self.host, self.port, timeout=10)
         )
         try:
             headers = {"Authorization": f"Bearer {token}"} if token else {}
-            line.request(method, path, body.encode() or None, headers)
-            answer = line.getresponse()
-            return answer.status, answer.read().decode()
+            connection.request(method, path, body.encode() or None, headers)
+            response = connection.getresponse()
+            return response.status, response.read().decode()
         finally:
-            line.close()
+            connection.close()
 
-    def _context(self, who: str | None) -> ssl.SSLContext:
+    def _context(self, identity: str | None) -> ssl.SSLContext:
         context = ssl.create_default_context(cafile=str(self.keys / "region" / "ca.crt"))
         context.check_hostname = False
-        if who is not None:
-            context.load_cert_chain(self.keys / who / "tls.crt", self.keys / who / "tls.key")
+        if identity is not None:
+            context.load_cert_chain(self.keys / identity / "tls.crt", self.keys / identity / "tls.key")
         return context
 
-    def lets_in(self, who: str | None) -> bool:
+    def accepts_tls(self, identity: str | None) -> bool:
         """Whether a TLS connection with the certificate in this folder stays open; without one for None."""
-        context = self._context(who)
-        with socket.create_connection((self.host, self.port), timeout=10) as line:
+        context = self._context(identity)
+        with socket.create_connection((self.host, self.port), timeout=10) as connection:
             try:
-                with context.wrap_socket(line) as wrapped:
+                with context.wrap_socket(connection) as wrapped:
                     # TLS 1.3 tells a client only now that it is refused.
                     wrapped.sendall(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
                     return wrapped.recv(1) != b""
             except (ssl.SSLError, ConnectionError):
                 return False
 
-    def takes_file(self, who: str) -> tuple[int, str]:
+    def send_file(self, identity: str) -> tuple[int, str]:
         """How `dwcp send` ends with the certificate in this folder, and what it says."""
-        words = ["send", str(self.keys / "region" / "ca.crt"), f"{self.host}:{self.port}/sent/{who}"]
-        words += ["--tls", str(self.keys / who), "--peer", agent_name(*REGION.split("/")), "--patience", "0"]
-        sent = ran(sys.executable, "-m", "dwcp_runtime.cli.dwcp", *words)
+        argv = ["send", str(self.keys / "region" / "ca.crt"), f"{self.host}:{self.port}/sent/{identity}"]
+        argv += [
+            "--tls",
+            str(self.keys / identity),
+            "--peer",
+            agent_name(*REGION.split("/")),
+            "--patience",
+            "0",
+        ]
+        sent = run_program(sys.executable, "-m", "dwcp_runtime.cli.dwcp", *argv)
         return sent.returncode, sent.stderr
 
 
-def metrics(place: Place) -> None:
-    status, told = place.get(http_paths.METRICS)
-    assert (status, told[:7]) == (200, "# HELP ")
-    assert place.get("/")[0] == 404
+def check_metrics_only(endpoint: Endpoint) -> None:
+    status, body = endpoint.get(http_paths.METRICS)
+    assert (status, body[:7]) == (200, "# HELP ")
+    assert endpoint.get("/")[0] == 404
 
 
-def alive(place: Place) -> None:
-    _, live, ready = HEALTH_PATHS[place.app]
+def check_health_only(endpoint: Endpoint) -> None:
+    _, live, ready = HEALTH_PATHS[endpoint.app]
     for path in (live, ready):
-        status, told = place.get(path)
+        status, body = endpoint.get(path)
         assert status in (200, 503)
-        assert len(told) < 200, "that is more than whether it lives"
-    assert place.get("/")[0] == place.get(http_paths.METRICS)[0] == 404
+        assert len(body) < 200, "that is more than whether it lives"
+    assert endpoint.get("/")[0] == endpoint.get(http_paths.METRICS)[0] == 404
 
 
-def wants_token(place: Place) -> None:
-    _, live, ready = HEALTH_PATHS[place.app]
-    assert [place.get(path)[0] for path in (live, ready)] == [200, 200]
-    status, schema = place.get(http_paths.API_SCHEMA)
+def check_token_required(endpoint: Endpoint) -> None:
+    _, live, ready = HEALTH_PATHS[endpoint.app]
+    assert [endpoint.get(path)[0] for path in (live, ready)] == [200, 200]
+    status, schema = endpoint.get(http_paths.API_SCHEMA)
     assert status == 200
-    asked = [(path, method) for path, methods in json.loads(schema)["paths"].items() for method in methods]
-    assert len(asked) > 4
-    for path, method in asked:
-        assert place.get(path, method.upper())[0] == 401, f"{method} {path}"
+    routes = [(path, method) for path, methods in json.loads(schema)["paths"].items() for method in methods]
+    assert len(routes) > 4
+    for path, method in routes:
+        assert endpoint.get(path, method.upper())[0] == 401, f"{method} {path}"
 
 
-def wants_member(place: Place) -> None:
-    assert place.lets_in("member")
+def check_member_certificate(endpoint: Endpoint) -> None:
+    assert endpoint.accepts_tls("member")
     for other in (None, "region", "peer", "stranger"):
-        assert not place.lets_in(other), other
+        assert not endpoint.accepts_tls(other), other
 
 
-def wants_certificate_for_keys(place: Place) -> None:
-    _, _, ready = HEALTH_PATHS[place.app]
-    until("the member ready", lambda: place.get(ready)[0] == 200, seconds=SECONDS)
-    assert place.get(http_paths.CONSENSUS_STATUS)[0] == 200
+def check_key_certificate(endpoint: Endpoint) -> None:
+    _, _, ready = HEALTH_PATHS[endpoint.app]
+    wait_until("the member ready", lambda: endpoint.get(ready)[0] == 200, seconds=TIMEOUT_SECONDS)
+    assert endpoint.get(http_paths.CONSENSUS_STATUS)[0] == 200
     assert (
-        place.get(http_paths.CONSENSUS_KEYS)[0] == place.get(http_paths.CONSENSUS_MEMBERS, "POST")[0] == 403
+        endpoint.get(http_paths.CONSENSUS_KEYS)[0]
+        == endpoint.get(http_paths.CONSENSUS_MEMBERS, "POST")[0]
+        == 403
     )
-    for who, status in (("member", 200), ("region", 403)):
-        assert place.get(http_paths.CONSENSUS_KEYS, who=who)[0] == status
+    for identity, status in (("member", 200), ("region", 403)):
+        assert endpoint.get(http_paths.CONSENSUS_KEYS, identity=identity)[0] == status
 
 
-def wants_region(place: Place) -> None:
-    code, told = place.takes_file("peer")
-    assert code == 0, told
-    assert not place.lets_in(None)
+def check_region_certificate(endpoint: Endpoint) -> None:
+    code, stderr = endpoint.send_file("peer")
+    assert code == 0, stderr
+    assert not endpoint.accepts_tls(None)
     for other in ("region", "stranger"):
-        code, told = place.takes_file(other)
+        code, stderr = endpoint.send_file(other)
         assert code != 0
-        assert "the peer" in told, "it is the agent that refuses"
-        assert "certificate" in told
+        assert "the peer" in stderr, "it is the agent that refuses"
+        assert "certificate" in stderr
 
 
-PROOFS: Final[Mapping[str, Callable[[Place], None]]] = {
-    "none: metrics": metrics,
-    "none: health status": alive,
-    f"API token, except for health checks and `{http_paths.API_SCHEMA}`": wants_token,
-    "etcd member certificate": wants_member,
-    "client certificate that names a configured region": wants_region,
-    PORT_GUARDS[names.CONSENSUS][ports.CONSENSUS_HTTP].asks: wants_certificate_for_keys,
+CHECKS: Final[Mapping[str, Callable[[Endpoint], None]]] = {
+    "none: metrics": check_metrics_only,
+    "none: health status": check_health_only,
+    f"API token, except for health checks and `{http_paths.API_SCHEMA}`": check_token_required,
+    "etcd member certificate": check_member_certificate,
+    "client certificate that names a configured region": check_region_certificate,
+    PORT_GUARDS[names.CONSENSUS][ports.CONSENSUS_HTTP].authentication: check_key_certificate,
 }
 """By what a port asks for. Where that is nothing, by what it shows as well."""
 
 
-def proof(app: str, port: Port) -> Callable[[Place], None]:
+def check_for(app: str, port: Port) -> Callable[[Endpoint], None]:
     guard = PORT_GUARDS[app][port]
-    words = f"{guard.asks}: {guard.shows}" if guard.asks == "none" else guard.asks
-    assert words in PROOFS, f"{app} {port.number}: write what proves that it asks for {words!r}"
-    return PROOFS[words]
+    requirement = (
+        f"{guard.authentication}: {guard.exposes}" if guard.authentication == "none" else guard.authentication
+    )
+    assert requirement in CHECKS, f"{app} {port.number}: write what proves that it asks for {requirement!r}"
+    return CHECKS[requirement]
 
 
-def test_what_the_table_says_can_be_proved() -> None:
-    assert {proof(app, port) for app, port in ROWS} == set(PROOFS.values())
+def test_every_access_requirement_in_the_table_has_a_check() -> None:
+    assert {check_for(app, port) for app, port in ROWS} == set(CHECKS.values())
 
 
 @pytest.mark.long(seconds=30)
-def test_each_port_asks_for_what_the_table_says(tmp_path: Path) -> None:
-    with running(tmp_path) as places:
+def test_each_port_enforces_its_documented_access_requirement(tmp_path: Path) -> None:
+    with running_programs(tmp_path) as endpoints:
         for app, port in ROWS:
-            proof(app, port)(places[app, port])
+            check_for(app, port)(endpoints[app, port])
 
 
 @contextmanager
-def running(root: Path) -> Iterator[Mapping[tuple[str, Port], Place]]:
+def running_programs(root: Path) -> Iterator[Mapping[tuple[str, Port], Endpoint]]:
     """Every program, started as the tree does it but for addresses and folders."""
-    authority, keys = trustme.CA(), root / "keys"
+    ca, keys = trustme.CA(), root / "keys"
     (peer, *_) = load(AgentConfig, yaml.safe_load(config(REGION))).peers
-    known = agent_name(REGION.partition("/")[0], peer.region)
+    peer_name = agent_name(REGION.partition("/")[0], peer.region)
     environment, _, region = REGION.partition("/")
-    for who, signs, names_ in (
-        ("peer", authority, [known]),
-        ("region", authority, [agent_name("lab", peer.region)]),
-        ("stranger", trustme.CA(), [known]),
-        ("host", authority, [HOST, Holder(environment, region, "host").name]),
-        ("api", authority, [names.API, Holder(environment, region, "api").name]),
-        ("program", authority, ["billing.example"]),
+    for identity, issuer, names_ in (
+        ("peer", ca, [peer_name]),
+        ("region", ca, [agent_name("lab", peer.region)]),
+        ("stranger", trustme.CA(), [peer_name]),
+        ("host", ca, [HOST, Identity(environment, region, "host").name]),
+        ("api", ca, [names.API, Identity(environment, region, "api").name]),
+        ("program", ca, ["billing.example"]),
     ):
-        (keys / who).mkdir(parents=True)
-        issue(signs, keys / who, *names_)
-        authority.cert_pem.write_to_path(keys / who / "ca.crt")
+        (keys / identity).mkdir(parents=True)
+        write_certificate(issuer, keys / identity, *names_)
+        ca.cert_pem.write_to_path(keys / identity / "ca.crt")
     with Supervisor() as supervisor, ExitStack() as stack:
-        places = {
+        addresses = {
             **_api(supervisor, root),
             **_operator(supervisor, root),
-            **stack.enter_context(_members(root, authority)),
+            **stack.enter_context(_members(root, ca)),
         }
         for app, workload in ((names.DWCP_STORE, STORE), (names.DWCP, AGENT)):
-            container = Container(REGION, root / app, authority, workload)
-            told = Path(container.mounts[commands.CONFIG_MOUNT], names.DWCP_CONFIG_FILE)
-            told.write_text(f"{told.read_text()}hosts: [{HOST}]\n")
-            for each in container.spec["env"]:
-                if each["name"] == commands.STORE_VARIABLE:
-                    _, store = places[names.DWCP_STORE, ports.DWCP_TRANSPORT]
-                    each["value"] = f"127.0.0.1:{store}"
+            container = Container(REGION, root / app, ca, workload)
+            config_file = Path(container.mounts[commands.CONFIG_MOUNT], names.DWCP_CONFIG_FILE)
+            config_file.write_text(f"{config_file.read_text()}hosts: [{HOST}]\n")
+            for variable in container.spec["env"]:
+                if variable["name"] == commands.STORE_VARIABLE:
+                    _, store = addresses[names.DWCP_STORE, ports.DWCP_TRANSPORT]
+                    variable["value"] = f"127.0.0.1:{store}"
             stack.enter_context(container.started())
-            places |= {
-                (app, port): ("127.0.0.1", container.published[str(port.number)]) for port in PORT_GUARDS[app]
+            addresses |= {
+                (app, port): ("127.0.0.1", container.host_ports[str(port.number)])
+                for port in PORT_GUARDS[app]
             }
-        for host, number in places.values():
-            until(
+        for host, number in addresses.values():
+            wait_until(
                 f"somebody listens on {host}:{number}",
-                lambda host=host, number=number: listens(number, host),
-                seconds=SECONDS,
+                lambda host=host, number=number: is_listening(number, host),
+                seconds=TIMEOUT_SECONDS,
             )
         yield {
-            (app, port): Place(app=app, host=host, port=number, keys=keys)
-            for (app, port), (host, number) in places.items()
+            (app, port): Endpoint(app=app, host=host, port=number, keys=keys)
+            for (app, port), (host, number) in addresses.items()
         }
 
 
-Places = dict[tuple[str, Port], tuple[str, int]]
+Addresses = dict[tuple[str, Port], tuple[str, int]]
 
 
-def _api(supervisor: Supervisor, root: Path) -> Places:
-    http, scraped = worker.port(), worker.port()
+def _api(supervisor: Supervisor, root: Path) -> Addresses:
+    http, metrics_port = worker.port(), worker.port()
     tokens, store = root / "tokens", root / "store-token"
     tokens.mkdir(exist_ok=True)
     store.write_text(STORE_TOKEN)
-    words = ["--listen", f"127.0.0.1:{http}", "--metrics", f"127.0.0.1:{scraped}", "--tokens", str(tokens)]
-    words += ["--store-token", str(store)]
-    words += ["--consensus", "127.0.0.1:1", "--agents", "none"]
-    supervisor.start_runtime("api", *commands.arguments("api"), *words)
+    argv = [
+        "--listen",
+        f"127.0.0.1:{http}",
+        "--metrics",
+        f"127.0.0.1:{metrics_port}",
+        "--tokens",
+        str(tokens),
+    ]
+    argv += ["--store-token", str(store)]
+    argv += ["--consensus", "127.0.0.1:1", "--agents", "none"]
+    supervisor.start_runtime("api", *commands.role_arguments("api"), *argv)
     return {
         (names.API, ports.API_HTTP): ("127.0.0.1", http),
-        (names.API, ports.API_METRICS): ("127.0.0.1", scraped),
+        (names.API, ports.API_METRICS): ("127.0.0.1", metrics_port),
     }
 
 
-def _operator(supervisor: Supervisor, root: Path) -> Places:
-    health, scraped = worker.port(), worker.port()
+def _operator(supervisor: Supervisor, root: Path) -> Addresses:
+    health, metrics_port = worker.port(), worker.port()
     (root / "token").write_text("x")
-    words = ["--server", "http://127.0.0.1:1", "--account", str(root), "--listen", "127.0.0.1"]
-    words += ["--environment", "lab", "--region", "lab-1", "--name", "operator-0"]
-    words += ["--health-port", str(health), "--metrics-port", str(scraped)]
-    supervisor.start_runtime("operator", *commands.arguments("operator"), *words)
+    argv = ["--server", "http://127.0.0.1:1", "--account", str(root), "--listen", "127.0.0.1"]
+    argv += ["--environment", "lab", "--region", "lab-1", "--name", "operator-0"]
+    argv += ["--health-port", str(health), "--metrics-port", str(metrics_port)]
+    supervisor.start_runtime("operator", *commands.role_arguments("operator"), *argv)
     return {
         (names.OPERATOR, ports.OPERATOR_HEALTH): ("127.0.0.1", health),
-        (names.OPERATOR, ports.OPERATOR_METRICS): ("127.0.0.1", scraped),
+        (names.OPERATOR, ports.OPERATOR_METRICS): ("127.0.0.1", metrics_port),
     }
 
 
 @contextmanager
-def _members(root: Path, authority: trustme.CA) -> Iterator[Places]:
+def _members(root: Path, ca: trustme.CA) -> Iterator[Addresses]:
     lab = CertifiedLab(ROOT / TOOLS, root)
-    lab.trust(authority)
-    member = Holder(*REGION.split("/"), "consensus")
-    lab.issue(authority, 0, 1, 2, more=[member.name], not_before=datetime.now(UTC) - timedelta(hours=1))
-    (root / "keys" / "member").symlink_to(lab.folder(0))
+    lab.trust(ca)
+    member = Identity(*REGION.split("/"), "consensus")
+    lab.issue(ca, 0, 1, 2, extra_names=[member.name], not_before=datetime.now(UTC) - timedelta(hours=1))
+    (root / "keys" / "member").symlink_to(lab.directory(0))
     try:
-        with pytest.MonkeyPatch.context() as changed:
-            changed.setenv(commands.ENVIRONMENT_VARIABLE, member.environment)
-            changed.setenv(commands.REGION_VARIABLE, member.region)
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv(commands.ENVIRONMENT_VARIABLE, member.environment)
+            patch.setenv(commands.REGION_VARIABLE, member.region)
             lab.start(0, 1, 2)
-        there = f"{lab.net}.1"
-        scraped = {ports.CONSENSUS_METRICS: LAB_METRICS_PORT}
+        address = f"{lab.net}.1"
+        overrides = {ports.CONSENSUS_METRICS: LAB_METRICS_PORT}
         yield {
-            (names.CONSENSUS, port): (there, scraped.get(port, port.number))
+            (names.CONSENSUS, port): (address, overrides.get(port, port.number))
             for port in PORT_GUARDS[names.CONSENSUS]
         }
     finally:

@@ -10,32 +10,38 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Access
 from charts_py.fleet.read import read_fleet
 from charts_py.tree.checks.cluster_view import ClusterView
-from charts_py.tree.checks.rules.rbac import COMMANDS, command_gives_more_rights, powers
-from tests.feature_matrix_test import CASES, made, read
+from charts_py.tree.checks.rules.rbac import POD_EXEC, command_gives_more_rights, granted_privileges
+from tests.feature_matrix_test import CASES, load_environments, manifests_by_layer
 from tests.repository import ROOT
 
-PEOPLE = Access(viewers=("staff",), operators=("platform",))
+USER_ACCESS = Access(viewers=("staff",), operators=("platform",))
 
 
-def regions(folder: Path) -> Iterator[Region]:
+def regions(directory: Path) -> Iterator[Region]:
     for choices in CASES:
-        (environment,) = read(folder, choices)
+        (environment,) = load_environments(directory, choices)
         yield environment.regions[0]
     for environment in read_fleet(ROOT / "fleet"):
         yield from environment.regions
 
 
 @pytest.mark.slow
-def test_no_setting_lets_people_get_more_rights_than_they_were_granted(tmp_path: Path) -> None:
-    seen = set()
+def test_no_setting_lets_users_escalate_their_rbac_permissions(tmp_path: Path) -> None:
+    granted = set()
     for region in regions(tmp_path):
-        named = replace(region, access=PEOPLE)
-        found = [each for objects in made(named).values() for each in objects]
-        view = ClusterView([(ObjectId.of(each), each) for each in found])
+        with_access = replace(region, access=USER_ACCESS)
+        manifests = [manifest for objects in manifests_by_layer(with_access).values() for manifest in objects]
+        view = ClusterView([(ObjectId.of(manifest), manifest) for manifest in manifests])
         assert list(command_gives_more_rights.check(view)) == []
-        roles = {(each["kind"], each["metadata"]["name"]): each for each in found if "rules" in each}
-        for each in found:
-            if any(subject["kind"] == "Group" for subject in each.get("subjects", ())):
-                rules = roles[each["roleRef"]["kind"], each["roleRef"]["name"]]["rules"]
-                seen |= {(each["metadata"].get("namespace", ""), power) for power in powers(rules)}
-    assert seen == {(names.NAMESPACE, COMMANDS)}
+        roles = {
+            (manifest["kind"], manifest["metadata"]["name"]): manifest
+            for manifest in manifests
+            if "rules" in manifest
+        }
+        for manifest in manifests:
+            if any(subject["kind"] == "Group" for subject in manifest.get("subjects", ())):
+                rules = roles[manifest["roleRef"]["kind"], manifest["roleRef"]["name"]]["rules"]
+                granted |= {
+                    (manifest["metadata"].get("namespace", ""), power) for power in granted_privileges(rules)
+                }
+    assert granted == {(names.NAMESPACE, POD_EXEC)}

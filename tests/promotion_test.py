@@ -23,17 +23,17 @@ def fleet(tmp_path, monkeypatch):
     return write
 
 
-def production(folder):
-    return next(each.regions[0] for each in read_fleet(folder) if each.name == "production")
+def production(directory):
+    return next(each.regions[0] for each in read_fleet(directory) if each.name == "production")
 
 
 def test_version_and_digests_are_promoted_and_the_registry_stays(fleet, capsys):
-    folder = fleet(PINNED + ONE)
-    before = (folder / "staging.yaml").read_bytes()
+    directory = fleet(PINNED + ONE)
+    before = (directory / "staging.yaml").read_bytes()
     assert main(["release", "--from", "staging"]) == 0
-    assert production(folder).image("api") == f"production.example/novacron/api:3.1.0@{NEW}"
-    assert production(folder).image("operator") == "production.example/novacron/operator:3.1.0"
-    assert (folder / "staging.yaml").read_bytes() == before
+    assert production(directory).image("api") == f"production.example/novacron/api:3.1.0@{NEW}"
+    assert production(directory).image("operator") == "production.example/novacron/operator:3.1.0"
+    assert (directory / "staging.yaml").read_bytes() == before
     assert "staging has no digest for consensus, dwcp-network, operator" in capsys.readouterr().err
 
 
@@ -48,13 +48,13 @@ def test_version_and_digests_are_promoted_and_the_registry_stays(fleet, capsys):
     ],
 )
 def test_promotion_takes_what_the_regions_really_run(fleet, staging, image):
-    folder = fleet(staging)
+    directory = fleet(staging)
     assert main(["release", "--from", "staging", "--environment", "production"]) == 0
-    assert production(folder).image("api") == f"production.example/novacron/{image}"
+    assert production(directory).image("api") == f"production.example/novacron/{image}"
 
 
 @pytest.mark.parametrize(
-    ("staging", "words", "message"),
+    ("staging", "argv", "message"),
     [
         (ONE, [], "pass VERSION, such as 3.1.0, or --from"),
         (ONE, ["--from", "stage"], "--from stage: unknown environment; available: production, staging"),
@@ -65,9 +65,9 @@ def test_promotion_takes_what_the_regions_really_run(fleet, staging, image):
         ("regions: [{name: a}, {name: b, version: 3.2.0}]\n", ["--from", "staging"], "regions a and b run"),
     ],
 )
-def test_unclear_promotion_is_refused_and_writes_nothing(fleet, capsys, staging, words, message):
-    folder = fleet(staging, f"images: {{api: {{digest: '{OLD}'}}}}\n{ONE}")
-    before = (folder / "production.yaml").read_bytes()
-    assert main(["release", *words]) == 2
+def test_unclear_promotion_is_refused_and_writes_nothing(fleet, capsys, staging, argv, message):
+    directory = fleet(staging, f"images: {{api: {{digest: '{OLD}'}}}}\n{ONE}")
+    before = (directory / "production.yaml").read_bytes()
+    assert main(["release", *argv]) == 2
     assert message in capsys.readouterr().err
-    assert (folder / "production.yaml").read_bytes() == before
+    assert (directory / "production.yaml").read_bytes() == before

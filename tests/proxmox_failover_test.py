@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from dwcp_runtime.vms.recovery_points.proxmox_config import identity
-from dwcp_runtime.vms.recovery_points.vm_config import starts_of
+from dwcp_runtime.vms.recovery_points.vm_config import read_failover_ids
 from tests.fakes.hypervisor_tools import read_config
 from tests.fakes.target_host import TargetHost, install_programs
 from tests.foreign_files_test import recovery_point, start_script
@@ -62,7 +62,7 @@ def test_new_vm_keeps_its_notes_identity_and_failover_ids(host):
     config, text = read_config(host.objects / "100.conf"), state(host)["100.conf"]
     assert config["description"].startswith("ask ann\n")
     assert (config["onboot"], config["protection"], config["boot"]) == ("1", "1", "order=scsi0")
-    assert starts_of(replace(point.record, definition=text)) == point.starts
+    assert read_failover_ids(replace(point.record, definition=text)) == point.failover_ids
     assert identity("100", text) == identity(point.record.vm, point.record.definition)
 
 
@@ -101,7 +101,7 @@ def test_clone_and_vm_with_the_same_name_are_not_taken_for_our_vm(host):
 def test_script_with_another_failover_id_refuses_to_create_the_vm_again(host):
     succeed(host, script_for(host))
     before = state(host)
-    result = host.run(script_for(host, starts=("e" * 32,)))
+    result = host.run(script_for(host, failover_ids=("e" * 32,)))
     assert (result.code, state(host)) == (1, before)
     assert "has already created this VM as VM 100" in result.output
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.doc_examples import every_example, with_novacron
-from tests.repository import GIT, printed
+from tests.doc_examples import activated_environment, every_example
+from tests.repository import GIT_ENVIRONMENT, program_output
 
 
 @pytest.mark.slow
@@ -12,6 +12,16 @@ def test_quick_start_commands_print_what_the_page_shows(tmp_path):
     assert sum(bool(step.shown) for step in steps) == 3
     separator = "--- end of step ---"
     script = "".join(f"{step.text}echo '{separator}'\n" for step in steps)
-    output = printed("bash", "-euo", "pipefail", "-c", script, cwd=tmp_path, **{**with_novacron(), **GIT})
+    output = program_output(
+        "bash",
+        "-euo",
+        "pipefail",
+        "-c",
+        script,
+        cwd=tmp_path,
+        **{**activated_environment(), **GIT_ENVIRONMENT},
+    )
     for step, step_output in zip(steps, output.split(separator)[:-1], strict=True):
-        assert step.is_shown(step_output), f"{step.text}should print\n{step.shown}but printed\n{step_output}"
+        assert step.matches_output(step_output), (
+            f"{step.text}should print\n{step.shown}but printed\n{step_output}"
+        )

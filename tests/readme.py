@@ -18,7 +18,7 @@ import time
 from pathlib import Path
 
 from tests.doc_examples import Example, every_example
-from tests.repository import GIT, ROOT, clone, git
+from tests.repository import GIT_ENVIRONMENT, ROOT, clone, git
 
 NOT_TYPED = "make lab"
 """It needs root and runs until it is interrupted. `make e2e-pods` tests the same region."""
@@ -34,12 +34,14 @@ _USER_SETTINGS = ("VIRTUAL_ENV", "PYTHON", "MAKE", "XDG_", "GOCACHE", "GOMODCACH
 def readme_examples() -> list[Example]:
     """The shell blocks. A Python block that starts with `# PATH` becomes a command that saves it there."""
     text = (ROOT / "README.md").read_text()
-    found = {text.index(f"```bash\n{example.text}```"): example for example in every_example("README.md")}
+    by_position = {
+        text.index(f"```bash\n{example.text}```"): example for example in every_example("README.md")
+    }
     for block in _SOURCE_FILE.finditer(text):
         path, source = block.groups()
         save = f"mkdir -p {Path(path).parent}\nprintf %s {shlex.quote(source)} > {path}\n"
-        found[block.start()] = Example(text=save)
-    return [example for _, example in sorted(found.items()) if example.text.strip() != NOT_TYPED]
+        by_position[block.start()] = Example(text=save)
+    return [example for _, example in sorted(by_position.items()) if example.text.strip() != NOT_TYPED]
 
 
 def new_clone(home: Path) -> Path:
@@ -54,16 +56,16 @@ def new_clone(home: Path) -> Path:
 def type_examples(examples: list[Example], directory: Path, user: pwd.struct_passwd | None) -> list[str]:
     """Run the examples in one shell, and return the output of each that started. Raises if one fails."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith(_USER_SETTINGS)}
-    environment |= {**GIT, "HOME": str(directory.parent), "CDK8S_CHECK_UPGRADE": "false"}
-    become: list[str] = []
+    environment |= {**GIT_ENVIRONMENT, "HOME": str(directory.parent), "CDK8S_CHECK_UPGRADE": "false"}
+    drop_privileges: list[str] = []
     if user:
         environment |= {"PATH": SYSTEM_PATH, "USER": user.pw_name, "LOGNAME": user.pw_name}
-        become = ["setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--clear-groups"]
+        drop_privileges = ["setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--clear-groups"]
     script = "".join(f"echo {_MARKER}\n{example.text}" for example in examples)
     outputs: list[str] = []
     start = time.monotonic()
     with subprocess.Popen(
-        [*become, "bash", "-eo", "pipefail", "-c", script],
+        [*drop_privileges, "bash", "-eo", "pipefail", "-c", script],
         cwd=directory,
         env=environment,
         stdin=subprocess.DEVNULL,
@@ -103,7 +105,9 @@ def main() -> int:
         # Go's module cache is read-only.
         subprocess.run(["chmod", "-R", "u+w", home], check=False)
         shutil.rmtree(home)
-    different = [each for each, output in zip(examples, outputs, strict=True) if not each.is_shown(output)]
+    different = [
+        each for each, output in zip(examples, outputs, strict=True) if not each.matches_output(output)
+    ]
     for example in different:
         print(f"error: the README shows other output for\n{example.text}expected:\n{example.shown}")
     print(f"README: {len(examples) - len(different)} passed, {len(different)} failed")

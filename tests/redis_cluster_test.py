@@ -14,16 +14,16 @@ from charts_py.resources import redis
 from dwcp_runtime.operator import certificate_issuer
 from tests import worker
 from tests.harness.processes import Process, Supervisor
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 from tests.lab import lab
-from tests.repository import printed, ran
+from tests.repository import program_output, run_program
 
 pytestmark = pytest.mark.needs("redis-server")
 
 REGION = lab(redis=Redis())
 PORT = ports.REDIS.number
 
-IMAGE = """\
+IMAGE_CONFIG = """\
 bind {host}
 protected-mode yes
 requirepass secret
@@ -54,16 +54,16 @@ class Cluster:
 
     servers: dict[str, Process]
     tls: Path
-    authority: certificate_issuer.Pair
+    ca: certificate_issuer.KeyPair
 
-    def ask(self, host: str, *command: str) -> str:
+    def cli(self, host: str, *command: str) -> str:
         """What a server answers, as its own redis-cli tells it."""
-        told = ["redis-cli", "-h", host, "-p", str(PORT), "--tls", "--cacert", f"{self.tls}/ca.crt"]
-        return ran(*told, "-a", "secret", "--no-auth-warning", *command).stdout.strip()
+        argv = ["redis-cli", "-h", host, "-p", str(PORT), "--tls", "--cacert", f"{self.tls}/ca.crt"]
+        return run_program(*argv, "-a", "secret", "--no-auth-warning", *command).stdout.strip()
 
     def masters(self, host: str) -> set[str]:
         """Addresses of the masters that serve keys, as `host` sees them."""
-        rows = [line.split() for line in self.ask(host, "cluster", "nodes").splitlines()]
+        rows = [line.split() for line in self.cli(host, "cluster", "nodes").splitlines()]
         return {
             row[1].partition(":")[0]
             for row in rows
@@ -75,67 +75,69 @@ class Cluster:
 def cluster(tmp_path: Path) -> Iterator[Cluster]:
     tls = tmp_path / "tls"
     tls.mkdir()
-    authority = certificate_issuer.authority("lab", "lab-1", time.time())
-    renew(tls, authority)
-    (tls / "ca.crt").write_bytes(authority.certificate)
+    ca = certificate_issuer.create_ca("lab", "lab-1", time.time())
+    renew(tls, ca)
+    (tls / "ca.crt").write_bytes(ca.certificate)
     (tls / redis.CONFIGURATION_FILE).write_text(redis.configuration(Redis()))
     network = worker.network()
     servers: dict[str, Process] = {}
     hosts = [f"{network}.{number}" for number in range(1, 7)]
     for host in hosts:
-        folder = tmp_path / host
-        folder.mkdir()
-        (folder / "redis.conf").write_text(IMAGE.format(host=host, folder=folder, tls=tls, port=PORT))
+        directory = tmp_path / host
+        directory.mkdir()
+        (directory / "redis.conf").write_text(
+            IMAGE_CONFIG.format(host=host, directory=directory, tls=tls, port=PORT)
+        )
     with Supervisor() as supervisor:
         for host in hosts:
             servers[host] = supervisor.start(host, ["redis-server", tmp_path / host / "redis.conf"])
-        yield Cluster(servers=servers, tls=tls, authority=authority)
+        yield Cluster(servers=servers, tls=tls, ca=ca)
 
 
-def renew(tls: Path, authority: certificate_issuer.Pair) -> None:
-    wanted = certificates.request_of(REGION, names.REDIS).dns_names
-    made = certificate_issuer.certificate(authority, wanted, time.time())
-    (tls / "tls.crt").write_bytes(made.certificate)
-    (tls / "tls.key").write_bytes(made.key)
+def renew(tls: Path, ca: certificate_issuer.KeyPair) -> None:
+    dns_names = certificates.workload_certificate(REGION, names.REDIS).dns_names
+    leaf = certificate_issuer.issue_certificate(ca, dns_names, time.time())
+    (tls / "tls.crt").write_bytes(leaf.certificate)
+    (tls / "tls.key").write_bytes(leaf.key)
 
 
-def wait_until(holds: Callable[[], bool]) -> None:
-    until("it holds", holds, seconds=60)
+def eventually(condition: Callable[[], bool]) -> None:
+    wait_until("it holds", condition, seconds=60)
 
 
 @pytest.mark.long(seconds=25)
-def test_a_cache_of_six_servers_outlives_a_master(cluster: Cluster) -> None:
+def test_redis_cluster_fails_over_without_losing_a_key(cluster: Cluster) -> None:
     hosts = list(cluster.servers)
     for host in hosts:
-        wait_until(lambda host=host: cluster.ask(host, "ping") == "PONG")
-        assert cluster.ask(host, "config", "get", "maxmemory").split() == ["maxmemory", str(8 * 1024**3)]
-        assert cluster.ask(host, "config", "get", "maxmemory-policy").split()[1] == "allkeys-lru"
-        assert cluster.ask(host, "config", "get", "save") == "save"
+        eventually(lambda host=host: cluster.cli(host, "ping") == "PONG")
+        assert cluster.cli(host, "config", "get", "maxmemory").split() == ["maxmemory", str(8 * 1024**3)]
+        assert cluster.cli(host, "config", "get", "maxmemory-policy").split()[1] == "allkeys-lru"
+        assert cluster.cli(host, "config", "get", "save") == "save"
     joined = [f"{host}:{PORT}" for host in hosts]
-    made = cluster.ask(hosts[0], "--cluster", "create", *joined, "--cluster-replicas", "1", "--cluster-yes")
-    assert "All 16384 slots covered" in made
-    wait_until(lambda: all(len(cluster.masters(host)) == 3 for host in hosts))
-    wait_until(
-        lambda: all("master_link_status:up" in cluster.ask(h, "info", "replication") for h in hosts[3:])
+    output = cluster.cli(hosts[0], "--cluster", "create", *joined, "--cluster-replicas", "1", "--cluster-yes")
+    assert "All 16384 slots covered" in output
+    eventually(lambda: all(len(cluster.masters(host)) == 3 for host in hosts))
+    eventually(
+        lambda: all("master_link_status:up" in cluster.cli(h, "info", "replication") for h in hosts[3:])
     )
 
-    lost, *left = hosts
-    key = next(str(n) for n in range(1000) if cluster.ask(lost, "set", str(n), "kept") == "OK")
-    wait_until(lambda: sum(int(cluster.ask(host, "dbsize")) for host in hosts) == 2)
+    lost, *survivors = hosts
+    key = next(str(n) for n in range(1000) if cluster.cli(lost, "set", str(n), "kept") == "OK")
+    eventually(lambda: sum(int(cluster.cli(host, "dbsize")) for host in hosts) == 2)
     cluster.servers[lost].kill()
-    wait_until(lambda: all(len(cluster.masters(host) - {lost}) == 3 for host in left))
-    wait_until(lambda: cluster.ask(left[0], "-c", "get", key) == "kept")
+    eventually(lambda: all(len(cluster.masters(host) - {lost}) == 3 for host in survivors))
+    eventually(lambda: cluster.cli(survivors[0], "-c", "get", key) == "kept")
     assert not list(cluster.tls.parent.glob("*/*.rdb"))
 
 
 @pytest.mark.long(seconds=2)
-def test_a_server_takes_a_renewed_certificate_up_without_a_restart(cluster: Cluster) -> None:
+def test_redis_reloads_a_renewed_certificate_without_a_restart(cluster: Cluster) -> None:
     host = next(iter(cluster.servers))
-    wait_until(lambda: cluster.ask(host, "ping") == "PONG")
+    eventually(lambda: cluster.cli(host, "ping") == "PONG")
     before = ssl.get_server_certificate((host, PORT))
-    renew(cluster.tls, cluster.authority)
+    renew(cluster.tls, cluster.ca)
     command = redis.RELOAD.replace("/tls/", f"{cluster.tls}/").replace("localhost", host)
-    assert printed("sh", "-c", command, REDISCLI_AUTH="secret").strip() == "OK"
+    assert program_output("sh", "-c", command, REDISCLI_AUTH="secret").strip() == "OK"
     assert ssl.get_server_certificate((host, PORT)) != before
 
 
@@ -145,16 +147,16 @@ def test_sidecar_replaces_the_bare_pod_name_in_redirects(cluster: Cluster) -> No
     first, *_ = hosts = list(cluster.servers)[:3]
     pods = {host: f"{names.REDIS}-leader-{number}" for number, host in enumerate(hosts)}
     for host, pod in pods.items():
-        wait_until(lambda host=host: cluster.ask(host, "ping") == "PONG")
+        eventually(lambda host=host: cluster.cli(host, "ping") == "PONG")
         by_name = ("cluster-preferred-endpoint-type", "hostname", "cluster-announce-hostname", pod)
-        assert cluster.ask(host, "config", "set", *by_name) == "OK"
-    cluster.ask(first, "--cluster", "create", *(f"{host}:{PORT}" for host in hosts), "--cluster-yes")
+        assert cluster.cli(host, "config", "set", *by_name) == "OK"
+    cluster.cli(first, "--cluster", "create", *(f"{host}:{PORT}" for host in hosts), "--cluster-yes")
 
     def redirect() -> str:
         # This key is in slot 15495, which belongs to the last master.
-        return cluster.ask(first, "get", "a").removeprefix("MOVED 15495 ").removesuffix(f":{PORT}")
+        return cluster.cli(first, "get", "a").removeprefix("MOVED 15495 ").removesuffix(f":{PORT}")
 
-    wait_until(lambda: redirect() == pods[hosts[2]])
+    eventually(lambda: redirect() == pods[hosts[2]])
     (manifest,) = (each for each in redis.manifests(REGION) if each["kind"] == "RedisCluster")
     (sidecar,) = manifest["spec"]["sidecars"]
     script = (
@@ -164,5 +166,5 @@ def test_sidecar_replaces_the_bare_pod_name_in_redirects(cluster: Cluster) -> No
     with Supervisor() as supervisor:
         environment = ["env", "REDISCLI_AUTH=secret", f"HOSTNAME={pods[hosts[2]]}"]
         supervisor.start("sidecar", [*environment, "sh", "-c", script])
-        wait_until(lambda: redirect() == f"{pods[hosts[2]]}.{headless}")
-    assert f"*.{headless}" in certificates.request_of(REGION, names.REDIS).dns_names
+        eventually(lambda: redirect() == f"{pods[hosts[2]]}.{headless}")
+    assert f"*.{headless}" in certificates.workload_certificate(REGION, names.REDIS).dns_names

@@ -9,7 +9,7 @@ from tests.repository import Repository
 DIGEST = f"sha256:{'5e' * 32}"
 FLEET = "# ours\r\nenvironment: {name}\r\nversion: '3.0.0'   # tested\r\nregions:\r\n  - name: lab-1\r\n"
 IMAGES = ("api", "consensus", "dwcp-network", "operator")
-ALL = [word for image in IMAGES for word in ("--digest", f"{image}={DIGEST}")]
+ALL_DIGESTS = [word for image in IMAGES for word in ("--digest", f"{image}={DIGEST}")]
 
 
 @pytest.fixture
@@ -31,26 +31,26 @@ def regions(repository):
     return {each.name: each.regions[0] for each in read_fleet(repository.root / "fleet")}
 
 
-def refused(repository, *words):
+def refused(repository, *argv):
     """What `novacron release` says when it changes nothing."""
     before = files(repository)
-    done = repository.novacron("release", *words)
-    assert done.returncode == exit_codes.BAD_INPUT
+    result = repository.novacron("release", *argv)
+    assert result.returncode == exit_codes.BAD_INPUT
     assert files(repository) == before
-    return done.stderr
+    return result.stderr
 
 
-def test_the_deployed_images_are_those_of_the_release(repository):
-    done = repository.novacron("release", "3.1.0", *ALL, "--registry", "registry.example/team")
+def test_release_sets_the_registry_version_and_digest_of_every_image(repository):
+    result = repository.novacron("release", "3.1.0", *ALL_DIGESTS, "--registry", "registry.example/team")
 
-    assert done.returncode == 0, done.stderr
-    assert done.stdout.endswith("now run: novacron synth\n")
+    assert result.returncode == 0, result.stderr
+    assert result.stdout.endswith("now run: novacron synth\n")
     for region in regions(repository).values():
         for image in IMAGES:
             assert region.image(image) == f"registry.example/team/novacron/{image}:3.1.0@{DIGEST}"
 
 
-def test_everything_else_in_the_files_stays(repository):
+def test_release_preserves_the_rest_of_the_fleet_files(repository):
     before = files(repository)
     repository.novacron("release", "3.1.0", "--environment", "lab")
 
@@ -58,15 +58,15 @@ def test_everything_else_in_the_files_stays(repository):
 
 
 @pytest.mark.slow
-def test_a_dry_run_tells_the_same_and_writes_nothing(repository):
+def test_release_dry_run_reports_the_same_changes_and_writes_nothing(repository):
     before = files(repository)
-    told = json.loads(repository.novacron("release", "3.1.0", *ALL, "--json", "--dry-run").stdout)
+    dry_run = json.loads(repository.novacron("release", "3.1.0", *ALL_DIGESTS, "--json", "--dry-run").stdout)
 
     assert files(repository) == before
-    done = json.loads(repository.novacron("release", "3.1.0", *ALL, "--json").stdout)
-    assert (told.pop("written"), done.pop("written")) == (False, True)
-    assert told == done
-    assert done["changes"][0] == {
+    result = json.loads(repository.novacron("release", "3.1.0", *ALL_DIGESTS, "--json").stdout)
+    assert (dry_run.pop("written"), result.pop("written")) == (False, True)
+    assert dry_run == result
+    assert result["changes"][0] == {
         "file": "fleet/lab.yaml",
         "path": "version",
         "before": "3.0.0",
@@ -75,21 +75,21 @@ def test_a_dry_run_tells_the_same_and_writes_nothing(repository):
 
 
 @pytest.mark.slow
-def test_a_second_time_changes_nothing(repository):
-    repository.novacron("release", "3.1.0", *ALL)
+def test_repeated_release_changes_nothing(repository):
+    repository.novacron("release", "3.1.0", *ALL_DIGESTS)
     before = files(repository)
-    assert repository.novacron("release", "3.1.0", *ALL).stdout.startswith("nothing to change")
+    assert repository.novacron("release", "3.1.0", *ALL_DIGESTS).stdout.startswith("nothing to change")
     assert files(repository) == before
 
 
 @pytest.mark.slow
-def test_an_old_digest_does_not_outlive_a_new_version(repository):
-    repository.novacron("release", "3.1.0", *ALL)
-    told = refused(repository, "3.2.0", *ALL[2:])
-    assert "fleet/lab.yaml:7:13: images.api.digest: pins another build" in told
+def test_release_refuses_to_keep_an_old_digest_with_a_new_version(repository):
+    repository.novacron("release", "3.1.0", *ALL_DIGESTS)
+    output = refused(repository, "3.2.0", *ALL_DIGESTS[2:])
+    assert "fleet/lab.yaml:7:13: images.api.digest: pins another build" in output
 
 
-def test_an_old_tag_does_not_outlive_a_new_version(repository):
+def test_release_replaces_an_old_image_tag(repository):
     repository.change(
         "fleet/lab.yaml", "version: '3.0.0'", "images: {operator: {tag: 3.0.0}}\nversion: '3.0.0'"
     )
@@ -98,10 +98,10 @@ def test_an_old_tag_does_not_outlive_a_new_version(repository):
     assert regions(repository)["lab"].image("operator") == "novacron/operator:3.1.0"
 
 
-def test_a_region_with_a_version_of_its_own_does_not_get_the_new_build(repository):
+def test_region_with_its_own_version_does_not_get_the_new_build(repository):
     repository.change("fleet/lab.yaml", "regions:", "images: {operator: {tag: 3.0.0}}\nregions:")
     repository.change("fleet/lab.yaml", "name: lab-1", "name: lab-1\n    version: 3.0.0")
-    repository.novacron("release", "3.1.0", *ALL)
+    repository.novacron("release", "3.1.0", *ALL_DIGESTS)
 
     assert [regions(repository)["lab"].image(each) for each in IMAGES] == [
         f"novacron/{each}:3.0.0" for each in IMAGES
@@ -109,19 +109,19 @@ def test_a_region_with_a_version_of_its_own_does_not_get_the_new_build(repositor
 
 
 @pytest.mark.slow
-def test_a_version_that_is_edited_by_hand_does_not_run_the_old_build(repository):
-    repository.novacron("release", "3.1.0", *ALL)
+def test_manually_edited_version_runs_by_tag_and_synth_warns(repository):
+    repository.novacron("release", "3.1.0", *ALL_DIGESTS)
     repository.change("fleet/lab.yaml", "name: lab-1", "name: lab-1\n    version: 3.2.0")
     repository.change("fleet/shop.yaml", "version: '3.1.0'", "version: '3.2.0'")
 
     assert {each.image("api") for each in regions(repository).values()} == {"novacron/api:3.2.0"}
-    told = repository.novacron("synth").stdout
-    for place in ("fleet/lab.yaml:16:14: regions[0].version", "fleet/shop.yaml:3:10: version"):
-        assert f"warning: {place}: this version runs by tag, because `images` pins version 3.1.0" in told
+    output = repository.novacron("synth").stdout
+    for location in ("fleet/lab.yaml:16:14: regions[0].version", "fleet/shop.yaml:3:10: version"):
+        assert f"warning: {location}: this version runs by tag, because `images` pins version 3.1.0" in output
 
 
-def test_a_tag_of_a_regions_own_does_not_run_the_build_of_the_fleet(repository):
-    repository.novacron("release", "3.1.0", *ALL)
+def test_region_with_its_own_tag_does_not_inherit_the_fleet_digest(repository):
+    repository.novacron("release", "3.1.0", *ALL_DIGESTS)
     repository.change(
         "fleet/lab.yaml", "name: lab-1", "name: lab-1\n    images: {api: {tag: 3.1.1}, operator: {}}"
     )
@@ -132,21 +132,21 @@ def test_a_tag_of_a_regions_own_does_not_run_the_build_of_the_fleet(repository):
 
 
 @pytest.mark.slow
-def test_a_regions_old_digest_does_not_outlive_a_new_version(repository):
+def test_release_refuses_an_old_region_digest_unless_the_region_pins_its_version(repository):
     old = f"sha256:{'11' * 32}"
     repository.change(
         "fleet/lab.yaml", "name: lab-1", f"name: lab-1\n    images: {{api: {{digest: '{old}'}}}}"
     )
-    told = refused(repository, "3.1.0", *ALL)
-    assert "fleet/lab.yaml:6:28: regions[0].images.api.digest: pins another build" in told
+    output = refused(repository, "3.1.0", *ALL_DIGESTS)
+    assert "fleet/lab.yaml:6:28: regions[0].images.api.digest: pins another build" in output
 
     repository.change("fleet/lab.yaml", "name: lab-1", "name: lab-1\n    version: 3.0.0")
-    assert repository.novacron("release", "3.1.0", *ALL[:2]).returncode == 0
+    assert repository.novacron("release", "3.1.0", *ALL_DIGESTS[:2]).returncode == 0
     assert regions(repository)["lab"].image("api") == f"novacron/api:3.0.0@{old}"
 
 
 @pytest.mark.parametrize(
-    ("words", "told"),
+    ("argv", "message"),
     [
         (("latest",), "latest is not a valid version; expected three numbers, such as 3.1.0"),
         (("3.1.0", "--digest", f"web={DIGEST}"), f"unknown image web; allowed: {', '.join(IMAGES)}"),
@@ -155,5 +155,5 @@ def test_a_regions_old_digest_does_not_outlive_a_new_version(repository):
         (("3.1.0", "--registry", "https://x"), "--registry https://x is not a valid registry; expected HOST"),
     ],
 )
-def test_a_value_that_no_fleet_file_may_have_is_refused(repository, words, told):
-    assert told in refused(repository, *words)
+def test_release_rejects_invalid_arguments(repository, argv, message):
+    assert message in refused(repository, *argv)

@@ -12,7 +12,7 @@ from pathlib import Path
 ROOT = Path(__file__).parent.parent
 NOVACRON = (sys.executable, "-m", "charts_py.cli")
 
-GIT = {
+GIT_ENVIRONMENT = {
     **{f"GIT_{who}_NAME": "test" for who in ("AUTHOR", "COMMITTER")},
     **{f"GIT_{who}_EMAIL": "test@novacron.example" for who in ("AUTHOR", "COMMITTER")},
     "GIT_CONFIG_GLOBAL": os.devnull,
@@ -21,30 +21,32 @@ GIT = {
 """Neither the user's nor the machine's settings (hooks, signing, another default branch) take part."""
 
 
-def ran(*command: str | Path, cwd: Path = ROOT, **environment: str) -> subprocess.CompletedProcess[str]:
+def run_program(
+    *command: str | Path, cwd: Path = ROOT, **environment: str
+) -> subprocess.CompletedProcess[str]:
     """A program at its end, which finds the modules of this checkout."""
     variables = {**os.environ, "PYTHONPATH": str(ROOT), **environment}
     return subprocess.run(command, cwd=cwd, env=variables, capture_output=True, text=True, timeout=600)
 
 
-def printed(*command: str | Path, cwd: Path = ROOT, **environment: str) -> str:
+def program_output(*command: str | Path, cwd: Path = ROOT, **environment: str) -> str:
     """What a program prints that has to end well."""
-    done = ran(*command, cwd=cwd, **environment)
-    assert done.returncode == 0, f"{' '.join(map(str, command))}: {done.stdout}{done.stderr}"
-    return done.stdout
+    result = run_program(*command, cwd=cwd, **environment)
+    assert result.returncode == 0, f"{' '.join(map(str, command))}: {result.stdout}{result.stderr}"
+    return result.stdout
 
 
-def git(folder: Path, *words: str | Path) -> str:
-    return printed("git", *words, cwd=folder, **GIT)
+def git(directory: Path, *argv: str | Path) -> str:
+    return program_output("git", *argv, cwd=directory, **GIT_ENVIRONMENT)
 
 
-def clone(folder: Path) -> None:
+def clone(directory: Path) -> None:
     """Copy what a clone has, and what is not committed yet. The times of files are kept, for make."""
     listed = git(ROOT, "ls-files", "--cached", "--others", "--exclude-standard", "-z")
     for name in filter(None, listed.split("\0")):
         if (ROOT / name).is_file():
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy2(ROOT / name, folder / name)
+            (directory / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy2(ROOT / name, directory / name)
 
 
 def write_program(path: Path, script: str) -> None:
@@ -62,20 +64,20 @@ class Repository:
 
     @classmethod
     def copy(
-        cls, folder: Path, *, published: bool = True, only: str | None = None, source: Path = ROOT
+        cls, directory: Path, *, published: bool = True, only: str | None = None, source: Path = ROOT
     ) -> Repository:
         """A copy in `folder`; without the published tree if not `published`, or with only one fleet file."""
         for name in ("fleet", "schemas", *(("generated", "argocd") if published else ())):
-            shutil.copytree(source / name, folder / name)
-        for file in (folder / "fleet").glob("*.yaml"):
+            shutil.copytree(source / name, directory / name)
+        for file in (directory / "fleet").glob("*.yaml"):
             if only and file.stem != only:
                 file.unlink()
-        return cls(root=folder)
+        return cls(root=directory)
 
     def novacron(self, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
-        return ran(*NOVACRON, *arguments, cwd=self.root, **environment)
+        return run_program(*NOVACRON, *arguments, cwd=self.root, **environment)
 
-    def started(self, *arguments: str, **environment: str) -> subprocess.Popen[str]:
+    def start_novacron(self, *arguments: str, **environment: str) -> subprocess.Popen[str]:
         """A run whose lines can be read while it goes on."""
         return subprocess.Popen(
             [*NOVACRON, *arguments],
@@ -88,16 +90,18 @@ class Repository:
 
     def synth(self) -> None:
         """`novacron synth`. Raises RuntimeError with what it says if it fails."""
-        done = self.novacron("synth")
-        if done.returncode:
-            raise RuntimeError(f"novacron synth exited with {done.returncode}\n{done.stdout}{done.stderr}")
+        result = self.novacron("synth")
+        if result.returncode:
+            raise RuntimeError(
+                f"novacron synth exited with {result.returncode}\n{result.stdout}{result.stderr}"
+            )
 
-    def published(self) -> dict[str, bytes]:
+    def generated_files(self) -> dict[str, bytes]:
         """Every published file, indexes too, by its path in the repository."""
         return {
             file.relative_to(self.root).as_posix(): file.read_bytes()
-            for folder in ("generated", "argocd")
-            for file in sorted((self.root / folder).rglob("*"))
+            for directory in ("generated", "argocd")
+            for file in sorted((self.root / directory).rglob("*"))
             if file.is_file()
         }
 
@@ -109,6 +113,6 @@ class Repository:
         path.write_text(text.replace(old, new, 1))
 
 
-def differing(before: dict[str, bytes], after: dict[str, bytes]) -> set[str]:
+def changed_paths(before: dict[str, bytes], after: dict[str, bytes]) -> set[str]:
     """Paths that came, went or changed."""
     return {path for path in before.keys() | after.keys() if before.get(path) != after.get(path)}

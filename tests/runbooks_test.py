@@ -12,11 +12,11 @@ from charts_py.resources.access import access
 from charts_py.resources.monitoring import triage_command
 from charts_py.resources.monitoring.alert import Alert
 from charts_py.resources.monitoring.alerts import ALERTS
-from tests.doc_commands import Right, typed
+from tests.doc_commands import Permission, parse_commands
 from tests.lab import lab
 from tests.repository import ROOT
 
-FOLDER = ROOT / "docs" / "runbooks"
+RUNBOOK_DIR = ROOT / "docs" / "runbooks"
 OPERATORS = "operators"
 REGION = lab(
     access=Access(operators=(OPERATORS,)),
@@ -28,46 +28,46 @@ REGION = lab(
 
 def granted() -> Iterator[tuple[str, dict[str, list[str]]]]:
     """Each rule that holds for operators, and the namespace in which it does; "" for all."""
-    made = access.manifests(REGION)
-    roles = [each for each in made if "rules" in each]
-    for each in made:
-        if OPERATORS in [subject["name"] for subject in each.get("subjects", ())]:
-            where = each["metadata"].get("namespace", "")
+    manifests = access.manifests(REGION)
+    roles = [binding for binding in manifests if "rules" in binding]
+    for binding in manifests:
+        if OPERATORS in [subject["name"] for subject in binding.get("subjects", ())]:
+            scope = binding["metadata"].get("namespace", "")
             for role in roles:
                 # A Role is of the binding's namespace, and a ClusterRole of none.
                 if (
-                    role["metadata"]["name"] == each["roleRef"]["name"]
-                    and role["metadata"].get("namespace", where) == where
+                    role["metadata"]["name"] == binding["roleRef"]["name"]
+                    and role["metadata"].get("namespace", scope) == scope
                 ):
-                    yield from ((where, rule) for rule in role["rules"])
+                    yield from ((scope, rule) for rule in role["rules"])
 
 
 GRANTED = tuple(granted())
 
 
-def may(right: Right) -> bool:
+def operators_may(permission: Permission) -> bool:
     # Alerts fill in one of ours.
-    namespace = "novacron" if right.namespace == "$NAMESPACE" else right.namespace
+    namespace = "novacron" if permission.namespace == "$NAMESPACE" else permission.namespace
     return any(
-        where in ("", namespace)
-        and right.group in rule["apiGroups"]
-        and {right.resource, "*"} & set(rule["resources"])
-        and right.verb in rule["verbs"]
-        for where, rule in GRANTED
+        scope in ("", namespace)
+        and permission.group in rule["apiGroups"]
+        and {permission.resource, "*"} & set(rule["resources"])
+        and permission.verb in rule["verbs"]
+        for scope, rule in GRANTED
     )
 
 
-def said_before(page: str, place: int) -> str:
+def text_read_before(page: str, offset: int) -> str:
     """What a reader of the code there has read: the page's beginning, and its section up to the end of that
     paragraph."""
     beginning = page.partition("\n## ")[0]
-    end = re.compile(r"\n\n|\n *- |\Z").search(page, place)
+    end = re.compile(r"\n\n|\n *- |\Z").search(page, offset)
     assert end
     return beginning + page[: end.start()].rpartition("\n## ")[2]
 
 
 def problems(page: str) -> Iterator[str]:
-    commands = list(typed(page))
+    commands = list(parse_commands(page))
     # The alert's text sets those of the first command, and the page others.
     known = {
         "CLUSTER",
@@ -78,16 +78,16 @@ def problems(page: str) -> Iterator[str]:
     for command in commands:
         if unknown := set(triage_command.variables(command.text)) - known:
             yield f"`{command.text}`: nobody has set {', '.join(sorted(unknown))}"
-        if command.words[1:2] != ("config",) and command.context != "$CLUSTER":
+        if command.argv[1:2] != ("config",) and command.context != "$CLUSTER":
             yield f"`{command.text}` doesn't say in which cluster: --context $CLUSTER"
-        lacking = [right for right in command.rights() if not may(right)]
-        if lacking and "breakGlass" not in said_before(page, command.place):
-            yield f"`{command.text}` needs {lacking[0]}, which operators lack: say that it takes breakGlass"
+        missing = [permission for permission in command.permissions() if not operators_may(permission)]
+        if missing and "breakGlass" not in text_read_before(page, command.offset):
+            yield f"`{command.text}` needs {missing[0]}, which operators lack: say that it takes breakGlass"
 
 
 @pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert.name)
 def test_runbook_has_impact_urgency_diagnosis_fixes_and_resolution(alert: Alert) -> None:
-    text = (FOLDER / alert.runbook).read_text()
+    text = (RUNBOOK_DIR / alert.runbook).read_text()
     begin = (
         rf"# {alert.name}\n\n\w(?:(?!\n#).)+\n\n## Diagnosis\n\n```bash\n{re.escape(alert.command)}\n```\n\n"
     )
@@ -99,23 +99,25 @@ def test_runbook_has_impact_urgency_diagnosis_fixes_and_resolution(alert: Alert)
 
 
 @pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert.name)
-def test_an_operator_may_type_the_first_command(alert: Alert) -> None:
-    (command,) = typed(f"`{alert.command}`")
-    assert [right for right in command.rights() if not may(right)] == []
+def test_operators_may_run_the_triage_command_of_each_alert(alert: Alert) -> None:
+    (command,) = parse_commands(f"`{alert.command}`")
+    assert [permission for permission in command.permissions() if not operators_may(permission)] == []
 
 
-@pytest.mark.parametrize("page", sorted(FOLDER.glob("*.md")), ids=lambda page: page.stem)
-def test_every_command_names_its_cluster_and_what_operators_may_not_do_is_said(page: Path) -> None:
+@pytest.mark.parametrize("page", sorted(RUNBOOK_DIR.glob("*.md")), ids=lambda page: page.stem)
+def test_runbook_commands_name_their_cluster_and_any_need_for_break_glass(page: Path) -> None:
     assert list(problems(page.read_text())) == []
 
 
-def test_what_a_page_keeps_silent_about_is_found() -> None:
+def test_runbook_checker_detects_missing_break_glass_context_and_variables() -> None:
     delete = "kubectl --context $CLUSTER delete pvc a -n novacron"
     assert list(problems(f"# A\n\nThis takes `breakGlass`: `{delete}`\n")) == []
-    (found,) = problems(f"# A\n\n## B\n\nThis takes `breakGlass`.\n\n## C\n\n```bash\n{delete}\n```\n")
-    assert "breakGlass" in found
-    (found,) = problems("# A\n\n`kubectl get pods -n novacron`\n")
-    assert "--context" in found
+    (problem,) = problems(f"# A\n\n## B\n\nThis takes `breakGlass`.\n\n## C\n\n```bash\n{delete}\n```\n")
+    assert "breakGlass" in problem
+    (problem,) = problems("# A\n\n`kubectl get pods -n novacron`\n")
+    assert "--context" in problem
     kubectl = "kubectl --context $CLUSTER"
-    (found,) = problems(f"# A\n\n`{kubectl} get pods -n novacron` `{kubectl} delete pod $POD -n novacron`\n")
-    assert "POD" in found
+    (problem,) = problems(
+        f"# A\n\n`{kubectl} get pods -n novacron` `{kubectl} delete pod $POD -n novacron`\n"
+    )
+    assert "POD" in problem

@@ -7,8 +7,8 @@ from typing import Final
 import pytest
 import yaml
 
-from dwcp_runtime.api.auth.tokens import caller, parse
-from tests.doc_examples import Example, every_example, examples, follow
+from dwcp_runtime.api.auth.tokens import authenticate, parse_record
+from tests.doc_examples import Example, every_example, examples, run_examples
 from tests.repository import ROOT
 
 PAGES: Final = (
@@ -36,13 +36,17 @@ NEEDS: Final = {
 """By the words of an example, what it can't be followed without here."""
 
 
-def followed(page: str) -> list[Example]:
-    return [example for example in every_example(page) if not any(words in example.text for words in NEEDS)]
+def runnable_examples(page: str) -> list[Example]:
+    return [
+        example
+        for example in every_example(page)
+        if not any(substring in example.text for substring in NEEDS)
+    ]
 
 
 KUBECTL: Final = ROOT / ".novacron/bin/kubectl"
 
-AFTERWARDS: Final = {
+FINAL_CHECKS: Final = {
     "docs/reference/regional-api.md": (
         "until cmp lab/images/disk.img lab/received/disk.img; do sleep 0.2; done\n"
     )
@@ -50,23 +54,23 @@ AFTERWARDS: Final = {
 """What must come of a page's orders, which don't wait for it."""
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if followed(page)])
-def test_a_page_is_followed_word_for_word(tmp_path: Path, page: str):
-    follow([*followed(page), Example(text=AFTERWARDS.get(page, ""))], tmp_path)
+@pytest.mark.parametrize("page", [page for page in PAGES if runnable_examples(page)])
+def test_examples_on_the_page_work_as_written(tmp_path: Path, page: str):
+    run_examples([*runnable_examples(page), Example(text=FINAL_CHECKS.get(page, ""))], tmp_path)
 
 
-def test_each_example_that_needs_more_than_a_machine_says_what():
-    assert [words for words in NEEDS if not any(examples(page, words) for page in PAGES)] == []
+def test_every_listed_requirement_matches_an_example():
+    assert [substring for substring in NEEDS if not any(examples(page, substring) for page in PAGES)] == []
 
 
 @pytest.mark.skipif(not KUBECTL.exists(), reason="kubectl isn't built; run: python tools/build.py e2e")
-def test_the_first_token_of_the_apis_page_lets_in_by_the_secret_that_is_made_of_it(tmp_path: Path):
+def test_first_token_example_creates_a_secret_that_authenticates_the_token(tmp_path: Path):
     """The cluster's part is played by a real `kubectl` that sends nothing."""
-    (typed,) = examples("docs/reference/regional-api.md", "--from-file=tokens")
+    (script,) = examples("docs/reference/regional-api.md", "--from-file=tokens")
     kubectl = f'kubectl() {{ "{KUBECTL}" "$@" --dry-run=client --output=yaml > secret; }}\n'
-    follow([Example(text=kubectl + typed)], tmp_path)
+    run_examples([Example(text=kubectl + script)], tmp_path)
     lines = yaml.safe_load((tmp_path / "secret").read_text())["data"]
-    known = {name: parse(base64.b64decode(line).decode()) for name, line in lines.items()}
-    found = caller((tmp_path / "me").read_text().removeprefix("Authorization: ").strip(), known)
-    assert found is not None
-    assert found.kept.until is not None
+    known = {name: parse_record(base64.b64decode(line).decode()) for name, line in lines.items()}
+    authenticated = authenticate((tmp_path / "me").read_text().removeprefix("Authorization: ").strip(), known)
+    assert authenticated is not None
+    assert authenticated.record.until is not None

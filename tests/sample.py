@@ -10,16 +10,16 @@ SEED = "SEED"
 """The variable that draws the same sample again."""
 
 
-def draw(seconds: Mapping[str, float], within: float, seed: int) -> list[str]:
+def draw(seconds: Mapping[str, float], budget_seconds: float, seed: int) -> list[str]:
     """Names that together take at most `within`, by what each takes, in the order of `seconds`. The same seed
     and names give the same sample, on any machine and however long it really takes."""
     names = sorted(seconds)
     random.Random(seed).shuffle(names)
-    drawn: set[str] = set()
+    selected: set[str] = set()
     for name in names:
-        if sum(seconds[each] for each in drawn) + seconds[name] <= within:
-            drawn.add(name)
-    return [name for name in seconds if name in drawn]
+        if sum(seconds[each] for each in selected) + seconds[name] <= budget_seconds:
+            selected.add(name)
+    return [name for name in seconds if name in selected]
 
 
 def seed() -> int:
@@ -27,9 +27,11 @@ def seed() -> int:
     return int(os.environ.setdefault(SEED, str(random.randrange(1_000_000))))
 
 
-def told(within: float) -> str:
+def describe(budget_seconds: float) -> str:
     """What a reader needs to have the same sample."""
-    return f"a sample that takes about {within:.0f} s, drawn by a seed: {SEED}={seed()} draws the same"
+    return (
+        f"a sample that takes about {budget_seconds:.0f} s, drawn by a seed: {SEED}={seed()} draws the same"
+    )
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

@@ -4,32 +4,32 @@ import sys
 import pytest
 import yaml
 
-from tests.repository import ROOT, printed
+from tests.repository import ROOT, program_output
 
 EXAMPLE = ROOT / "examples" / "own_app" / "main.py"
 
 
 @pytest.fixture(scope="module")
 def objects(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("own_app")
+    directory = tmp_path_factory.mktemp("own_app")
     # No Node but the one of the package.
-    printed(sys.executable, EXAMPLE, cwd=folder, PATH="/nowhere")
-    return list(yaml.safe_load_all((folder / "dist" / "platform.k8s.yaml").read_text(encoding="utf-8")))
+    program_output(sys.executable, EXAMPLE, cwd=directory, PATH="/nowhere")
+    return list(yaml.safe_load_all((directory / "dist" / "platform.k8s.yaml").read_text(encoding="utf-8")))
 
 
 @pytest.mark.slow
-def test_an_app_of_a_user_has_our_construct_and_its_own_objects(objects):
+def test_standalone_app_has_novacron_objects_and_its_own(objects):
     named = {(obj["kind"], obj["metadata"]["name"]): obj for obj in objects}
     assert ("Deployment", "novacron-api") in named
     assert named["ConfigMap", "dashboard"]["data"] == {"api": "http://novacron-api.novacron.svc:80"}
 
 
 @pytest.mark.slow
-def test_the_attributes_of_a_construct_agree_with_the_objects_it_makes(objects):
+def test_construct_attributes_match_the_synthesized_service(objects):
     services = {obj["metadata"]["name"]: obj for obj in objects if obj["kind"] == "Service"}
     assert 80 in [port["port"] for port in services["novacron-api"]["spec"]["ports"]]
 
 
 @pytest.mark.slow
-def test_the_example_is_typed_strictly():
-    printed(sys.executable, "-m", "mypy", "--strict", "--cache-dir", os.devnull, EXAMPLE)
+def test_standalone_app_passes_strict_mypy():
+    program_output(sys.executable, "-m", "mypy", "--strict", "--cache-dir", os.devnull, EXAMPLE)

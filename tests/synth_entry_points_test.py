@@ -11,14 +11,14 @@ import yaml
 from charts_py.charts.node import node_executable, npm_command
 from charts_py.contract.manifest import ObjectId
 from tests.packaging.cdk8s_cli import install_cdk8s_cli
-from tests.repository import ROOT, Repository, clone, printed, ran
+from tests.repository import ROOT, Repository, clone, program_output, run_program
 
 BIN = Path(sys.executable).parent
 HELM = Path(shutil.which("helm") or ROOT / ".novacron" / "bin" / "helm")
 
 
 @pytest.fixture
-def unpublished(tmp_path):
+def clean_clone(tmp_path):
     """A clone without what was published."""
     clone(tmp_path)
     for name in ("generated", "argocd"):
@@ -28,33 +28,35 @@ def unpublished(tmp_path):
     return Repository(root=tmp_path)
 
 
-def run(command, folder):
+def run(command, directory):
     path = os.pathsep.join([str(BIN), str(node_executable().parent), os.environ["PATH"]])
-    return ran(*command, cwd=folder, PATH=path, PYTHONPATH=str(folder), CDK8S_CHECK_UPGRADE="false")
+    return run_program(
+        *command, cwd=directory, PATH=path, PYTHONPATH=str(directory), CDK8S_CHECK_UPGRADE="false"
+    )
 
 
 @pytest.mark.long(seconds=12)
-def test_make_synth_publishes_the_same_bytes(unpublished):
-    installed = unpublished.root / ".installed"
+def test_make_synth_generates_the_committed_manifests(clean_clone):
+    installed = clean_clone.root / ".installed"
     installed.touch()
-    done = run(["make", "synth", f"BIN={BIN}", f"ENV={installed.name}"], unpublished.root)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert unpublished.published() == Repository(root=ROOT).published()
+    result = run(["make", "synth", f"BIN={BIN}", f"ENV={installed.name}"], clean_clone.root)
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert clean_clone.generated_files() == Repository(root=ROOT).generated_files()
 
 
 @pytest.mark.long(seconds=15)
-def test_the_real_cdk8s_cli_publishes_the_same_bytes_and_nothing_of_a_mistake(unpublished):
-    install_cdk8s_cli(unpublished.root)
+def test_cdk8s_cli_generates_the_committed_manifests_and_writes_nothing_on_error(clean_clone):
+    install_cdk8s_cli(clean_clone.root)
     npx = [*npm_command("npx"), "--no-install", "cdk8s-cli", "synth"]
-    done = run(npx, unpublished.root)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "No manifests synthesized" not in done.stderr
-    assert unpublished.published() == Repository(root=ROOT).published()
-    unpublished.change("fleet/example.yaml", "environment:", "mistake: true\nenvironment:")
-    done = run(npx, unpublished.root)
-    assert done.returncode != 0
-    assert "mistake" in done.stdout + done.stderr
-    assert unpublished.published() == Repository(root=ROOT).published()
+    result = run(npx, clean_clone.root)
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert "No manifests synthesized" not in result.stderr
+    assert clean_clone.generated_files() == Repository(root=ROOT).generated_files()
+    clean_clone.change("fleet/example.yaml", "environment:", "mistake: true\nenvironment:")
+    result = run(npx, clean_clone.root)
+    assert result.returncode != 0
+    assert "mistake" in result.stdout + result.stderr
+    assert clean_clone.generated_files() == Repository(root=ROOT).generated_files()
 
 
 def identities(text):
@@ -62,7 +64,7 @@ def identities(text):
 
 
 def written(fleet, prefix):
-    files = fleet.published().items()
+    files = fleet.generated_files().items()
     return b"---\n".join(text for path, text in files if path.startswith(prefix) and path.endswith(".yaml"))
 
 
@@ -80,11 +82,13 @@ def test_cdk8s_cli_output_directory_stdout_and_helm_chart_hold_every_object(tmp_
 
     def synth(*options, **environment):
         npx = [*npm_command("npx"), "--no-install", "cdk8s-cli", "synth"]
-        return printed(*npx, *options, cwd=tmp_path, PATH=path, CDK8S_CHECK_UPGRADE="false", **environment)
+        return program_output(
+            *npx, *options, cwd=tmp_path, PATH=path, CDK8S_CHECK_UPGRADE="false", **environment
+        )
 
     synth()
-    output = Repository(root=tmp_path / ".novacron/cdk8s").published()
-    assert output == {name: text for name, text in fleet.published().items() if name.endswith(".yaml")}
+    output = Repository(root=tmp_path / ".novacron/cdk8s").generated_files()
+    assert output == {name: text for name, text in fleet.generated_files().items() if name.endswith(".yaml")}
     assert "argocd/novacron-app.yaml" in output
 
     assert identities(synth("--stdout")) == identities(written(fleet, ""))
@@ -93,7 +97,9 @@ def test_cdk8s_cli_output_directory_stdout_and_helm_chart_hold_every_object(tmp_
     assert identities(synth("--stdout", NOVACRON_REGION="lab/lab-2")) == second
 
     synth("--format", "helm", "--chart-version", "1.2.3", "--output", "chart")
-    printed(HELM, "lint", "chart", cwd=tmp_path)
-    rendered = printed(HELM, "template", "chart", "--include-crds", "--set", "region=lab-2", cwd=tmp_path)
+    program_output(HELM, "lint", "chart", cwd=tmp_path)
+    rendered = program_output(
+        HELM, "template", "chart", "--include-crds", "--set", "region=lab-2", cwd=tmp_path
+    )
     assert identities(rendered) == second
     assert "{{ $labels." in rendered  # Helm has not evaluated the templates of the alerts

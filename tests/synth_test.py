@@ -6,8 +6,8 @@ import signal
 import pytest
 
 from charts_py.tree.run_lock import run_lock
-from tests.in_process_cli import ended, novacron
-from tests.repository import ROOT, Repository, differing
+from tests.in_process_cli import novacron, novacron_output
+from tests.repository import ROOT, Repository, changed_paths
 
 
 @pytest.fixture
@@ -15,24 +15,26 @@ def repository(tmp_path):
     return Repository.copy(tmp_path)
 
 
-def test_what_is_committed_is_what_the_fleet_says_in_any_environment(repository, tmp_path_factory):
+def test_committed_manifests_are_reproduced_under_any_locale_umask_and_hash_seed(
+    repository, tmp_path_factory
+):
     old = os.umask(0o077)
     try:
         empty = Repository.copy(tmp_path_factory.mktemp("empty"), published=False)
-        done = empty.novacron("synth", PYTHONHASHSEED="77", TZ="Asia/Tokyo", LC_ALL="C", LANG="C")
+        result = empty.novacron("synth", PYTHONHASHSEED="77", TZ="Asia/Tokyo", LC_ALL="C", LANG="C")
     finally:
         os.umask(old)
 
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert differing(repository.published(), empty.published()) == set(), "run: make synth"
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert changed_paths(repository.generated_files(), empty.generated_files()) == set(), "run: make synth"
     assert {file.stat().st_mode & 0o777 for file in (empty.root / "generated").rglob("*.yaml")} == {0o644}
 
 
-def test_a_folder_without_a_fleet_is_refused_and_left_as_it_is(tmp_path):
-    done = novacron(Repository(root=tmp_path), "synth")
+def test_directory_without_a_fleet_is_refused_and_left_unchanged(tmp_path):
+    result = novacron(Repository(root=tmp_path), "synth")
 
-    assert done.returncode == 2
-    assert "has no fleet/ directory" in done.stderr
+    assert result.returncode == 2
+    assert "has no fleet/ directory" in result.stderr
     assert list(tmp_path.iterdir()) == []
 
 
@@ -41,7 +43,7 @@ HPA = "HorizontalPodAutoscaler.autoscaling novacron/novacron-api-hpa"
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("new", "code", "told"),
+    ("new", "code", "messages"),
     [
         (
             "minReplicas: 2",
@@ -55,83 +57,83 @@ HPA = "HorizontalPodAutoscaler.autoscaling novacron/novacron-api-hpa"
         ("minReplcas: 3", 2, ["fleet/staging.yaml:18:7: regions[0].api", "did you mean minReplicas?"]),
     ],
 )
-def test_a_mistake_is_told_with_its_place_and_holds_up_no_other_environment(repository, new, code, told):
-    before = repository.published()
+def test_fleet_error_names_its_line_and_does_not_block_a_chosen_environment(repository, new, code, messages):
+    before = repository.generated_files()
     repository.change("fleet/staging.yaml", "minReplicas: 3", new)
     repository.change("fleet/production.yaml", "minReplicas: 20", "minReplicas: 21")
-    done = novacron(repository, "synth")
-    assert done.returncode == code
-    assert [each for each in told if each not in done.stdout + done.stderr] == []
-    assert repository.published() == before
-    assert told[0] in ended(repository, "synth", "--environment", "production", code=code)
-    changed = differing(before, repository.published())
+    result = novacron(repository, "synth")
+    assert result.returncode == code
+    assert [each for each in messages if each not in result.stdout + result.stderr] == []
+    assert repository.generated_files() == before
+    assert messages[0] in novacron_output(repository, "synth", "--environment", "production", code=code)
+    changed = changed_paths(before, repository.generated_files())
     assert changed
     assert all(path.startswith("generated/production/") for path in changed)
 
 
-def test_an_environment_that_is_not_there_is_told(repository):
-    done = novacron(repository, "synth", "--environment", "prod")
+def test_unknown_environment_is_reported_with_the_available_ones(repository):
+    result = novacron(repository, "synth", "--environment", "prod")
 
-    assert done.returncode == 2, done.stdout
-    assert "unknown environment; available: example, production, staging" in done.stderr
+    assert result.returncode == 2, result.stdout
+    assert "unknown environment; available: example, production, staging" in result.stderr
 
 
 @pytest.mark.slow
-def test_a_change_of_one_environment_takes_argo_cd_along_unless_others_wait(repository):
-    one = "\n  - name: sa-east-1\n    api: {host: api.sa.example, minReplicas: 3}\n"
+def test_synth_of_one_environment_skips_argocd_while_others_are_out_of_date(repository):
+    new_region = "\n  - name: sa-east-1\n    api: {host: api.sa.example, minReplicas: 3}\n"
     with (repository.root / "fleet/production.yaml").open("a") as fleet:
-        fleet.write(one)
+        fleet.write(new_region)
     repository.change("fleet/staging.yaml", "minReplicas: 3", "minReplicas: 4")
-    assert "argocd/ was not updated" in ended(repository, "synth", "--environment", "production")
+    assert "argocd/ was not updated" in novacron_output(repository, "synth", "--environment", "production")
     assert (repository.root / "generated/production/sa-east-1").is_dir()
-    assert "argocd/ was not updated" not in ended(repository, "synth")
+    assert "argocd/ was not updated" not in novacron_output(repository, "synth")
 
 
 @pytest.mark.slow
-def test_regions_that_cannot_trust_each_other_are_warned_of(repository):
-    alone = "certificates: self-signed"
+def test_peer_regions_with_self_signed_certificates_cause_a_warning(repository):
+    self_signed = "certificates: self-signed"
     second = "    network: {dwcpEndpoint: 'dwcp.local.example:8888'}\n  - name: second"
-    repository.change("fleet/example.yaml", alone, f"{alone}\n{second}")
+    repository.change("fleet/example.yaml", self_signed, f"{self_signed}\n{second}")
     repository.change("fleet/example.yaml", "acp: {nodes: 1}", "acp: {nodes: 3}")
-    place = r"warning: fleet/example\.yaml:\d+:21: regions\[0\]\.security\.certificates"
-    assert re.search(place, ended(repository, "synth"))
+    warning = r"warning: fleet/example\.yaml:\d+:21: regions\[0\]\.security\.certificates"
+    assert re.search(warning, novacron_output(repository, "synth"))
 
 
 @pytest.mark.slow
-def test_what_people_do_to_manifests_is_undone_and_their_own_files_stay(repository):
-    before = repository.published()
-    published = repository.root / "generated/staging/us-east-1/core"
+def test_synth_overwrites_edited_manifests_and_keeps_foreign_files(repository):
+    before = repository.generated_files()
+    core_dir = repository.root / "generated/staging/us-east-1/core"
     for name in ("StatefulSet.apps_novacron_novacron-consensus", "MutatingAdmissionPolicy.*-volumes"):
-        (file,) = (published / "consensus").glob(f"{name}.yaml")
+        (file,) = (core_dir / "consensus").glob(f"{name}.yaml")
         text = file.read_text()
         file.write_text(f"<<<<<<< HEAD\n{text}=======\n{text}>>>>>>> work\n")
-    foreign = published / "api/notes.txt"
+    foreign = core_dir / "api/notes.txt"
     foreign.write_text("mine")
-    told = json.loads(ended(repository, "synth", "--json"))
+    outcome = json.loads(novacron_output(repository, "synth", "--json"))
 
-    assert told["foreign"] == ["generated/staging/us-east-1/core/api/notes.txt"]
+    assert outcome["foreign"] == ["generated/staging/us-east-1/core/api/notes.txt"]
     assert foreign.read_text() == "mine"
     foreign.unlink()
-    assert repository.published() == before
+    assert repository.generated_files() == before
 
 
 @pytest.mark.slow
-def test_a_change_that_clusters_refuse_is_published_with_a_warning(repository):
+def test_change_of_an_immutable_field_is_written_with_a_warning(repository):
     repository.change("fleet/staging.yaml", "provider: aws", "provider: gcp")
     refused = "warning: StorageClass.storage.k8s.io novacron-consensus: refused by the API server"
-    assert refused in ended(repository, "synth")
+    assert refused in novacron_output(repository, "synth")
 
 
 @pytest.mark.slow
-def test_a_waiver_of_nothing_is_a_finding(repository):
+def test_unused_waiver_is_a_finding(repository):
     waiver = f"{{rule: hpa-bounds-invalid, object: {HPA}, reason: load test, expires: 2999-12-31}}"
     with (repository.root / "fleet/staging.yaml").open("a") as fleet:
         fleet.write(f"\nwaivers:\n  - {waiver}\n")
-    told = ended(repository, "synth", code=1)
+    output = novacron_output(repository, "synth", code=1)
 
-    assert "waiver-unused" in told
+    assert "waiver-unused" in output
     last_line = len((repository.root / "fleet/staging.yaml").read_text().splitlines())
-    assert f"fleet/staging.yaml:{last_line}:5: waivers[0]" in told
+    assert f"fleet/staging.yaml:{last_line}:5: waivers[0]" in output
 
 
 @pytest.mark.slow
@@ -140,18 +142,18 @@ def test_check_lists_every_difference_and_writes_nothing(repository):
     removed = "generated/example/local/core/namespaces/Namespace_novacron.yaml"
     repository.change(edited, "port: 80", "port: 81")
     (repository.root / removed).unlink()
-    before = repository.published()
-    told = ended(repository, "synth", "--check", code=1)
+    before = repository.generated_files()
+    output = novacron_output(repository, "synth", "--check", code=1)
 
-    assert f"changed: {edited}" in told
-    assert f"missing: {removed}" in told
-    assert repository.published() == before
+    assert f"changed: {edited}" in output
+    assert f"missing: {removed}" in output
+    assert repository.generated_files() == before
 
 
 @pytest.mark.slow
-def test_a_run_waits_for_another_one_and_says_how_to_go_on_when_interrupted(repository):
-    with run_lock(repository.root / ".novacron/lock", say=print):
-        run = repository.started("synth")
+def test_synth_waits_for_the_lock_and_explains_how_to_resume_after_sigint(repository):
+    with run_lock(repository.root / ".novacron/lock", report=print):
+        run = repository.start_novacron("synth")
         assert run.stderr is not None
         assert "waiting for another novacron run" in run.stderr.readline()
     assert run.stderr.readline().startswith("build and validate")
@@ -166,7 +168,7 @@ def test_a_run_waits_for_another_one_and_says_how_to_go_on_when_interrupted(repo
 PROGRAM = "rollouts/production/core/applications.jsonnet"
 
 
-def test_the_program_of_a_rollout_is_published_like_every_other_file():
+def test_rollout_jsonnet_has_the_generated_header_and_is_in_the_index():
     lines = (ROOT / "argocd" / PROGRAM).read_text().splitlines()
     assert lines[0].startswith("// Made by novacron from fleet/. Do not edit")
     assert PROGRAM in (ROOT / "argocd" / ".novacron-index").read_text()

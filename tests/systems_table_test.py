@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from charts_py.resources.region_layers import PARTS
-from tests.in_process_cli import ended
+from charts_py.resources.region_layers import LAYERS
+from tests.in_process_cli import novacron_output
 from tests.repository import ROOT, Repository
 
 ROWS = re.findall(
@@ -13,7 +13,7 @@ ROWS = re.findall(
     (ROOT / "docs/guides/fleet-configuration.md").read_text(),
     re.MULTILINE,
 )
-OTHER = """\
+SECOND_REGION = """\
   - name: us-east-1
     network: {dwcpEndpoint: "dwcp.us-east-1.example.com:8888"}
     security: {certificates: cert-manager, issuer: {name: novacron-ca}}
@@ -21,50 +21,59 @@ OTHER = """\
 """A second region, where a row names one."""
 
 
-def test_production_shows_the_objects_of_each_component_that_the_page_lists():
-    listed = {f"{part}/{name}" for part, found in PARTS.items() for name, each in found.items() if each.what}
-    folders = (ROOT / "generated/production").glob("*/*/*")
-    there = {f"{folder.parent.name}/{folder.name}" for folder in folders if folder.is_dir()}
-    assert there - listed == set(), "say in resources/parts.py what these components are"
-    assert listed - there == set(), "turn these on in fleet/production.yaml"
+def test_production_enables_exactly_the_documented_components():
+    listed = {
+        f"{layer}/{name}"
+        for layer, components in LAYERS.items()
+        for name, each in components.items()
+        if each.description
+    }
+    directories = (ROOT / "generated/production").glob("*/*/*")
+    present = {f"{directory.parent.name}/{directory.name}" for directory in directories if directory.is_dir()}
+    assert present - listed == set(), "say in resources/parts.py what these components are"
+    assert listed - present == set(), "turn these on in fleet/production.yaml"
 
 
 @pytest.fixture(scope="module")
 def trees(tmp_path_factory):
     """What a fleet file of `novacron init` makes as it is, as `plain`, and with the lines of each row."""
-    new = Repository(root=tmp_path_factory.mktemp("fleet"))
-    ended(new, "init", "--environment", "plain", "--region", "eu-west-1")
-    plain = (new.root / "fleet/plain.yaml").read_text()
+    repository = Repository(root=tmp_path_factory.mktemp("fleet"))
+    novacron_output(repository, "init", "--environment", "plain", "--region", "eu-west-1")
+    plain = (repository.root / "fleet/plain.yaml").read_text()
     for number, (_, lines, _) in enumerate(ROWS):
         # One Argo CD knows a cluster by its name.
         text = (
             f"{plain.replace('environment: plain', f'environment: row-{number}')}    cluster: of-{number}\n"
         )
-        below, above = [], []
+        region_lines, top_level_lines = [], []
         for line in re.findall("`([^`]+)`", lines):
-            (above if line.startswith("argocd:") else below).append(line)
-        text += "".join(f"    {line}\n" for line in below)
+            (top_level_lines if line.startswith("argocd:") else region_lines).append(line)
+        text += "".join(f"    {line}\n" for line in region_lines)
         if "to: us-east-1" in lines:
-            text += f"{OTHER}    cluster: other-{number}\n"
-        text += "".join(f"{line}\n" for line in above)
-        (new.root / f"fleet/row-{number}.yaml").write_text(text)
-    ended(new, "synth")
-    return new.published()
+            text += f"{SECOND_REGION}    cluster: other-{number}\n"
+        text += "".join(f"{line}\n" for line in top_level_lines)
+        (repository.root / f"fleet/row-{number}.yaml").write_text(text)
+    novacron_output(repository, "synth")
+    return repository.generated_files()
 
 
-def of(trees, environment, place):
+def files_under(trees, environment, path_prefix):
     """The files at a place of the table, without the line that says which fleet file they are of."""
-    folder = place if place.startswith("argocd/") else f"generated/{environment}/eu-west-1/{place}"
+    directory = (
+        path_prefix
+        if path_prefix.startswith("argocd/")
+        else f"generated/{environment}/eu-west-1/{path_prefix}"
+    )
     return {
         path.replace(environment, ""): content.partition(b"\n")[2].replace(environment.encode(), b"")
         for path, content in trees.items()
-        if path.startswith(f"{folder}/") and environment in path
+        if path.startswith(f"{directory}/") and environment in path
     }
 
 
 @pytest.mark.parametrize(("number", "row"), [*enumerate(ROWS)], ids=[lines for _, lines, _ in ROWS])
-def test_the_lines_of_a_system_turn_it_on_where_they_are_pasted(trees, number, row):
-    system, lines, place = row
-    made = of(trees, f"row-{number}", place)
-    assert made, f"{lines} makes nothing in {place}"
-    assert made != of(trees, "plain", place), f"{lines} doesn't bring {system}"
+def test_pasted_snippet_enables_its_system(trees, number, row):
+    system, lines, path_prefix = row
+    generated = files_under(trees, f"row-{number}", path_prefix)
+    assert generated, f"{lines} makes nothing in {path_prefix}"
+    assert generated != files_under(trees, "plain", path_prefix), f"{lines} doesn't bring {system}"

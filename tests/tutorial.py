@@ -13,8 +13,8 @@ import yaml
 
 from charts_py.contract.settings.images import IMAGES
 from charts_py.contract.version import VERSION
-from tests.doc_examples import Example, with_novacron
-from tests.repository import GIT, ROOT
+from tests.doc_examples import Example, activated_environment
+from tests.repository import GIT_ENVIRONMENT, ROOT
 
 FLEET_FILE: Final = "fleet/production.yaml"
 ORIGIN: Final = "https://git.example.com/platform/fleet.git"
@@ -49,57 +49,63 @@ class Block(Example):
     @property
     def needs(self) -> str:
         """What the followers of the page must have for it; nothing if a machine is enough."""
-        return next((what for words, what in NEEDS.items() if words in self.text), "")
+        return next((requirement for substring, requirement in NEEDS.items() if substring in self.text), "")
 
 
 def blocks() -> list[Block]:
-    found: list[Block] = []
-    for part in (ROOT / "docs/getting-started/first-deployment.md").read_text().split("\n## ")[1:]:
-        for language, text in re.findall(r"^```(\w*)\n(.*?)^```$", part, re.MULTILINE | re.DOTALL):
+    result: list[Block] = []
+    for section in (ROOT / "docs/getting-started/first-deployment.md").read_text().split("\n## ")[1:]:
+        for language, text in re.findall(r"^```(\w*)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL):
             if language:
-                found.append(Block(step=part.partition("\n")[0], language=language, text=text))
+                result.append(Block(step=section.partition("\n")[0], language=language, text=text))
             else:
-                last = found.pop()
-                found.append(Block(step=last.step, language=last.language, text=last.text, shown=text))
-    return found
+                last = result.pop()
+                result.append(Block(step=last.step, language=last.language, text=last.text, shown=text))
+    return result
 
 
 @dataclass(kw_only=True)
-class Follower:
+class TutorialUser:
     """Who follows it, in a shell of their own."""
 
-    folder: Path
+    directory: Path
     """Where the shell is."""
     origin: str
     """The Git repository in the place of the page's."""
     environment: Mapping[str, str]
 
-    def type(self, block: Block, answer: str = "") -> str:
+    def type(self, block: Block, stdin: str = "") -> str:
         """What the commands print, and the page says so. Programs that they leave behind go on."""
-        return self.sees(block, self.run(block.text, answer))
+        return self.check_output(block, self.run(block.text, stdin))
 
-    def run(self, script: str, answer: str = "") -> str:
-        said, place = self.folder.parent / "said", self.folder.parent / "place"
-        with said.open("w") as out:
-            done = subprocess.run(
-                ["bash", "-euo", "pipefail", "-c", f"{script.replace(ORIGIN, self.origin)}\npwd > {place}"],
-                cwd=self.folder,
-                input=answer,
+    def run(self, script: str, stdin: str = "") -> str:
+        output_file, cwd_file = self.directory.parent / "said", self.directory.parent / "place"
+        with output_file.open("w") as out:
+            process = subprocess.run(
+                [
+                    "bash",
+                    "-euo",
+                    "pipefail",
+                    "-c",
+                    f"{script.replace(ORIGIN, self.origin)}\npwd > {cwd_file}",
+                ],
+                cwd=self.directory,
+                input=stdin,
                 stdout=out,
                 stderr=subprocess.STDOUT,
                 text=True,
-                env={**with_novacron(), **GIT, **self.environment},
+                env={**activated_environment(), **GIT_ENVIRONMENT, **self.environment},
                 check=False,
             )
-        told = said.read_text()
-        assert done.returncode == 0, f"{script}\n{told}"
-        self.folder = Path(place.read_text().strip())
-        return told
+        output = output_file.read_text()
+        assert process.returncode == 0, f"{script}\n{output}"
+        self.directory = Path(cwd_file.read_text().strip())
+        return output
 
     @staticmethod
-    def sees(block: Block, told: str) -> str:
-        assert block.is_shown(told), f"{block.text}\nlacks of\n{block.shown}:\n{told}"
-        return told
+    def check_output(block: Block, output: str) -> str:
+        assert block.matches_output(output), f"{block.text}\nlacks of\n{block.shown}:\n{output}"
+        return output
 
     def release(self, version: str, digest: Callable[[str], str]) -> str:
         """What `novacron images --publish` ends with, without the minutes before it."""
@@ -108,22 +114,24 @@ class Follower:
 
     def write(self, block: Block, *, without: Collection[str] = ()) -> None:
         """Have the fleet file say what a block says, but for some settings."""
-        file = self.folder / FLEET_FILE
-        wanted = yaml.safe_load(block.text.replace(ORIGIN, self.origin))
-        for layer in (wanted, wanted.get("defaults", {})):
+        file = self.directory / FLEET_FILE
+        changes = yaml.safe_load(block.text.replace(ORIGIN, self.origin))
+        for layer in (changes, changes.get("defaults", {})):
             for key in without:
                 layer.pop(key, None)
-        file.write_text(yaml.safe_dump(_merged(yaml.safe_load(file.read_text()), wanted), sort_keys=False))
+        file.write_text(yaml.safe_dump(_merged(yaml.safe_load(file.read_text()), changes), sort_keys=False))
 
-    def publish(self, message: str) -> None:
+    def synth_and_push(self, message: str) -> None:
         """What the page asks for after every change."""
         self.run(f"novacron synth && git add . && git commit --quiet -m '{message}' && git push --quiet")
 
 
-def _merged(there: Any, wanted: Any) -> Any:
-    if isinstance(there, dict) and isinstance(wanted, dict):
-        return there | {key: _merged(there.get(key), value) for key, value in wanted.items()}
-    if isinstance(there, list) and isinstance(wanted, list):
-        named = {each["name"]: each for each in there}
-        return [*(named | {each["name"]: _merged(named.get(each["name"]), each) for each in wanted}).values()]
-    return wanted
+def _merged(current: Any, changes: Any) -> Any:
+    if isinstance(current, dict) and isinstance(changes, dict):
+        return current | {key: _merged(current.get(key), value) for key, value in changes.items()}
+    if isinstance(current, list) and isinstance(changes, list):
+        named = {each["name"]: each for each in current}
+        return [
+            *(named | {each["name"]: _merged(named.get(each["name"]), each) for each in changes}).values()
+        ]
+    return changes

@@ -2,36 +2,36 @@
 
 import pytest
 
-from tests.pods.tutorial_scenario import LEFT_OUT
+from tests.pods.tutorial_scenario import SKIPPED_STEPS
 from tests.repository import git
-from tests.tutorial import NEEDS, VERSIONS, Follower, blocks
+from tests.tutorial import NEEDS, VERSIONS, TutorialUser, blocks
 
 
-def test_each_example_that_needs_more_than_a_machine_says_what():
-    assert all(any(words in block.text for block in blocks()) for words in NEEDS)
+def test_every_listed_requirement_matches_a_tutorial_example():
+    assert all(any(substring in block.text for block in blocks()) for substring in NEEDS)
 
 
 def test_steps_that_the_cluster_scenario_skips_exist():
-    assert set(LEFT_OUT) <= {block.step for block in blocks()}
+    assert set(SKIPPED_STEPS) <= {block.step for block in blocks()}
 
 
 @pytest.mark.slow
-def test_the_first_week_is_followed_word_for_word(tmp_path):
+def test_tutorial_works_as_written(tmp_path):
     origin = tmp_path / "origin.git"
     git(tmp_path, "init", "--quiet", "--bare", "--initial-branch=main", origin)
     (tmp_path / "work").mkdir()
-    ann = Follower(folder=tmp_path / "work", origin=origin.as_uri(), environment={})
+    user = TutorialUser(directory=tmp_path / "work", origin=origin.as_uri(), environment={})
     versions = iter(VERSIONS)
     for block in blocks():
         if "--upgrade" in block.text:
             # What the page leaves to those who have pushed before.
-            ann.publish("Protect a machine")
+            user.synth_and_push("Protect a machine")
         if block.language == "yaml":
-            ann.write(block)
+            user.write(block)
         elif "novacron images" in block.text:
-            ann.sees(block, ann.release(next(versions), lambda _: f"sha256:{'5e' * 32}"))
+            user.check_output(block, user.release(next(versions), lambda _: f"sha256:{'5e' * 32}"))
         elif not block.needs:
-            ann.type(block)
+            user.type(block)
     log = git(origin, "log", "--format=%s").splitlines()
     assert log[:2] == ['Revert "Upgrade"', "Upgrade"]
     assert f"version: {VERSIONS[0]}" in git(origin, "show", "main:fleet/production.yaml")

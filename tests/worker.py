@@ -5,13 +5,13 @@ import random
 import socket
 from contextlib import closing
 
-WORKERS = 8
+MAX_WORKERS = 8
 """More than pytest-xdist is asked for. Each has a part of what there is, and begins anywhere in it, since a
 run of another checkout has the same part."""
 
-NUMBER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % WORKERS
+WORKER_INDEX = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % MAX_WORKERS
 
-PORTS = range(12_000 + 2_500 * NUMBER, 12_000 + 2_500 * (NUMBER + 1))
+PORTS = range(12_000 + 2_500 * WORKER_INDEX, 12_000 + 2_500 * (WORKER_INDEX + 1))
 """Below those that the kernel gives to connections."""
 
 _next = random.choice(PORTS)
@@ -34,4 +34,4 @@ def port(host: str = "127.0.0.1") -> int:
 
 def network() -> str:
     """The first three numbers of loopback addresses for one group."""
-    return f"127.{20 + WORKERS * random.randrange(28) + NUMBER}.{random.randrange(250)}"
+    return f"127.{20 + MAX_WORKERS * random.randrange(28) + WORKER_INDEX}.{random.randrange(250)}"

@@ -8,7 +8,7 @@ WORKFLOWS = (*sorted((ROOT / ".github/workflows").iterdir()), ROOT / "charts_py/
 
 
 def test_every_action_is_pinned_to_one_commit_in_all_workflows():
-    uses = {found for file in WORKFLOWS for found in re.findall(r"uses: (.*)", file.read_text())}
+    uses = {action for file in WORKFLOWS for action in re.findall(r"uses: (.*)", file.read_text())}
     assert [each for each in uses if not re.fullmatch(r"[\w/-]+@[0-9a-f]{40} # v[\d.]+", each)] == []
     actions = sorted(each.partition("@")[0] for each in uses)
     assert actions == sorted(set(actions))

@@ -66,10 +66,10 @@ class Tool:
         return next(part for part in reversed(parts) if not re.fullmatch(r"v\d+", part))
 
 
-def _tool(name: str, module: str, pinned: str, *, main: str | None = None, **more: Any) -> Tool:
+def _tool(name: str, module: str, pinned: str, *, main: str | None = None, **fields: Any) -> Tool:
     """main: its package in the pinned module, `/cmd/NAME` if it isn't given; `.` for a program of ours."""
     package = "." if main == "." else f"{pinned}{f'/cmd/{name}' if main is None else main}"
-    return Tool(name=name, module=module, package=package, pinned=pinned, **more)
+    return Tool(name=name, module=module, package=package, pinned=pinned, **fields)
 
 
 _CONTAINERD = "github.com/containerd/containerd/v2"
@@ -78,7 +78,7 @@ _NO_SNAPSHOTTERS = {"tags": ("no_btrfs", "no_devmapper", "no_zfs")}
 _KUBERNETES = {"version_package": "k8s.io/component-base/version"}
 _PROMETHEUS = "github.com/prometheus/prometheus"
 # Without the clients by which a server finds its targets in thirty clouds: half of the build.
-_NO_CLOUDS = {"tags": ("remove_all_sd",)}
+_NO_SERVICE_DISCOVERY = {"tags": ("remove_all_sd",)}
 _VELERO = "github.com/vmware-tanzu/velero"
 _SECCOMP = ("gcc", "libc6-dev", "libseccomp-dev", "pkg-config")
 # Argo CD's one binary decides by the name it is called by which of its processes it is.
@@ -94,8 +94,8 @@ TOOLS_BY_NAME = {
         _tool("alerts", "prometheus", _PROMETHEUS, main="."),
         _tool("dashboards", "grafana", "github.com/grafana/grafana-foundation-sdk/go", main="."),
         _tool("lua-health", "lua", "github.com/yuin/gopher-lua", main="."),
-        _tool("promtool", "prometheus", _PROMETHEUS, **_NO_CLOUDS),
-        _tool("prometheus", "prometheus", _PROMETHEUS, **_NO_CLOUDS),
+        _tool("promtool", "prometheus", _PROMETHEUS, **_NO_SERVICE_DISCOVERY),
+        _tool("prometheus", "prometheus", _PROMETHEUS, **_NO_SERVICE_DISCOVERY),
         _tool("kubectl", "kubernetes", "k8s.io/kubernetes", **_KUBERNETES),
         _tool("kube-apiserver", "kubernetes", "k8s.io/kubernetes", **_KUBERNETES),
         _tool("kube-controller-manager", "kubernetes", "k8s.io/kubernetes", **_KUBERNETES),
@@ -159,7 +159,7 @@ GROUPS = {
 
 
 @dataclass(frozen=True, kw_only=True)
-class Go:
+class GoToolchain:
     path: Path
     version: Version
 
@@ -170,26 +170,26 @@ class Go:
 
 def parse_version(text: str) -> Version:
     """Read the numbers of ``go1.26.8``, ``1.26`` or ``go1.27rc1`` (a candidate counts as its release)."""
-    found = re.search(r"(\d+)\.(\d+)(?:\.(\d+))?", text)
-    if not found:
+    match = re.search(r"(\d+)\.(\d+)(?:\.(\d+))?", text)
+    if not match:
         raise BuildError(f"cannot read a Go version from {text!r}")
-    return tuple(int(part) for part in found.groups(default="0"))
+    return tuple(int(part) for part in match.groups(default="0"))
 
 
 def required_go(go_mod: str) -> Version:
     """The ``go`` line of a ``go.mod``: the oldest Go that can build it."""
-    found = re.search(r"^go (\S+)$", go_mod, re.MULTILINE)
-    if not found:
+    match = re.search(r"^go (\S+)$", go_mod, re.MULTILINE)
+    if not match:
         raise BuildError("go.mod has no `go` line")
-    return parse_version(found[1])
+    return parse_version(match[1])
 
 
 def pinned_version(go_mod: str, module: str) -> str:
     """The version of ``module`` that a ``go.mod`` requires, for example ``v1.37.2``."""
-    found = re.search(rf"^(?:require )?\s*{re.escape(module)} (v\S+)", go_mod, re.MULTILINE)
-    if not found:
+    match = re.search(rf"^(?:require )?\s*{re.escape(module)} (v\S+)", go_mod, re.MULTILINE)
+    if not match:
         raise BuildError(f"go.mod does not require {module}")
-    return found[1]
+    return match[1]
 
 
 def linker_flags(tool: Tool, go_mod: str) -> str:
@@ -203,7 +203,7 @@ def linker_flags(tool: Tool, go_mod: str) -> str:
     return " ".join(flags)
 
 
-def stamp(tool: Tool, module: Path, go: Go) -> str:
+def build_stamp(tool: Tool, module: Path, go: GoToolchain) -> str:
     """A digest of everything that decides what the binary is: sources and pins, flags, Go version."""
     digest = hashlib.sha256()
     for path in sorted(path for path in module.iterdir() if path.is_file()):
@@ -215,14 +215,14 @@ def stamp(tool: Tool, module: Path, go: Go) -> str:
 
 def wanted(names: Iterable[str]) -> list[Tool]:
     """Expand groups, drop repeats, keep order; an unknown name is an error that lists what there is."""
-    found: dict[str, Tool] = {}
+    selected: dict[str, Tool] = {}
     for name in names:
         if name not in GROUPS and name not in TOOLS_BY_NAME:
             known = ", ".join((*GROUPS, *TOOLS_BY_NAME))
             raise BuildError(f"unknown tool {name!r}; expected one of: {known}")
         for member in GROUPS.get(name, (name,)):
-            found[member] = TOOLS_BY_NAME[member]
-    return list(found.values())
+            selected[member] = TOOLS_BY_NAME[member]
+    return list(selected.values())
 
 
 def go_candidates() -> Iterator[Path]:
@@ -234,28 +234,28 @@ def go_candidates() -> Iterator[Path]:
         yield Path(on_path)
 
 
-def find_go(at_least: Version) -> Go:
+def find_go(min_version: Version) -> GoToolchain:
     """The first Go that is new enough."""
-    seen: list[str] = []
+    rejected: list[str] = []
     for path in dict.fromkeys(go_candidates()):
-        done = subprocess.run(
+        result = subprocess.run(
             [path, "env", "GOVERSION"], capture_output=True, text=True, env=go_environment(), check=False
         )
-        if done.returncode != 0:
-            seen.append(f"{path} does not run: {done.stderr.strip()}")
+        if result.returncode != 0:
+            rejected.append(f"{path} does not run: {result.stderr.strip()}")
             continue
-        go = Go(path=path, version=parse_version(done.stdout))
-        if go.version >= at_least:
+        go = GoToolchain(path=path, version=parse_version(result.stdout))
+        if go.version >= min_version:
             return go
-        seen.append(f"{path} is {go.label}")
-    needed = ".".join(map(str, at_least))
+        rejected.append(f"{path} is {go.label}")
+    needed = ".".join(map(str, min_version))
     raise BuildError(
-        f"Go {needed} or newer is needed ({'; '.join(seen) or 'none found'}). Run `make env`, which "
+        f"Go {needed} or newer is needed ({'; '.join(rejected) or 'none found'}). Run `make env`, which "
         "installs the pinned version, or install Go."
     )
 
 
-def go_environment(*, c: bool = False) -> dict[str, str]:
+def go_environment(*, cgo: bool = False) -> dict[str, str]:
     """The environment that makes a build depend on the pins alone.
 
     ``GOTOOLCHAIN=local`` because Go would otherwise fetch another toolchain without being asked, and no C
@@ -264,22 +264,22 @@ def go_environment(*, c: bool = False) -> dict[str, str]:
     settings = {
         "GOTOOLCHAIN": "local",
         "GOFLAGS": "-trimpath -buildvcs=false",
-        "CGO_ENABLED": str(int(c)),
+        "CGO_ENABLED": str(int(cgo)),
         "GOWORK": "off",
     }
     return {**os.environ, **settings}
 
 
 @contextmanager
-def exclusive(folder: Path) -> Iterator[None]:
+def exclusive(directory: Path) -> Iterator[None]:
     """Hold the folder for this process; a second one says that it waits."""
-    folder.mkdir(parents=True, exist_ok=True)
-    with (folder / ".lock").open("a+") as lock:
+    directory.mkdir(parents=True, exist_ok=True)
+    with (directory / ".lock").open("a+") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             lock.seek(0)
-            say(f"waiting for another build (process {lock.read().strip() or 'unknown'}) in this directory")
+            log(f"waiting for another build (process {lock.read().strip() or 'unknown'}) in this directory")
             fcntl.flock(lock, fcntl.LOCK_EX)
         lock.truncate(0)
         lock.write(str(os.getpid()))
@@ -287,7 +287,7 @@ def exclusive(folder: Path) -> Iterator[None]:
         yield
 
 
-def say(line: str) -> None:
+def log(line: str) -> None:
     """One plain line, at once. A reader who has seen enough keeps nothing from being built."""
     try:
         print(line, flush=True)
@@ -295,51 +295,51 @@ def say(line: str) -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
-def official_mark(tool: Tool) -> str:
+def official_stamp(tool: Tool) -> str:
     """What stands in place of a stamp for a binary that its project has built, in the version pinned here."""
     return f"official {pinned_version((TOOLS / tool.module / 'go.mod').read_text(), tool.pinned)}"
 
 
-def is_current(tool: Tool, folder: Path, digest: str) -> bool:
+def is_current(tool: Tool, directory: Path, digest: str) -> bool:
     """Whether the binary and its links are there and made from exactly this, or by its project."""
-    mark = folder / ".stamps" / tool.name
+    stamp_file = directory / ".stamps" / tool.name
     return (
-        (folder / tool.name).is_file()
-        and all((folder / link).is_symlink() for link in tool.links)
-        and mark.is_file()
-        and mark.read_text() in (digest, official_mark(tool))
+        (directory / tool.name).is_file()
+        and all((directory / link).is_symlink() for link in tool.links)
+        and stamp_file.is_file()
+        and stamp_file.read_text() in (digest, official_stamp(tool))
     )
 
 
-def put(tool: Tool, binary: Path, folder: Path, mark: str) -> None:
+def install_binary(tool: Tool, binary: Path, directory: Path, stamp: str) -> None:
     """Rename a new binary into place, so that whoever runs the old one keeps it. Its mark is written last, so
     that an interrupted run is done again."""
     binary.chmod(0o755)
-    binary.replace(folder / tool.name)
+    binary.replace(directory / tool.name)
     for link in tool.links:
-        fresh = binary.with_name(link)
-        fresh.symlink_to(tool.name)
-        fresh.replace(folder / link)
-    (folder / ".stamps" / tool.name).write_text(mark)
+        new_link = binary.with_name(link)
+        new_link.symlink_to(tool.name)
+        new_link.replace(directory / link)
+    (directory / ".stamps" / tool.name).write_text(stamp)
 
 
 def batches(tools: Iterable[Tool]) -> list[tuple[Tool, ...]]:
     """Tools that one call of ``go build`` makes side by side: of one module, with the same flags."""
-    found: dict[object, list[Tool]] = {}
+    groups: dict[object, list[Tool]] = {}
     for tool in tools:
-        found.setdefault((tool.module, tool.version_package, tool.tags, tool.libraries), []).append(tool)
-    return [tuple(batch) for batch in found.values()]
+        groups.setdefault((tool.module, tool.version_package, tool.tags, tool.libraries), []).append(tool)
+    return [tuple(batch) for batch in groups.values()]
 
 
-def go_command(go: Go, verb: str, batch: Sequence[Tool], *flags: str) -> list[str]:
+def go_command(go: GoToolchain, verb: str, batch: Sequence[Tool], *flags: str) -> list[str]:
     tags = (f"-tags={','.join(batch[0].tags)}",) if batch[0].tags else ()
     return [str(go.path), verb, *tags, *flags, *(tool.package for tool in batch)]
 
 
 @contextmanager
-def fetched_meanwhile(batch: Sequence[Tool], go: Go) -> Iterator[None]:
+def download_in_background(batch: Sequence[Tool], go: GoToolchain) -> Iterator[None]:
     """Download the modules of a batch while the block runs. What fails here is told by the build."""
-    fetching = subprocess.Popen(
+    download = subprocess.Popen(
         go_command(go, "list", batch, "-deps"),
         cwd=TOOLS / batch[0].module,
         env=go_environment(),
@@ -349,88 +349,90 @@ def fetched_meanwhile(batch: Sequence[Tool], go: Go) -> Iterator[None]:
     )
     try:
         yield
-        fetching.wait()
+        download.wait()
     finally:
-        fetching.kill()
-        fetching.wait()
+        download.kill()
+        download.wait()
 
 
-def build(batch: Sequence[Tool], folder: Path, go: Go) -> None:
+def build(batch: Sequence[Tool], directory: Path, go: GoToolchain) -> None:
     """Build a batch into ``folder``."""
     module = TOOLS / batch[0].module
     flags = linker_flags(batch[0], (module / "go.mod").read_text())
-    (folder / ".stamps").mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(prefix=".new-", dir=folder) as new:
-        done = subprocess.run(
-            go_command(go, "build", batch, "-ldflags", flags, "-o", f"{new}/"),
+    (directory / ".stamps").mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix=".new-", dir=directory) as staging_dir:
+        result = subprocess.run(
+            go_command(go, "build", batch, "-ldflags", flags, "-o", f"{staging_dir}/"),
             cwd=module,
-            env=go_environment(c=bool(batch[0].libraries)),
+            env=go_environment(cgo=bool(batch[0].libraries)),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
             check=False,
         )
-        if done.returncode != 0:
-            raise BuildError(explain(batch, done.stdout))
+        if result.returncode != 0:
+            raise BuildError(explain_failure(batch, result.stdout))
         for tool in batch:
-            put(tool, Path(new, tool.executable), folder, stamp(tool, module, go))
+            install_binary(tool, Path(staging_dir, tool.executable), directory, build_stamp(tool, module, go))
 
 
-def outdated(tools: Iterable[Tool], folder: Path, go: Go) -> list[Tool]:
-    return [tool for tool in tools if not is_current(tool, folder, stamp(tool, TOOLS / tool.module, go))]
+def outdated(tools: Iterable[Tool], directory: Path, go: GoToolchain) -> list[Tool]:
+    return [
+        tool for tool in tools if not is_current(tool, directory, build_stamp(tool, TOOLS / tool.module, go))
+    ]
 
 
-def make(tools: Sequence[Tool], folder: Path, go: Go) -> None:
+def build_outdated(tools: Sequence[Tool], directory: Path, go: GoToolchain) -> None:
     # Another process may have built some while this one waited for it.
-    left = batches(outdated(tools, folder, go))
-    while left:
-        batch, *left = left
-        say(f"{names(batch)}: building from source (first run only)")
+    remaining = batches(outdated(tools, directory, go))
+    while remaining:
+        batch, *remaining = remaining
+        log(f"{tool_names(batch)}: building from source (first run only)")
         start = time.monotonic()
-        with fetched_meanwhile(left[0], go) if left else nullcontext():
-            build(batch, folder, go)
-            say(f"{names(batch)}: built in {time.monotonic() - start:.1f} s")
+        with download_in_background(remaining[0], go) if remaining else nullcontext():
+            build(batch, directory, go)
+            log(f"{tool_names(batch)}: built in {time.monotonic() - start:.1f} s")
 
 
-def names(batch: Iterable[Tool]) -> str:
+def tool_names(batch: Iterable[Tool]) -> str:
     return ", ".join(tool.name for tool in batch)
 
 
-def explain(batch: Sequence[Tool], output: str) -> str:
+def explain_failure(batch: Sequence[Tool], output: str) -> str:
     lines = [line for line in output.splitlines() if line and not line.startswith("go: downloading")]
     tail = "\n".join(f"  {line}" for line in lines[-8:])
     if re.search(r"dial tcp|no such host|i/o timeout|connection refused|TLS handshake|Bad Gateway", output):
         return (
-            f"{names(batch)}: a module could not be downloaded. Check the network, or set GOPROXY to a "
+            f"{tool_names(batch)}: a module could not be downloaded. Check the network, or set GOPROXY to a "
             "reachable module proxy, and try again. Modules that were already downloaded stay in the "
             f"cache.\n{tail}"
         )
     if batch[0].libraries and re.search(r"C compiler|pkg-config|seccomp\.h|stdlib\.h", output):
         packages = " ".join(batch[0].libraries)
         return (
-            f"{names(batch)}: the build needs a C compiler and libraries. On Debian and Ubuntu, run "
+            f"{tool_names(batch)}: the build needs a C compiler and libraries. On Debian and Ubuntu, run "
             f"`apt-get install {packages}`\n{tail}"
         )
     if "no space left on device" in output:
         return (
-            f"{names(batch)}: the disk is full. Building all tools needs about 12 GB for the Go caches.\n"
+            f"{tool_names(batch)}: the disk is full. Building all tools needs about 12 GB for the Go caches.\n"
             f"{tail}"
         )
     if "checksum mismatch" in output:
         return (
-            f"{names(batch)}: not built, because a module does not match its checksum in "
+            f"{tool_names(batch)}: not built, because a module does not match its checksum in "
             f"tools/{batch[0].module}/go.sum.\n{tail}"
         )
-    return f"{names(batch)}: go build failed in tools/{batch[0].module}\n{tail}"
+    return f"{tool_names(batch)}: go build failed in tools/{batch[0].module}\n{tail}"
 
 
-def listing() -> str:
+def format_tool_list() -> str:
     rows = []
     for tool in TOOLS_BY_NAME.values():
         version = pinned_version((TOOLS / tool.module / "go.mod").read_text(), tool.pinned)
-        there = "built" if (BIN / tool.name).exists() else "not built"
-        rows.append(f"{tool.name:24} {version:10} tools/{tool.module:12} {there}")
+        status = "built" if (BIN / tool.name).exists() else "not built"
+        rows.append(f"{tool.name:24} {version:10} tools/{tool.module:12} {status}")
     groups = [f"{name:24} = {' '.join(members)}" for name, members in GROUPS.items() if name != "all"]
     return "\n".join((*rows, *groups))
 
@@ -453,7 +455,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--list", action="store_true", help="list the tools, their versions and the groups")
     options = parser.parse_args(arguments)
     if options.list:
-        say(listing())
+        log(format_tool_list())
         return 0
     if not options.names:
         parser.error("specify at least one tool or group; --list shows them")
@@ -463,17 +465,17 @@ def main(arguments: Sequence[str] | None = None) -> int:
         parser.error(str(error))
     try:
         go = find_go(max(required_go((TOOLS / tool.module / "go.mod").read_text()) for tool in tools))
-        old = outdated(tools, options.into, go)
-        if current := [tool for tool in tools if tool not in old]:
-            say(f"{names(current)}: up to date")
-        if old and os.environ.get(NO_BUILD):
+        stale = outdated(tools, options.into, go)
+        if current := [tool for tool in tools if tool not in stale]:
+            log(f"{tool_names(current)}: up to date")
+        if stale and os.environ.get(NO_BUILD):
             raise BuildError(
-                f"{names(old)}: not built, and tests must not build tools while other tests run them. "
+                f"{tool_names(stale)}: not built, and tests must not build tools while other tests run them. "
                 f"Before you start pytest, run: python tools/build.py {' '.join(options.names)}"
             )
-        if old:
+        if stale:
             with exclusive(options.into):
-                make(old, options.into, go)
+                build_outdated(stale, options.into, go)
     except BuildError as error:
         print(f"error: {error}", file=sys.stderr)
         return 1

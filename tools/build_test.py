@@ -10,7 +10,7 @@ from tools import build
 
 HERE = Path(__file__).resolve().parent
 
-GO = build.Go(path=Path("go"), version=(1, 26, 8))
+GO = build.GoToolchain(path=Path("go"), version=(1, 26, 8))
 TOOL = build.TOOLS_BY_NAME["kubeconform"]
 
 
@@ -23,35 +23,35 @@ def module(tmp_path):
 
 def test_every_tool_is_pinned_by_hash():
     for tool in build.TOOLS_BY_NAME.values():
-        folder = HERE / tool.module
-        version = build.pinned_version((folder / "go.mod").read_text(), tool.pinned)
-        assert f"{tool.pinned} {version} h1:" in (folder / "go.sum").read_text(), tool.name
+        directory = HERE / tool.module
+        version = build.pinned_version((directory / "go.mod").read_text(), tool.pinned)
+        assert f"{tool.pinned} {version} h1:" in (directory / "go.sum").read_text(), tool.name
 
 
-def test_every_module_folder_builds_something():
-    folders = {path.parent.name for path in HERE.glob("*/go.mod")}
-    assert folders == {tool.module for tool in build.TOOLS_BY_NAME.values()}
+def test_every_go_module_directory_defines_a_tool():
+    directories = {path.parent.name for path in HERE.glob("*/go.mod")}
+    assert directories == {tool.module for tool in build.TOOLS_BY_NAME.values()}
 
 
-def test_a_tool_in_a_group_exists():
+def test_every_group_member_is_a_known_tool():
     for members in build.GROUPS.values():
         assert set(members) <= set(build.TOOLS_BY_NAME)
 
 
 @pytest.mark.parametrize("name", ["go.mod", "go.sum"])
-def test_a_changed_pin_makes_another_stamp(module, name):
-    before = build.stamp(TOOL, module, GO)
+def test_changed_module_file_changes_the_stamp(module, name):
+    before = build.build_stamp(TOOL, module, GO)
     path = module / name
     path.write_text(path.read_text() + "\n")
-    assert build.stamp(TOOL, module, GO) != before
+    assert build.build_stamp(TOOL, module, GO) != before
 
 
-def test_another_go_makes_another_stamp(module):
-    newer = build.Go(path=GO.path, version=(1, 27, 0))
-    assert build.stamp(TOOL, module, GO) != build.stamp(TOOL, module, newer)
+def test_different_go_version_changes_the_stamp(module):
+    newer = build.GoToolchain(path=GO.path, version=(1, 27, 0))
+    assert build.build_stamp(TOOL, module, GO) != build.build_stamp(TOOL, module, newer)
 
 
-def test_kubernetes_reports_the_version_that_is_pinned():
+def test_linker_flags_set_the_pinned_kubernetes_version():
     flags = build.linker_flags(build.TOOLS_BY_NAME["kubectl"], "require k8s.io/kubernetes v1.37.2\n")
     assert "version.gitVersion=v1.37.2" in flags
     assert "version.gitMajor=1" in flags
@@ -65,12 +65,12 @@ def test_go_versions_compare_as_numbers(text, version):
     assert build.parse_version(text) == version
 
 
-def test_a_group_and_its_member_build_once():
+def test_tool_requested_directly_and_through_a_group_is_built_once():
     names = [tool.name for tool in build.wanted(["alerts", "checks"])]
     assert names == ["alerts", "kubeconform", "dashboards", "lua-health"]
 
 
-def test_tools_of_one_module_are_built_by_one_call_and_those_with_other_flags_by_another():
+def test_tools_are_batched_by_module_and_flags():
     tools = build.wanted(["etcd", "promtool", "kubeconform", "alerts", "etcdutl"])
     batches = [[tool.name for tool in batch] for batch in build.batches(tools)]
     assert batches == [["etcd", "etcdutl"], ["promtool"], ["kubeconform"], ["alerts"]]
@@ -83,18 +83,18 @@ def test_tools_of_one_module_are_built_by_one_call_and_those_with_other_flags_by
         *(("alerts", "prometheus"), ("containerd-shim-runc-v2",) * 2, ("pause", "containerd")),
     ],
 )
-def test_a_binary_is_found_under_the_name_that_go_gives_it(tool, executable):
+def test_executable_matches_the_name_that_go_build_uses(tool, executable):
     assert build.TOOLS_BY_NAME[tool].executable == executable
 
 
-def test_an_unknown_tool_is_refused_with_the_list_of_known_ones(capsys):
-    with pytest.raises(SystemExit) as stop:
+def test_unknown_tool_is_rejected_with_the_list_of_known_tools(capsys):
+    with pytest.raises(SystemExit) as caught:
         build.main(["kubeconfirm"])
-    assert stop.value.code == 2
+    assert caught.value.code == 2
     assert "kubeconform" in capsys.readouterr().err
 
 
-def test_without_a_new_enough_go_the_error_says_how_to_get_one(monkeypatch):
+def test_missing_go_error_explains_how_to_install_it(monkeypatch):
     monkeypatch.setattr(build, "go_candidates", lambda: iter(()))
     with pytest.raises(build.BuildError, match=r"Go 1\.26\.0 or newer is needed \(none found\).*make env"):
         build.find_go((1, 26, 0))
@@ -113,15 +113,17 @@ def test_outdated_tool_is_an_error_and_is_not_built_while_tests_run(tmp_path, ca
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_failed_download_says_that_the_network_is_the_reason():
-    text = build.explain([TOOL], "go: downloading x v1\nGet ...: dial tcp: lookup proxy: no such host\n")
+def test_failed_download_is_explained_as_a_network_problem():
+    text = build.explain_failure(
+        [TOOL], "go: downloading x v1\nGet ...: dial tcp: lookup proxy: no such host\n"
+    )
     assert "could not be downloaded" in text
     assert "go: downloading" not in text
 
 
-def test_a_tool_that_is_partly_c_gets_a_compiler_and_the_others_none():
+def test_cgo_is_enabled_only_on_request():
     assert build.go_environment()["CGO_ENABLED"] == "0"
-    assert build.go_environment(c=True)["CGO_ENABLED"] == "1"
+    assert build.go_environment(cgo=True)["CGO_ENABLED"] == "1"
 
 
 @pytest.mark.parametrize(
@@ -132,13 +134,13 @@ def test_a_tool_that_is_partly_c_gets_a_compiler_and_the_others_none():
         "fatal error: stdlib.h: No such file or directory\n",
     ],
 )
-def test_a_missing_library_is_told_with_the_packages_that_bring_it(output):
-    text = build.explain([build.TOOLS_BY_NAME["runc"]], output)
+def test_missing_c_library_error_lists_the_packages_to_install(output):
+    text = build.explain_failure([build.TOOLS_BY_NAME["runc"]], output)
     assert "`apt-get install gcc libc6-dev libseccomp-dev pkg-config`" in text
 
 
-def test_a_binary_without_its_stamp_is_not_current(tmp_path, module):
-    digest = build.stamp(TOOL, module, GO)
+def test_binary_without_a_stamp_is_not_current(tmp_path, module):
+    digest = build.build_stamp(TOOL, module, GO)
     (tmp_path / TOOL.name).write_text("")
     assert not build.is_current(TOOL, tmp_path, digest)
     (tmp_path / ".stamps").mkdir()
@@ -146,7 +148,7 @@ def test_a_binary_without_its_stamp_is_not_current(tmp_path, module):
     assert build.is_current(TOOL, tmp_path, digest)
 
 
-def test_a_missing_link_is_not_current(tmp_path):
+def test_binary_without_its_links_is_not_current(tmp_path):
     tool = build.TOOLS_BY_NAME["argocd"]
     (tmp_path / tool.name).write_text("")
     (tmp_path / ".stamps").mkdir()
@@ -154,7 +156,7 @@ def test_a_missing_link_is_not_current(tmp_path):
     assert not build.is_current(tool, tmp_path, "digest")
 
 
-def test_a_second_build_says_that_it_waits_for_the_first(tmp_path):
+def test_second_build_reports_that_it_waits_for_the_lock(tmp_path):
     script = (
         "import pathlib; from tools import build\n"
         f"with build.exclusive(pathlib.Path({str(tmp_path)!r})): print('held', flush=True)"
@@ -170,7 +172,7 @@ def test_a_second_build_says_that_it_waits_for_the_first(tmp_path):
     second.stdout.close()
 
 
-def test_a_reader_who_has_seen_enough_is_no_error():
+def test_closed_stdout_pipe_is_not_an_error():
     listing = subprocess.Popen(
         [sys.executable, HERE / "build.py", "--list"], stdout=subprocess.PIPE, stderr=subprocess.PIPE
     )

@@ -10,23 +10,25 @@ from typing import Any, Final
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-PARTS: Final = (
+BUNDLED_PATHS: Final = (
     *("images", "tools/build.py", "tools/etcd", "tools/runtime_wheel.py"),
     *("pyproject.toml", "dwcp_runtime/pyproject.toml", "requirements.lock"),
 )
-INTO: Final = "charts_py/bundled/checkout"
+BUNDLE_DIR: Final = "charts_py/bundled/checkout"
 
 
-class Builder(BuildHookInterface[Any]):
+class BundleBuildHook(BuildHookInterface[Any]):
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         self._scratch = tempfile.TemporaryDirectory(prefix="novacron-build-")
         if version == "editable":
             return
         root = Path(self.root)
-        for part in (root / each for each in PARTS if self.target_name == "wheel"):
-            for file in part.rglob("*") if part.is_dir() else (part,):
+        for bundled in (root / each for each in BUNDLED_PATHS if self.target_name == "wheel"):
+            for file in bundled.rglob("*") if bundled.is_dir() else (bundled,):
                 if file.is_file() and file.suffix != ".pyc" and not file.name.endswith("_test.py"):
-                    build_data["force_include"][str(file)] = f"{INTO}/{file.relative_to(root).as_posix()}"
+                    build_data["force_include"][str(file)] = (
+                        f"{BUNDLE_DIR}/{file.relative_to(root).as_posix()}"
+                    )
         source = runpy.run_path(str(root / "charts_py/contract/version.py"))
         if record := source["commit_record"]():
             file = Path(self._scratch.name, "commit")

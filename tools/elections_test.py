@@ -33,57 +33,59 @@ def run(*arguments):
     return subprocess.run([TOOL, *arguments], capture_output=True, text=True, check=False)
 
 
-def rows(*arguments):
-    done = run(f"-rtt={RTT_MS}", "-hours=0.5", *arguments)
-    assert done.returncode == 0, done.stderr
-    return [Row(*(float(word.rstrip("%")) for word in line.split())) for line in done.stdout.splitlines()[2:]]
+def simulate(*arguments):
+    result = run(f"-rtt={RTT_MS}", "-hours=0.5", *arguments)
+    assert result.returncode == 0, result.stderr
+    return [
+        Row(*(float(cell.rstrip("%")) for cell in line.split())) for line in result.stdout.splitlines()[2:]
+    ]
 
 
-def chosen():
+def selected_timings():
     timings = for_round_trip(RTT_MS / 1000)
     return f"{timings.heartbeat_ms}/{timings.election_ms}"
 
 
-def test_the_simulated_raft_is_the_one_that_etcd_is_built_from():
+def test_simulator_pins_the_same_raft_version_as_etcd():
     modules = [(HERE / name / "go.mod").read_text() for name in ("elections", "etcd")]
     pins = {version for text in modules for version in re.findall(r"go\.etcd\.io/raft/v3 (\S+)", text)}
     assert len(pins) == 1
 
 
 @pytest.mark.slow
-def test_four_of_five_failovers_on_a_long_line_end_within_two_election_timeouts():
-    (row,) = rows("-kills=3000", chosen())
+def test_four_in_five_failovers_at_high_rtt_finish_within_two_election_timeouts():
+    (row,) = simulate("-kills=3000", selected_timings())
     assert 78 < row.within < 87
     assert row.split == pytest.approx(100 * RTT_MS / row.election, rel=0.3)
     assert row.elections == 0
 
 
 @pytest.mark.long(seconds=8)
-def test_only_a_longer_election_timeout_brings_most_failovers_within_two_of_it():
-    found = rows("-kills=1000")
-    short, long = [row for row in found if row.trips < 11], [row for row in found if row.trips >= 20]
+def test_longer_election_timeout_trades_median_failover_time_for_fewer_outliers():
+    table = simulate("-kills=1000")
+    short, long = [row for row in table if row.trips < 11], [row for row in table if row.trips >= 20]
     assert len(short) == len(long) == 3
     assert all(row.within < 89 for row in short)
     assert all(row.within > 89 for row in long)
     assert min(row.median for row in long) > 1.5 * max(row.median for row in short)
-    assert not any(row.elections for row in found)
+    assert not any(row.elections for row in table)
 
 
 @pytest.mark.slow
-def test_survivors_near_each_other_hardly_ever_split_the_vote():
-    (row,) = rows("-kills=1000", "-place=alone", chosen())
+def test_failover_rarely_splits_the_vote_when_survivors_are_colocated():
+    (row,) = simulate("-kills=1000", "-place=alone", selected_timings())
     assert row.within > 99
 
 
-def test_the_same_seed_gives_the_same_table():
-    one, same, other = (
-        run("-kills=100", "-hours=0.1", f"-seed={seed}", chosen()).stdout for seed in (1, 1, 2)
+def test_same_seed_produces_the_same_table():
+    first, repeated, other = (
+        run("-kills=100", "-hours=0.1", f"-seed={seed}", selected_timings()).stdout for seed in (1, 1, 2)
     )
-    assert one == same != other
+    assert first == repeated != other
 
 
 @pytest.mark.parametrize(
-    ("words", "why"),
+    ("arguments", "message"),
     [
         (("160",), "no HEARTBEAT/ELECTION"),
         (("nan/nan",), "no HEARTBEAT/ELECTION"),
@@ -97,8 +99,8 @@ def test_the_same_seed_gives_the_same_table():
         (("-kills=0",), "-kills"),
     ],
 )
-def test_what_cannot_be_simulated_is_refused_with_what_is_allowed(words, why):
-    done = run(*words)
-    assert done.returncode == 2
-    assert why in done.stderr
-    assert "goroutine" not in done.stderr
+def test_invalid_simulation_arguments_are_rejected_with_the_allowed_values(arguments, message):
+    result = run(*arguments)
+    assert result.returncode == 2
+    assert message in result.stderr
+    assert "goroutine" not in result.stderr

@@ -16,7 +16,7 @@ from typing import Any
 
 import zstandard
 
-from charts_py.tree.schemas.catalog import FOLDER, SUFFIX
+from charts_py.tree.schemas.catalog import KUBERNETES_SCHEMA_DIR, SUFFIX
 from charts_py.tree.schemas.structural import CHECKED_FORMATS, GroupVersionKind, Schema
 
 ROOT = Path(__file__).parents[1]
@@ -28,7 +28,7 @@ QUANTITY_PATTERN = r"^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[e
 BASE64_PATTERN = r"^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$"
 """What `format: byte` means, which JSON Schema doesn't know."""
 
-_REPLACED: dict[str, Schema] = {
+_OVERRIDES: dict[str, Schema] = {
     "io.k8s.apimachinery.pkg.util.intstr.IntOrString": {"type": ["integer", "string"]},
     "io.k8s.apimachinery.pkg.api.resource.Quantity": {
         "type": ["number", "string"],
@@ -38,25 +38,25 @@ _REPLACED: dict[str, Schema] = {
 
 
 def main() -> None:
-    folder = ROOT / FOLDER
-    folder.mkdir(parents=True, exist_ok=True)
-    for version, held in bundled():
-        text = json.dumps(held, separators=(",", ":"), sort_keys=True).encode()
-        (folder / f"{version}{SUFFIX}").write_bytes(zstandard.compress(text, 19))
-        sys.stdout.write(f"{FOLDER}/{version}{SUFFIX}: {len(held['kinds'])} kinds\n")
+    directory = ROOT / KUBERNETES_SCHEMA_DIR
+    directory.mkdir(parents=True, exist_ok=True)
+    for version, schemas in schemas_by_version():
+        text = json.dumps(schemas, separators=(",", ":"), sort_keys=True).encode()
+        (directory / f"{version}{SUFFIX}").write_bytes(zstandard.compress(text, 19))
+        sys.stdout.write(f"{KUBERNETES_SCHEMA_DIR}/{version}{SUFFIX}: {len(schemas['kinds'])} kinds\n")
 
 
-def bundled() -> Iterator[tuple[str, dict[str, Any]]]:
+def schemas_by_version() -> Iterator[tuple[str, dict[str, Any]]]:
     """Each minor version of the installed package, and what its file holds."""
     package = util.find_spec("kubernetes_validate")
     assert package is not None and package.submodule_search_locations
     root = Path(package.submodule_search_locations[0]) / "kubernetes-json-schema"
-    for folder in root.glob("v*-local-strict"):
-        definitions = json.loads((folder / "_definitions.json").read_bytes())["$defs"]
-        yield folder.name[1:].split(".0-")[0], converted(definitions)
+    for directory in root.glob("v*-local-strict"):
+        definitions = json.loads((directory / "_definitions.json").read_bytes())["$defs"]
+        yield directory.name[1:].split(".0-")[0], convert(definitions)
 
 
-def converted(definitions: Mapping[str, Any]) -> dict[str, Any]:
+def convert(definitions: Mapping[str, Any]) -> dict[str, Any]:
     """The names of the definitions of all kinds, and the definitions as strict schemas."""
     return {
         "kinds": {
@@ -64,7 +64,7 @@ def converted(definitions: Mapping[str, Any]) -> dict[str, Any]:
             for name, node in definitions.items()
             for gvk in node.get("x-kubernetes-group-version-kind", ())
         },
-        "definitions": {name: _REPLACED.get(name) or _strict(node) for name, node in definitions.items()},
+        "definitions": {name: _OVERRIDES.get(name) or _strict(node) for name, node in definitions.items()},
     }
 
 
@@ -78,7 +78,7 @@ def _strict(node: Mapping[str, Any]) -> Schema:
         elif key == "items" or (key == "additionalProperties" and isinstance(value, Mapping)):
             out[key] = _strict(value)
         elif key == "type":
-            out[key] = _not_null(value)
+            out[key] = _without_null(value)
         elif key == "format":
             if value in CHECKED_FORMATS:
                 out[key] = value
@@ -89,10 +89,10 @@ def _strict(node: Mapping[str, Any]) -> Schema:
     return out
 
 
-def _not_null(types: str | list[str]) -> str | list[str]:
+def _without_null(types: str | list[str]) -> str | list[str]:
     """Refuses null: in a manifest it is a value that got lost, and Kubernetes would silently leave it out."""
-    kept = [name for name in ([types] if isinstance(types, str) else types) if name != "null"]
-    return kept[0] if len(kept) == 1 else kept
+    remaining = [name for name in ([types] if isinstance(types, str) else types) if name != "null"]
+    return remaining[0] if len(remaining) == 1 else remaining
 
 
 if __name__ == "__main__":

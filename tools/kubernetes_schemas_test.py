@@ -3,30 +3,32 @@ from __future__ import annotations
 import pytest
 
 from charts_py.tree.schemas.catalog import CoreSchemas
-from tools.kubernetes_schemas import bundled, converted
+from tools.kubernetes_schemas import convert, schemas_by_version
 
 GVK = {"group": "", "version": "v1", "kind": "Widget"}
 
 
 def widget(**properties):
     node = {"type": ["object", "null"], "description": "prose", "properties": properties}
-    return converted({"Widget": {**node, "x-kubernetes-group-version-kind": [GVK]}})
+    return convert({"Widget": {**node, "x-kubernetes-group-version-kind": [GVK]}})
 
 
 @pytest.mark.slow
-def test_the_committed_files_are_what_the_pinned_package_gives():
-    for version, held in bundled():
+def test_committed_schemas_match_the_pinned_package():
+    for version, schemas in schemas_by_version():
         committed = CoreSchemas.load(version)
-        assert held == {"kinds": committed.kinds, "definitions": committed.definitions}, "run: make schemas"
+        assert schemas == {"kinds": committed.kinds, "definitions": committed.definitions}, (
+            "run: make schemas"
+        )
 
 
-def test_null_prose_and_absolute_references_go():
-    held = widget(
+def test_conversion_removes_null_descriptions_and_absolute_references():
+    schemas = widget(
         description={"type": ["string", "null"], "description": "prose"},
         spec={"$ref": "/api/_definitions.json#/$defs/Spec", "description": "prose"},
     )
-    assert held["kinds"] == {"v1 Widget": "Widget"}
-    assert held["definitions"]["Widget"] == {
+    assert schemas["kinds"] == {"v1 Widget": "Widget"}
+    assert schemas["definitions"]["Widget"] == {
         "type": "object",
         "properties": {"description": {"type": "string"}, "spec": {"$ref": "#/definitions/Spec"}},
     }

@@ -35,29 +35,30 @@ def build(output: Path = ARCHIVE) -> None:
         subprocess.CalledProcessError: npm or the compiler failed; their output says why.
     """
     with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
+        directory = Path(name)
         for source in SOURCES:
-            (folder / source).parent.mkdir(exist_ok=True)
-            shutil.copyfile(ASSEMBLY / source, folder / source)
-        _run([*npm_command(), "ci", "--ignore-scripts", "--no-audit", "--no-fund"], folder)
+            (directory / source).parent.mkdir(exist_ok=True)
+            shutil.copyfile(ASSEMBLY / source, directory / source)
+        _run([*npm_command(), "ci", "--ignore-scripts", "--no-audit", "--no-fund"], directory)
         _run(
-            [str(node_executable()), "node_modules/jsii/bin/jsii", "--silence-warnings=reserved-word"], folder
+            [str(node_executable()), "node_modules/jsii/bin/jsii", "--silence-warnings=reserved-word"],
+            directory,
         )
-        output.write_bytes(_pack(folder))
+        output.write_bytes(_pack(directory))
 
 
-def _run(command: list[str], folder: Path) -> None:
-    subprocess.run(command, cwd=folder, check=True, stdin=subprocess.DEVNULL, timeout=300)
+def _run(command: list[str], directory: Path) -> None:
+    subprocess.run(command, cwd=directory, check=True, stdin=subprocess.DEVNULL, timeout=300)
 
 
-def _pack(folder: Path) -> bytes:
+def _pack(directory: Path) -> bytes:
     raw = io.BytesIO()
     with (
         gzip.GzipFile(fileobj=raw, mode="wb", mtime=0, filename="") as zipped,
         tarfile.open(fileobj=zipped, mode="w", format=tarfile.USTAR_FORMAT) as archive,
     ):
         for member in MEMBERS:
-            content = (folder / member).read_bytes()
+            content = (directory / member).read_bytes()
             info = tarfile.TarInfo(f"package/{member}")
             info.size = len(content)
             info.mode = 0o644

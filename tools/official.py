@@ -30,10 +30,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from tools import build
 
-STALL_SECONDS = 15
+READ_TIMEOUT_SECONDS = 15
 """How long a server may send nothing."""
 
-AT_ONCE = 3
+MAX_PARALLEL_DOWNLOADS = 3
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
@@ -44,20 +44,22 @@ class Release:
 
     tools: tuple[str, ...]
     url: str
-    sums: str
+    checksums_url: str
     """Where its SHA-256 stands: alone, or in a line that ends with the file's name."""
-    folder: str | None = None
+    archive_dir: str | None = None
     """Where in an archive the binaries are; None for a file that is the binary."""
 
 
 def _kubernetes(tool: str) -> Release:
     url = f"https://dl.k8s.io/{{version}}/bin/linux/{{arch}}/{tool}"
-    return Release(tools=(tool,), url=url, sums=f"{url}.sha256")
+    return Release(tools=(tool,), url=url, checksums_url=f"{url}.sha256")
 
 
-def _github(repository: str, file: str, sums: str, *tools: str, folder: str | None = None) -> Release:
+def _github(
+    repository: str, file: str, checksums: str, *tools: str, archive_dir: str | None = None
+) -> Release:
     base = f"https://github.com/{repository}/releases/download/{{version}}/"
-    return Release(tools=tools, url=base + file, sums=base + sums, folder=folder)
+    return Release(tools=tools, url=base + file, checksums_url=base + checksums, archive_dir=archive_dir)
 
 
 _CONTAINERD = "containerd-{bare}-linux-{arch}.tar.gz"
@@ -78,139 +80,145 @@ RELEASES = (
         "containerd/containerd",
         *(_CONTAINERD, f"{_CONTAINERD}.sha256sum"),
         *("containerd", "containerd-shim-runc-v2", "ctr"),
-        folder="bin/",
+        archive_dir="bin/",
     ),
-    _github("coredns/coredns", _COREDNS, f"{_COREDNS}.sha256", "coredns", folder=""),
+    _github("coredns/coredns", _COREDNS, f"{_COREDNS}.sha256", "coredns", archive_dir=""),
     _github(
-        "etcd-io/etcd", f"{_ETCD}.tar.gz", "SHA256SUMS", "etcd", "etcdutl", "etcdctl", folder=f"{_ETCD}/"
+        "etcd-io/etcd", f"{_ETCD}.tar.gz", "SHA256SUMS", "etcd", "etcdutl", "etcdctl", archive_dir=f"{_ETCD}/"
     ),
     _github("opencontainers/runc", "runc.{arch}", "runc.sha256sum", "runc"),
 )
 
 
-class NotHadError(Exception):
+class DownloadError(Exception):
     """Why a release could not be had."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Source:
+class ReleaseSource:
     """Where releases come from. A mirror has each project's files below the name of its host."""
 
     mirror: str | None
     architecture: str
 
-    def spell(self, text: str, version: str) -> str:
-        spelt = text.format(version=version, bare=version.removeprefix("v"), arch=self.architecture)
-        return spelt.replace("https:/", self.mirror.rstrip("/"), 1) if self.mirror else spelt
+    def expand(self, text: str, version: str) -> str:
+        expanded = text.format(version=version, bare=version.removeprefix("v"), arch=self.architecture)
+        return expanded.replace("https:/", self.mirror.rstrip("/"), 1) if self.mirror else expanded
 
 
-def digest_of(sums: str, file: str) -> str:
+def parse_checksum(checksums: str, file: str) -> str:
     """The SHA-256 of `file`, as a project tells it."""
-    for line in sums.splitlines():
-        words = line.split()
+    for line in checksums.splitlines():
+        columns = line.split()
         if (
-            words
-            and re.fullmatch(r"[0-9a-f]{64}", words[0])
-            and (len(words) == 1 or words[-1].lstrip("*").rpartition("/")[2] == file)
+            columns
+            and re.fullmatch(r"[0-9a-f]{64}", columns[0])
+            and (len(columns) == 1 or columns[-1].lstrip("*").rpartition("/")[2] == file)
         ):
-            return words[0]
-    raise NotHadError(f"no sum is published for {file}")
+            return columns[0]
+    raise DownloadError(f"no sum is published for {file}")
 
 
-def fetch(release: Release, source: Source, into: Path, wanted: Sequence[str]) -> None:
+def fetch(release: Release, source: ReleaseSource, into: Path, tools: Sequence[str]) -> None:
     """Put the wanted binaries of a release into a folder. Raises NotHadError."""
-    version = version_of(release)
-    url = source.spell(release.url, version)
+    version = release_version(release)
+    url = source.expand(release.url, version)
     file = url.rpartition("/")[2]
     (into / ".stamps").mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(prefix=".new-", dir=into) as folder:
+    with tempfile.TemporaryDirectory(prefix=".new-", dir=into) as scratch:
         try:
-            expected = digest_of(_text(source.spell(release.sums, version)), file)
-            found = _download(url, Path(folder, file))
-        except (OSError, HTTPException) as problem:
-            why = getattr(problem, "reason", None) or problem
-            raise NotHadError(f"{urlsplit(url).netloc} does not give {file}: {why}") from problem
-        if found != expected:
-            raise NotHadError(f"{file} is not what its project published: SHA-256 {found}, not {expected}")
-        new = Path(folder, "binaries")
-        new.mkdir()
-        if release.folder is None:
-            Path(folder, file).rename(new / release.tools[0])
+            expected = parse_checksum(_download_text(source.expand(release.checksums_url, version)), file)
+            actual = _download(url, Path(scratch, file))
+        except (OSError, HTTPException) as error:
+            reason = getattr(error, "reason", None) or error
+            raise DownloadError(f"{urlsplit(url).netloc} does not give {file}: {reason}") from error
+        if actual != expected:
+            raise DownloadError(f"{file} is not what its project published: SHA-256 {actual}, not {expected}")
+        staging_dir = Path(scratch, "binaries")
+        staging_dir.mkdir()
+        if release.archive_dir is None:
+            Path(scratch, file).rename(staging_dir / release.tools[0])
         else:
-            _unpack(Path(folder, file), source.spell(release.folder, version), wanted, new)
-        for name in wanted:
-            build.put(
-                build.TOOLS_BY_NAME[name], new / name, into, build.official_mark(build.TOOLS_BY_NAME[name])
+            _unpack(Path(scratch, file), source.expand(release.archive_dir, version), tools, staging_dir)
+        for name in tools:
+            build.install_binary(
+                build.TOOLS_BY_NAME[name],
+                staging_dir / name,
+                into,
+                build.official_stamp(build.TOOLS_BY_NAME[name]),
             )
 
 
-def version_of(release: Release) -> str:
+def release_version(release: Release) -> str:
     tool = build.TOOLS_BY_NAME[release.tools[0]]
     return build.pinned_version((build.TOOLS / tool.module / "go.mod").read_text(), tool.pinned)
 
 
-def _text(url: str) -> str:
-    with urllib.request.urlopen(url, timeout=STALL_SECONDS) as answer:
-        return str(answer.read(1 << 20).decode(errors="replace"))
+def _download_text(url: str) -> str:
+    with urllib.request.urlopen(url, timeout=READ_TIMEOUT_SECONDS) as response:
+        return str(response.read(1 << 20).decode(errors="replace"))
 
 
-def _download(url: str, to: Path) -> str:
+def _download(url: str, destination: Path) -> str:
     digest = hashlib.sha256()
-    with urllib.request.urlopen(url, timeout=STALL_SECONDS) as answer, to.open("wb") as file:
-        left = int(answer.headers.get("Content-Length") or 0)
-        while piece := answer.read(1 << 20):
-            digest.update(piece)
-            file.write(piece)
-            left -= len(piece)
-    if left > 0:
-        raise OSError(f"the answer was cut, {left} bytes are missing")
+    with (
+        urllib.request.urlopen(url, timeout=READ_TIMEOUT_SECONDS) as response,
+        destination.open("wb") as file,
+    ):
+        remaining = int(response.headers.get("Content-Length") or 0)
+        while chunk := response.read(1 << 20):
+            digest.update(chunk)
+            file.write(chunk)
+            remaining -= len(chunk)
+    if remaining > 0:
+        raise OSError(f"the answer was cut, {remaining} bytes are missing")
     return digest.hexdigest()
 
 
-def _unpack(archive: Path, folder: str, names: Iterable[str], into: Path) -> None:
+def _unpack(archive: Path, archive_dir: str, names: Iterable[str], into: Path) -> None:
     try:
         with tarfile.open(archive) as packed:
             members = {each.name.removeprefix("./"): each for each in packed if each.isfile()}
             for name in names:
-                member = packed.extractfile(members[folder + name])
+                member = packed.extractfile(members[archive_dir + name])
                 assert member is not None
                 (into / name).write_bytes(member.read())
-    except (KeyError, tarfile.TarError) as problem:
-        raise NotHadError(f"{archive.name} does not have what it should: {problem}") from problem
+    except (KeyError, tarfile.TarError) as error:
+        raise DownloadError(f"{archive.name} does not have what it should: {error}") from error
 
 
-def fetch_all(names: Sequence[str], source: Source, into: Path) -> list[str]:
+def fetch_all(names: Sequence[str], source: ReleaseSource, into: Path) -> list[str]:
     """Fetch what projects publish of these tools and isn't there. The tools that are left to build."""
-    old = {
+    missing = {
         tool.name
         for tool in build.wanted(names)
-        if not build.is_current(tool, into, build.official_mark(tool))
+        if not build.is_current(tool, into, build.official_stamp(tool))
     }
     failed: list[str] = []
     unreachable: set[str] = set()
     lock = threading.Lock()
 
-    def one(release: Release) -> None:
-        wanted = [name for name in release.tools if name in old]
+    def fetch_release(release: Release) -> None:
+        tools = [name for name in release.tools if name in missing]
         host = urlsplit(release.url).netloc
-        if not wanted or host in unreachable:
-            failed.extend(wanted)
+        if not tools or host in unreachable:
+            failed.extend(tools)
             return
         try:
-            fetch(release, source, into, wanted)
-            build.say(f"{', '.join(wanted)}: {version_of(release)} fetched")
-        except NotHadError as problem:
+            fetch(release, source, into, tools)
+            build.log(f"{', '.join(tools)}: {release_version(release)} fetched")
+        except DownloadError as error:
             with lock:
-                failed.extend(wanted)
+                failed.extend(tools)
                 if host not in unreachable:
-                    build.say(str(problem))
-                if isinstance(problem.__cause__, OSError) and not isinstance(
-                    problem.__cause__, urllib.error.HTTPError
+                    build.log(str(error))
+                if isinstance(error.__cause__, OSError) and not isinstance(
+                    error.__cause__, urllib.error.HTTPError
                 ):
                     unreachable.add(host)
 
-    with build.exclusive(into), ThreadPoolExecutor(AT_ONCE) as pool:
-        list(pool.map(one, RELEASES))
+    with build.exclusive(into), ThreadPoolExecutor(MAX_PARALLEL_DOWNLOADS) as pool:
+        list(pool.map(fetch_release, RELEASES))
     return failed
 
 
@@ -233,19 +241,19 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     architecture = ARCHITECTURES.get(platform.machine())
     if platform.system() != "Linux" or architecture is None:
-        build.say("nothing is published for this machine that the lab could use: it is built instead")
+        build.log("nothing is published for this machine that the lab could use: it is built instead")
         return 0
     try:
-        left = fetch_all(
-            options.names, Source(mirror=options.mirror, architecture=architecture), options.into
+        failed = fetch_all(
+            options.names, ReleaseSource(mirror=options.mirror, architecture=architecture), options.into
         )
     except build.BuildError as error:
         parser.error(str(error))
     except KeyboardInterrupt:
         print("interrupted; what was fetched stays, run it again to go on", file=sys.stderr)
         return 130
-    if left:
-        build.say(f"{', '.join(left)}: built instead, which takes up to half an hour in all")
+    if failed:
+        build.log(f"{', '.join(failed)}: built instead, which takes up to half an hour in all")
     return 0
 
 

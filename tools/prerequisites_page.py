@@ -13,18 +13,18 @@ from charts_py.contract.schema.quantity import Quantity, parse
 from charts_py.contract.settings.platform import Backup, Bucket, Issuer, Monitoring, Security, ServiceMesh
 from charts_py.contract.settings.workloads import Agent, AgentVolume, Api, Consensus, Volume
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
-from charts_py.fleet.check import FleetSource, check
+from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.resources.prerequisites.add_ons import ADD_ONS, PROVIDER, YOU
 from charts_py.resources.prerequisites.network_policy_probe import NAMESPACE, OPTION
-from charts_py.resources.prerequisites.prerequisites import CILIUM_MODE, brought_by_others
+from charts_py.resources.prerequisites.prerequisites import CILIUM_MODE, required_externals
 from charts_py.resources.region_layers import manifests
-from charts_py.starter.files import starting_files
+from charts_py.starter.files import starter_files
 from charts_py.tree.schemas.releases import read_lock
 
 FILE: Final = "docs/getting-started/prerequisites.md"
 
-_WITH_EVERYTHING: Final = Region(
+_REGION_WITH_ALL_FEATURES: Final = Region(
     environment="lab",
     name="lab-1",
     cluster="lab-1",
@@ -135,15 +135,15 @@ def page(schemas: Path) -> str:
                 each.setting,
                 each.owner,
                 each.install,
-                each.without,
+                each.if_missing,
             )
             for each in ADD_ONS
         ),
     ]
     add_ons = table(("Component", "Version", "Required by", "Provided by", "Configuration", "Impact"), rows)
-    objects = table(("Object", "Provided by", "Pod labels"), _objects())
+    objects = table(("Object", "Provided by", "Pod labels"), _required_object_rows())
     return (
-        f"{_HEAD}\n{_COSTS.format(room=_room())}\n## Firewall ports\n\n{table(_PORTS[0], _PORTS[1:])}\n"
+        f"{_HEAD}\n{_COSTS.format(room=_minimal_region_requests())}\n## Firewall ports\n\n{table(_PORTS[0], _PORTS[1:])}\n"
         f"NovaCron's NetworkPolicies allow the [traffic inside the cluster]({_PORT_TABLE}).\n\n"
         "## Required components\n\n"
         "A region needs a component only if its fleet file has the setting under *Required by*. Argo CD can "
@@ -156,38 +156,44 @@ def page(schemas: Path) -> str:
     )
 
 
-def _room() -> str:
+def _minimal_region_requests() -> str:
     """What the smallest region reserves, in words."""
-    facts = {"environment": "lab", "region": "lab-1", "version": "3.0.0", "folder": "", "requirement": ""}
-    text = starting_files(**facts)["fleet/lab.yaml"]
-    source = check(read_yaml(text.encode(), "lab.yaml"), "lab")
+    parameters = {
+        "environment": "lab",
+        "region": "lab-1",
+        "version": "3.0.0",
+        "folder": "",
+        "requirement": "",
+    }
+    text = starter_files(**parameters)["fleet/lab.yaml"]
+    source = check_document(read_yaml(text.encode(), "lab.yaml"), "lab")
     assert isinstance(source, FleetSource)
     (region,) = source.environment.regions
-    once, each_node = Counter[str](), Counter[str]()
-    for component in (each for part in manifests(region).values() for each in part.values()):
+    per_region, per_node = Counter[str](), Counter[str]()
+    for component in (each for layer in manifests(region).values() for each in layer.values()):
         for workload in (each for each in component if "template" in each.get("spec", {})):
-            total = each_node if workload["kind"] == "DaemonSet" else once
+            total = per_node if workload["kind"] == "DaemonSet" else per_region
             for container in workload["spec"]["template"]["spec"]["containers"]:
                 for name, amount in container["resources"]["requests"].items():
                     total[name] += parse(str(amount)).nano
-            for claim in workload["spec"].get("volumeClaimTemplates", ()):
-                once["volumes"] += parse(claim["spec"]["resources"]["requests"]["storage"]).nano
+            for pvc in workload["spec"].get("volumeClaimTemplates", ()):
+                per_region["volumes"] += parse(pvc["spec"]["resources"]["requests"]["storage"]).nano
     return (
-        f"{_amounts(once)}, plus {_amounts(each_node)} on each node, and "
-        f"{Quantity(nano=once['volumes'], binary=True)} of persistent volumes"
+        f"{_format_cpu_and_memory(per_region)}, plus {_format_cpu_and_memory(per_node)} on each node, and "
+        f"{Quantity(nano=per_region['volumes'], binary=True)} of persistent volumes"
     )
 
 
-def _amounts(total: Mapping[str, int]) -> str:
+def _format_cpu_and_memory(total: Mapping[str, int]) -> str:
     cores, memory = (Quantity(nano=total[name], binary=name == "memory") for name in ("cpu", "memory"))
     return f"{cores} of CPU and {memory} of memory"
 
 
-def _objects() -> Iterator[tuple[str, ...]]:
-    for each in brought_by_others(_WITH_EVERYTHING):
-        name = f"{each.namespace}/{each.name}" if each.namespace else each.name
-        pods = " ".join(f"`{key}={value}`" for key, value in each.labels)
-        yield f"{each.kind} `{name}`", each.owner, pods
+def _required_object_rows() -> Iterator[tuple[str, ...]]:
+    for required in required_externals(_REGION_WITH_ALL_FEATURES):
+        name = f"{required.namespace}/{required.name}" if required.namespace else required.name
+        pods = " ".join(f"`{key}={value}`" for key, value in required.labels)
+        yield f"{required.kind} `{name}`", required.owner, pods
 
 
 def table(head: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:

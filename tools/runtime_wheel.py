@@ -18,7 +18,7 @@ from hatchling.metadata.plugin.interface import MetadataHookInterface
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-PARTS: Final = (
+INCLUDED_PATHS: Final = (
     "charts_py/__init__.py",
     "charts_py/contract/",
     "charts_py/py.typed",
@@ -26,7 +26,7 @@ PARTS: Final = (
     "charts_py/resources/",
     "dwcp_runtime/",
 )
-OF_ARGO_CD: Final = "charts_py/resources/argocd/"
+EXCLUDED_PATH: Final = "charts_py/resources/argocd/"
 """What only Argo CD's files need: it uses more of the generator."""
 
 
@@ -35,21 +35,22 @@ BUILD_FILES: Final = ("pyproject.toml", "README.md", "tools/runtime_wheel.py")
 """The other files of the checkout that these hooks read."""
 
 
-def chosen(requirements: list[str], names: list[str]) -> list[str]:
+def select_requirements(requirements: list[str], names: list[str]) -> list[str]:
     """Those of `requirements` that are for `names`. ValueError for a name that has none."""
-    found = {canonicalize_name(Requirement(each).name): each for each in requirements}
-    if missing := [name for name in names if canonicalize_name(name) not in found]:
+    by_name = {canonicalize_name(Requirement(each).name): each for each in requirements}
+    if missing := [name for name in names if canonicalize_name(name) not in by_name]:
         raise ValueError(f"the checkout's pyproject.toml has no dependency {', '.join(missing)}")
-    return [found[canonicalize_name(name)] for name in names]
+    return [by_name[canonicalize_name(name)] for name in names]
 
 
-class Files(BuildHookInterface[Any]):
+class RuntimeBuildHook(BuildHookInterface[Any]):
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         self._scratch = tempfile.TemporaryDirectory(prefix="novacron-build-")
         files = {
             file.distribution_path: file.path
             for file in WheelBuilder(str(CHECKOUT)).recurse_selected_project_files()
-            if file.distribution_path.startswith(PARTS) and not file.distribution_path.startswith(OF_ARGO_CD)
+            if file.distribution_path.startswith(INCLUDED_PATHS)
+            and not file.distribution_path.startswith(EXCLUDED_PATH)
         }
         source = runpy.run_path(str(CHECKOUT / "charts_py/contract/version.py"))
         if record := source["commit_record"]():
@@ -71,9 +72,9 @@ class Files(BuildHookInterface[Any]):
         return str(file)
 
 
-class Facts(MetadataHookInterface):
+class RuntimeMetadataHook(MetadataHookInterface):
     def update(self, metadata: dict[str, Any]) -> None:
-        whole = WheelBuilder(str(CHECKOUT)).metadata
-        metadata["version"] = whole.version
-        metadata["urls"] = whole.core.urls
-        metadata["dependencies"] = chosen(whole.core.dependencies, self.config["needs"])
+        parent = WheelBuilder(str(CHECKOUT)).metadata
+        metadata["version"] = parent.version
+        metadata["urls"] = parent.core.urls
+        metadata["dependencies"] = select_requirements(parent.core.dependencies, self.config["needs"])

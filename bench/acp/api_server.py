@@ -14,13 +14,13 @@ from dataclasses import dataclass, replace
 
 import uvloop
 
-from dwcp_runtime.consensus.api.request_context import RefusedError
+from dwcp_runtime.consensus.api.request_context import RequestRejectedError
 from dwcp_runtime.consensus.api.routes import HttpApi
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import EtcdError
-from dwcp_runtime.consensus_client.status import GroupStatus, Phase, Quorum, Role, SnapshotStatus
+from dwcp_runtime.consensus_client.status import ClusterStatus, Phase, Quorum, Role, SnapshotStatus
 
-_STATUS = GroupStatus(
+_STATUS = ClusterStatus(
     name="bench",
     phase=Phase.RUNNING,
     role=Role.LEADER,
@@ -30,37 +30,37 @@ _STATUS = GroupStatus(
 
 
 @dataclass(kw_only=True)
-class Fixed:
+class StaticAgent:
     etcd: EtcdClient
-    now: GroupStatus = _STATUS
+    current_status: ClusterStatus = _STATUS
 
-    def status(self) -> GroupStatus:
-        return self.now
+    def status(self) -> ClusterStatus:
+        return self.current_status
 
-    async def look(self) -> None:
+    async def poll_database_size(self) -> None:
         """Know the size of the store, as an agent does."""
         while True:
             with suppress(EtcdError):
-                self.now = replace(_STATUS, db_in_use=(await self.etcd.status()).db_in_use)
+                self.current_status = replace(_STATUS, db_in_use=(await self.etcd.status()).db_in_use)
             await asyncio.sleep(1)
 
-    async def want_voters(self, voters: int) -> None:
-        raise RefusedError("the group is fixed while it is measured", allowed="nothing")
+    async def set_desired_voters(self, voters: int) -> None:
+        raise RequestRejectedError("the group is fixed while it is measured", allowed="nothing")
 
     async def snapshot(self) -> SnapshotStatus:
-        raise RefusedError("the group is fixed while it is measured", allowed="nothing")
+        raise RequestRejectedError("the group is fixed while it is measured", allowed="nothing")
 
 
 async def _serve(url: str, host: str, port: int) -> None:
     async with EtcdClient(url) as etcd:
-        agent = Fixed(etcd=etcd)
-        looking = asyncio.create_task(agent.look())
+        agent = StaticAgent(etcd=etcd)
+        poller = asyncio.create_task(agent.poll_database_size())
         api = HttpApi(agent)
         await api.open(host, port, 0)
         stop = asyncio.Event()
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
         await stop.wait()
-        looking.cancel()
+        poller.cancel()
         await api.close()
 
 

@@ -11,11 +11,11 @@ from typing import Final, NamedTuple
 
 from bench import load
 from bench.acp import etcd_cluster
-from bench.acp.etcd_cluster import Group
+from bench.acp.etcd_cluster import EtcdCluster
 from bench.dwcp import wan_link
-from bench.dwcp.wan_link import LOOPBACK, Profile
-from bench.load import Load, median
-from bench.measure import guarded, say
+from bench.dwcp.wan_link import LOOPBACK, LinkProfile
+from bench.load import LoadResult, median
+from bench.measure import progress, record_errors
 from bench.table import markdown
 from bench.verdict import Section, Verdict
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
@@ -23,141 +23,154 @@ from tests.harness.processes import Supervisor
 
 TITLE: Final = "Puts"
 CLIENTS: Final = (1, 16, 64, 256)
-LINES_MS: Final = (0.0, 50.0, 150.0)
+RTTS_MS: Final = (0.0, 50.0, 150.0)
 """0: loopback."""
 RATE_MBIT: Final = 1000.0
-SHARE: Final = 0.8
+MIN_SHARE: Final = 0.8
 """Of the throughput of etcd's own client: ours costs at most 20 %."""
 
 VALUE_BYTES: Final = 256
 KEYS: Final = 10_000
-KEY_WORDS: Final = (
+KEY_OPTIONS: Final = (
     *("--key-size", "32", "--val-size", str(VALUE_BYTES)),
     *("--key-space-size", str(KEYS)),
 )
 
 
-class Cell(NamedTuple):
+class PutResult(NamedTuple):
     """All ways at one concurrency on one group."""
 
     size: int
     rtt_ms: float
     clients: int
-    ours: Sequence[Load]
-    theirs: Sequence[Load]
-    gateway: Sequence[Load]
+    ours: Sequence[LoadResult]
+    theirs: Sequence[LoadResult]
+    gateway: Sequence[LoadResult]
 
-    def share(self, others: Sequence[Load]) -> float:
+    def share(self, others: Sequence[LoadResult]) -> float:
         return median(self.ours).rate / median(others).rate
 
-    def reached(self, others: Sequence[Load]) -> bool:
+    def reached(self, others: Sequence[LoadResult]) -> bool:
         """A put of ours that failed loses every goal."""
-        return self.share(others) >= SHARE and not median(self.ours).failed
+        return self.share(others) >= MIN_SHARE and not median(self.ours).failed
 
 
-def measure(supervisor: Supervisor, folder: Path, wan: str, options: argparse.Namespace) -> Iterator[Section]:
+def measure(
+    supervisor: Supervisor, directory: Path, wan: str, options: argparse.Namespace
+) -> Iterator[Section]:
     """What is known after each group."""
-    cells: list[Cell] = []
+    results: list[PutResult] = []
     problems: list[str] = []
-    lines = options.rtt if options.rtt is not None else LINES_MS
-    groups = {
-        f"{size} members, {place(rtt_ms)}": (size, rtt_ms)
-        for rtt_ms in lines
+    rtts_ms = options.rtt if options.rtt is not None else RTTS_MS
+    clusters = {
+        f"{size} members, {link_label(rtt_ms)}": (size, rtt_ms)
+        for rtt_ms in rtts_ms
         for size in options.size or CONSENSUS_SIZES[1:]
     }
-    for number, (name, (size, rtt_ms)) in enumerate(groups.items(), 1):
+    for number, (name, (size, rtt_ms)) in enumerate(clusters.items(), 1):
         with (
-            guarded(name, problems),
-            _opened(rtt_ms, wan) as opened,
-            etcd_cluster.running(supervisor, folder / "puts", opened, size=size, rtt_ms=rtt_ms) as running,
+            record_errors(name, problems),
+            _open_link(rtt_ms, wan) as link,
+            etcd_cluster.start_cluster(
+                supervisor, directory / "puts", link, size=size, rtt_ms=rtt_ms
+            ) as cluster,
         ):
             for clients in options.clients or CLIENTS:
-                with guarded(f"{name}, {clients} clients", problems):
-                    cells.append(Cell(size, rtt_ms, clients, *_loads(running, clients, options)))
-                    say(f"  {name}, {clients} clients: {cells[-1].share(cells[-1].theirs):.0%} of etcd's")
-        ahead = [f"{each}: the run did not get there" for each in [*groups][number:]]
-        yield section(cells, [*problems, *ahead])
+                with record_errors(f"{name}, {clients} clients", problems):
+                    results.append(PutResult(size, rtt_ms, clients, *_run_clients(cluster, clients, options)))
+                    progress(
+                        f"  {name}, {clients} clients: {results[-1].share(results[-1].theirs):.0%} of etcd's"
+                    )
+        pending = [f"{each}: the run did not get there" for each in [*clusters][number:]]
+        yield section(results, [*problems, *pending])
 
 
-def _loads(running: Group, clients: int, options: argparse.Namespace) -> Sequence[Sequence[Load]]:
+def _run_clients(
+    cluster: EtcdCluster, clients: int, options: argparse.Namespace
+) -> Sequence[Sequence[LoadResult]]:
     """Of ours, etcd's own client and its gateway."""
-    leader, seconds = running.leader, options.seconds
+    leader, seconds = cluster.leader, options.seconds
     http = partial(
-        load.http, seconds=seconds, at=leader.end.prefix, clients=clients, size=VALUE_BYTES, keys=KEYS
+        load.run_http,
+        seconds=seconds,
+        at=leader.endpoint.prefix,
+        clients=clients,
+        size=VALUE_BYTES,
+        keys=KEYS,
     )
-    ours: list[Load] = []
-    theirs: list[Load] = []
-    gateway: list[Load] = []
+    ours: list[LoadResult] = []
+    theirs: list[LoadResult] = []
+    gateway: list[LoadResult] = []
 
-    def by_etcds_client() -> Load:
+    def run_etcd_client() -> LoadResult:
         # As many as ours managed in its time, so that both take about as long.
         total = max(clients * 4, round(max(ours[-1].rate, *(each.rate for each in theirs or ours)) * seconds))
-        words = ("put", *KEY_WORDS)
-        return load.benchmark(
-            leader.client, seconds, *words, clients=clients, total=total, at=leader.end.prefix
+        args = ("put", *KEY_OPTIONS)
+        return load.run_etcd_benchmark(
+            leader.client, seconds, *args, clients=clients, total=total, at=leader.endpoint.prefix
         )
 
-    ways: list[tuple[list[Load], Callable[[], Load]]] = [
-        (ours, lambda: http(running.api, kind="keys")),
-        (theirs, by_etcds_client),
+    methods: list[tuple[list[LoadResult], Callable[[], LoadResult]]] = [
+        (ours, lambda: http(cluster.api, kind="keys")),
+        (theirs, run_etcd_client),
         (gateway, lambda: http(leader.client, kind="gateway")),
     ]
     for _ in range(options.runs):
-        running.hold_leader()
-        for found, way in ways:
-            found.append(way())
-        ways.reverse()
+        cluster.ensure_leader()
+        for loads, run_once in methods:
+            loads.append(run_once())
+        methods.reverse()
     return ours, theirs, gateway
 
 
 @contextlib.contextmanager
-def _opened(rtt_ms: float, wan: str) -> Iterator[wan_link.Line]:
+def _open_link(rtt_ms: float, wan: str) -> Iterator[wan_link.Link]:
     if not rtt_ms:
         yield LOOPBACK
         return
-    with wan_link.opened(Profile(RATE_MBIT, rtt_ms, 0), wan) as opened:
-        yield opened
+    with wan_link.open_link(LinkProfile(RATE_MBIT, rtt_ms, 0), wan) as link:
+        yield link
 
 
-def place(rtt_ms: float) -> str:
+def link_label(rtt_ms: float) -> str:
     return f"RTT {rtt_ms:g} ms" if rtt_ms else "loopback"
 
 
-def verdicts(cells: Sequence[Cell]) -> Iterator[Verdict]:
+def verdicts(results: Sequence[PutResult]) -> Iterator[Verdict]:
     """Each line for itself, by its worst cell."""
-    for rtt_ms in sorted({cell.rtt_ms for cell in cells}):
-        chosen = [cell for cell in cells if cell.rtt_ms == rtt_ms]
-        for yardstick, way in (("etcd's own client", "theirs"), ("the JSON gateway directly", "gateway")):
-            lost = [
-                f"{cell.size} members with {cell.clients} clients ({cell.share(getattr(cell, way)):.0%})"
-                for cell in chosen
-                if not cell.reached(getattr(cell, way))
+    for rtt_ms in sorted({each.rtt_ms for each in results}):
+        matching = [each for each in results if each.rtt_ms == rtt_ms]
+        for baseline, field in (("etcd's own client", "theirs"), ("the JSON gateway directly", "gateway")):
+            missed = [
+                f"{each.size} members with {each.clients} clients ({each.share(getattr(each, field)):.0%})"
+                for each in matching
+                if not each.reached(getattr(each, field))
             ]
             yield Verdict(
-                f"{place(rtt_ms)}: at least {SHARE:.0%} of the puts of {yardstick}, in every cell",
-                not lost,
-                f"{len(chosen) - len(lost)} of {len(chosen)} cells"
-                + (f"; not with {', '.join(lost)}" * bool(lost)),
+                f"{link_label(rtt_ms)}: at least {MIN_SHARE:.0%} of the puts of {baseline}, in every cell",
+                not missed,
+                f"{len(matching) - len(missed)} of {len(matching)} cells"
+                + (f"; not with {', '.join(missed)}" * bool(missed)),
             )
 
 
-def section(cells: Sequence[Cell], problems: Sequence[str]) -> Section:
+def section(results: Sequence[PutResult], problems: Sequence[str]) -> Section:
     paragraphs = []
-    for rtt_ms in sorted({cell.rtt_ms for cell in cells}):
-        title = place(rtt_ms) if rtt_ms else "Loopback"
-        table = markdown(_HEAD, [_row(cell) for cell in cells if cell.rtt_ms == rtt_ms])
+    for rtt_ms in sorted({result.rtt_ms for result in results}):
+        title = link_label(rtt_ms) if rtt_ms else "Loopback"
+        table = markdown(_COLUMNS, [_row(result) for result in results if result.rtt_ms == rtt_ms])
         paragraphs += [f"### {title}", table]
-    return Section(title=TITLE, paragraphs=paragraphs, verdicts=[*verdicts(cells)], problems=problems)
+    return Section(title=TITLE, paragraphs=paragraphs, verdicts=[*verdicts(results)], problems=problems)
 
 
-_HEAD: Final = (
+_COLUMNS: Final = (
     *("members", "clients", "ours, puts/s", "etcd's, puts/s", "gateway, puts/s", "of etcd's", "of gateway"),
     *("ours p50", "p99", "etcd's p50", "p99", "gateway p50", "p99"),
 )
 
 
-def _row(cell: Cell) -> list[str]:
-    ways = (cell.ours, cell.theirs, cell.gateway)
-    shares = (f"{cell.share(each):.0%}{'' if cell.reached(each) else ' LOST'}" for each in ways[1:])
-    latencies = (figure for each in ways for figure in median(each).latencies)
-    return [str(cell.size), str(cell.clients), *map(load.rates, ways), *shares, *latencies]
+def _row(result: PutResult) -> list[str]:
+    methods = (result.ours, result.theirs, result.gateway)
+    shares = (f"{result.share(each):.0%}{'' if result.reached(each) else ' LOST'}" for each in methods[1:])
+    latencies = (latency for each in methods for latency in median(each).latencies)
+    return [str(result.size), str(result.clients), *map(load.format_rates, methods), *shares, *latencies]

@@ -1,23 +1,25 @@
-from bench.acp.puts import Cell, section, verdicts
-from bench.load import Load
+from bench.acp.puts import PutResult, section, verdicts
+from bench.load import LoadResult
 
 
-def cell(ours: float, *, rtt_ms: float = 0, failed: int = 0) -> Cell:
-    loads = ([Load(answered=1, rate=rate, p50=0.1, p99=0.1, failed=failed)] for rate in (ours, 100, 90))
-    return Cell(3, rtt_ms, 16, *loads)
+def put_result(ours: float, *, rtt_ms: float = 0, failed: int = 0) -> PutResult:
+    loads = (
+        [LoadResult(succeeded=1, rate=rate, p50=0.1, p99=0.1, failed=failed)] for rate in (ours, 100, 90)
+    )
+    return PutResult(3, rtt_ms, 16, *loads)
 
 
-def test_each_yardstick_of_a_line_is_judged_by_its_worst_cell():
-    own, gateway = verdicts([cell(75), cell(80)])
-    assert (own.word, gateway.word) == ("LOST", "reached")
-    assert own.figures == "1 of 2 cells; not with 3 members with 16 clients (75%)"
+def test_worst_result_decides_the_verdict_against_each_baseline():
+    etcd_client, gateway = verdicts([put_result(75), put_result(80)])
+    assert (etcd_client.label, gateway.label) == ("LOST", "reached")
+    assert etcd_client.details == "1 of 2 cells; not with 3 members with 16 clients (75%)"
 
 
-def test_a_put_that_failed_loses_the_goal():
-    assert [each.word for each in verdicts([cell(100, failed=1)])] == ["LOST", "LOST"]
+def test_failed_put_misses_the_throughput_goal():
+    assert [each.label for each in verdicts([put_result(100, failed=1)])] == ["LOST", "LOST"]
 
 
-def test_lines_are_judged_apart():
-    words = [each.word for each in verdicts([cell(50), cell(100, rtt_ms=50)])]
-    assert words == ["LOST"] * 2 + ["reached"] * 2
-    assert len(section([cell(50), cell(100, rtt_ms=50)], []).paragraphs) == 4
+def test_each_round_trip_time_gets_its_own_verdicts():
+    labels = [each.label for each in verdicts([put_result(50), put_result(100, rtt_ms=50)])]
+    assert labels == ["LOST"] * 2 + ["reached"] * 2
+    assert len(section([put_result(50), put_result(100, rtt_ms=50)], []).paragraphs) == 4

@@ -13,10 +13,10 @@ from typing import Final, NamedTuple
 
 from bench import load
 from bench.acp import etcd_cluster
-from bench.acp.puts import KEY_WORDS, VALUE_BYTES
+from bench.acp.puts import KEY_OPTIONS, VALUE_BYTES
 from bench.dwcp.wan_link import LOOPBACK
-from bench.load import Load, median
-from bench.measure import guarded, say
+from bench.load import LoadResult, median
+from bench.measure import progress, record_errors
 from bench.table import markdown
 from bench.verdict import Section, Verdict
 from charts_py.contract.access import http_paths
@@ -29,117 +29,133 @@ from tests.harness.processes import Supervisor
 TITLE: Final = "Leases, transactions, bulk reads"
 LEASES: Final = 10_000
 """That are held while they are measured, each with a key."""
-TOGETHER: Final = 10
-LISTED: Final = 5_000
-TIMES: Final = 2.0
+PUTS_PER_TRANSACTION: Final = 10
+BULK_KEYS: Final = 5_000
+MAX_SLOWDOWN: Final = 2.0
 """How much longer than etcd's own client a bulk read may take."""
 
 _PREFIX: Final = b"bulk/"
-_AT_ONCE: Final = 100
+_BATCH_SIZE: Final = 100
 _TRANSACTION: Final = {
-    "do": [{"put": f"together/{number}", "text": "v" * VALUE_BYTES} for number in range(TOGETHER)]
+    "do": [{"put": f"together/{number}", "text": "v" * VALUE_BYTES} for number in range(PUTS_PER_TRANSACTION)]
 }
 
 
-class Service(NamedTuple):
+class Workload(NamedTuple):
     """A request to ours, and the words of etcd's own client for the same. Both run for `seconds` at least and
     as often as `least`."""
 
-    what: str
+    name: str
     clients: int
     method: str
     path: str
     body: str
-    theirs: Sequence[str]
+    etcd_args: Sequence[str]
     seconds: float = 0
-    least: int = 0
+    min_requests: int = 0
 
 
-def _services(lease: str) -> Sequence[Service]:
+def _workloads(lease: str) -> Sequence[Workload]:
     renewal, transaction = f"{http_paths.CONSENSUS_LEASES}/{lease}", http_paths.CONSENSUS_TRANSACTIONS
     listing = f"{http_paths.CONSENSUS_KEYS}?values=1&prefix={_PREFIX.decode()}"
-    keys = [key.decode() for key in key_encoding.below(_PREFIX)]
+    keys = [key.decode() for key in key_encoding.prefix_range(_PREFIX)]
     return (
-        Service(f"renewals of a lease, {LEASES:,} held", 16, "PUT", renewal, "", ["lease-keepalive"]),
-        Service(
-            f"transactions of {TOGETHER} puts",
+        Workload(f"renewals of a lease, {LEASES:,} held", 16, "PUT", renewal, "", ["lease-keepalive"]),
+        Workload(
+            f"transactions of {PUTS_PER_TRANSACTION} puts",
             *(16, "POST", transaction, json.dumps(_TRANSACTION)),
-            ["txn-put", "--txn-ops", str(TOGETHER), *KEY_WORDS],
+            ["txn-put", "--txn-ops", str(PUTS_PER_TRANSACTION), *KEY_OPTIONS],
         ),
-        Service(f"reads of {LISTED:,} values", 1, "GET", listing, "", ["range", *keys], seconds=3, least=20),
+        Workload(
+            f"reads of {BULK_KEYS:,} values",
+            1,
+            "GET",
+            listing,
+            "",
+            ["range", *keys],
+            seconds=3,
+            min_requests=20,
+        ),
     )
 
 
-class Measured(NamedTuple):
-    service: Service
-    ours: Sequence[Load]
-    theirs: Sequence[Load]
+class WorkloadResult(NamedTuple):
+    workload: Workload
+    ours: Sequence[LoadResult]
+    theirs: Sequence[LoadResult]
 
     @property
-    def times(self) -> float:
+    def slowdown(self) -> float:
         """How much longer half of ours take, by medians."""
         return median(self.ours).p50 / median(self.theirs).p50
 
 
-def measure(supervisor: Supervisor, folder: Path, options: argparse.Namespace) -> Iterator[Section]:
-    found: list[Measured] = []
+def measure(supervisor: Supervisor, directory: Path, options: argparse.Namespace) -> Iterator[Section]:
+    results: list[WorkloadResult] = []
     problems: list[str] = []
     with (
-        guarded("leases, transactions, bulk reads", problems),
-        etcd_cluster.running(supervisor, folder / "services", LOOPBACK, size=3) as running,
+        record_errors("leases, transactions, bulk reads", problems),
+        etcd_cluster.start_cluster(supervisor, directory / "services", LOOPBACK, size=3) as cluster,
     ):
-        for service in _services(asyncio.run(_fill(running.leader.client))):
-            ours: list[Load] = []
-            theirs: list[Load] = []
+        for workload in _workloads(asyncio.run(_populate(cluster.leader.client))):
+            ours: list[LoadResult] = []
+            theirs: list[LoadResult] = []
             for _ in range(options.runs):
-                running.hold_leader()
-                ours.append(_by_ours(running.api, service, options.seconds))
-                total = max(service.clients * 4, service.least, ours[-1].answered)
-                ask = partial(load.benchmark, clients=service.clients, total=total)
-                theirs.append(ask(running.leader.client, options.seconds, *service.theirs))
-            found.append(Measured(service, ours, theirs))
-            say(f"  {service.what}: {found[-1].times:.1f} times etcd's own client")
-    yield section(found, problems)
+                cluster.ensure_leader()
+                ours.append(_run_through_api(cluster.api, workload, options.seconds))
+                total = max(workload.clients * 4, workload.min_requests, ours[-1].succeeded)
+                run_etcd_client = partial(load.run_etcd_benchmark, clients=workload.clients, total=total)
+                theirs.append(run_etcd_client(cluster.leader.client, options.seconds, *workload.etcd_args))
+            results.append(WorkloadResult(workload, ours, theirs))
+            progress(f"  {workload.name}: {results[-1].slowdown:.1f} times etcd's own client")
+    yield section(results, problems)
 
 
-def _by_ours(api: str, service: Service, seconds: float) -> Load:
-    request = {"method": service.method, "path": service.path, "body": service.body}
-    return load.http(api, max(seconds, service.seconds), kind="send", clients=service.clients, **request)
+def _run_through_api(api: str, workload: Workload, seconds: float) -> LoadResult:
+    request = {"method": workload.method, "path": workload.path, "body": workload.body}
+    return load.run_http(
+        api, max(seconds, workload.seconds), kind="send", clients=workload.clients, **request
+    )
 
 
-def section(found: Sequence[Measured], problems: Sequence[str]) -> Section:
-    head = ("what", "clients", "ours, each s", "etcd's, each s", "ours p50", "p99", "etcd's p50", "p99")
+def section(results: Sequence[WorkloadResult], problems: Sequence[str]) -> Section:
+    columns = ("what", "clients", "ours, each s", "etcd's, each s", "ours p50", "p99", "etcd's p50", "p99")
     rows = [
         (
-            *(each.service.what, str(each.service.clients), load.rates(each.ours), load.rates(each.theirs)),
+            *(
+                each.workload.name,
+                str(each.workload.clients),
+                load.format_rates(each.ours),
+                load.format_rates(each.theirs),
+            ),
             *(*median(each.ours).latencies, *median(each.theirs).latencies),
         )
-        for each in found
+        for each in results
     ]
     verdicts = [
         Verdict(
-            f"{each.service.what}: at most {TIMES:g} times as long as by etcd's own client",
-            *(each.times <= TIMES, f"{each.times:.1f} times"),
+            f"{each.workload.name}: at most {MAX_SLOWDOWN:g} times as long as by etcd's own client",
+            *(each.slowdown <= MAX_SLOWDOWN, f"{each.slowdown:.1f} times"),
         )
-        for each in found
-        if each.service.method == "GET"
+        for each in results
+        if each.workload.method == "GET"
     ]
-    table = markdown(head, rows) if rows else ""
+    table = markdown(columns, rows) if rows else ""
     return Section(title=TITLE, paragraphs=[table], verdicts=verdicts, problems=problems)
 
 
-async def _fill(address: str) -> str:
+async def _populate(address: str) -> str:
     """The keys that are listed, and the leases with a key each. Returns one of them."""
     value = b"v" * VALUE_BYTES
     async with EtcdClient(f"http://{address}") as etcd:
-        for begin in range(0, LISTED, _AT_ONCE):
-            keys = [_PREFIX + b"%06d" % number for number in range(begin, begin + _AT_ONCE)]
-            await etcd.txn([], [put_op(key_encoding.stored(key), value) for key in keys])
-        for _ in range(0, LEASES, _AT_ONCE):
-            given = await asyncio.gather(
-                *(etcd.grant_lease(3600, lease=lease_ids.clients_lease()) for _ in range(_AT_ONCE))
+        for offset in range(0, BULK_KEYS, _BATCH_SIZE):
+            keys = [_PREFIX + b"%06d" % number for number in range(offset, offset + _BATCH_SIZE)]
+            await etcd.txn([], [put_op(key_encoding.to_etcd_key(key), value) for key in keys])
+        for _ in range(0, LEASES, _BATCH_SIZE):
+            leases = await asyncio.gather(
+                *(etcd.grant_lease(3600, lease=lease_ids.new_client_lease_id()) for _ in range(_BATCH_SIZE))
             )
-            keys = [key_encoding.stored(b"held/%x" % each.id) for each in given]
-            puts = [put_op(key, b"", lease=each.id) for key, each in zip(keys, given, strict=True)]
+            keys = [key_encoding.to_etcd_key(b"held/%x" % each.id) for each in leases]
+            puts = [put_op(key, b"", lease=each.id) for key, each in zip(keys, leases, strict=True)]
             await etcd.txn([], puts)
-    return lease_ids.as_text(given[0].id)
+    return lease_ids.as_text(leases[0].id)

@@ -6,48 +6,56 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from bench import report_file
-from bench.load import Load
+from bench.load import LoadResult
 from bench.table import markdown
-from bench.verdict import Verdict, listed
+from bench.verdict import Verdict, format_verdicts
 
-GOAL: Final = 0.5
+MIN_THROUGHPUT_SHARE: Final = 0.5
 """The share of the bare handler's requests a second that the API is to reach."""
 
 
-class Cell(NamedTuple):
+class Comparison(NamedTuple):
     """Medians of both with so many clients."""
 
     clients: int
-    ours: Load
-    bare: Load
+    ours: LoadResult
+    bare: LoadResult
 
     @property
     def share(self) -> float:
         return self.ours.rate / self.bare.rate
 
 
-def verdict(cells: Sequence[Cell]) -> Verdict:
+def verdict(results: Sequence[Comparison]) -> Verdict:
     return Verdict(
-        f"at least {GOAL:.0%} of the bare handler's requests a second, and none fails",
-        all(cell.share >= GOAL and not cell.ours.failed + cell.bare.failed for cell in cells),
-        ", ".join(f"{cell.share:.0%} with {cell.clients} clients" for cell in cells),
+        f"at least {MIN_THROUGHPUT_SHARE:.0%} of the bare handler's requests a second, and none fails",
+        all(
+            result.share >= MIN_THROUGHPUT_SHARE and not result.ours.failed + result.bare.failed
+            for result in results
+        ),
+        ", ".join(f"{result.share:.0%} with {result.clients} clients" for result in results),
     )
 
 
-def page(cells: Sequence[Cell], about: str) -> str:
-    head = ("clients", "API, requests/s", "bare handler, requests/s", "share")
+def render(results: Sequence[Comparison], about: str) -> str:
+    columns = ("clients", "API, requests/s", "bare handler, requests/s", "share")
     rows = [
         (
-            *(str(cell.clients), f"{cell.ours.rate:.0f}", f"{cell.bare.rate:.0f}", f"{cell.share:.0%}"),
-            *(*cell.ours.latencies, *cell.bare.latencies),
+            *(
+                str(result.clients),
+                f"{result.ours.rate:.0f}",
+                f"{result.bare.rate:.0f}",
+                f"{result.share:.0%}",
+            ),
+            *(*result.ours.latencies, *result.bare.latencies),
         )
-        for cell in cells
+        for result in results
     ]
-    table = markdown((*head, "API p50", "p99", "bare p50", "p99"), rows)
-    return report_file.text(_HEAD, about, listed([verdict(cells)]), table, _NOTES)
+    table = markdown((*columns, "API p50", "p99", "bare p50", "p99"), rows)
+    return report_file.render(_HEADER, about, format_verdicts([verdict(results)]), table, _NOTES)
 
 
-_HEAD: Final = "# The regional API beside a bare handler of its framework\n\nMade by `make bench-api`."
+_HEADER: Final = "# The regional API beside a bare handler of its framework\n\nMade by `make bench-api`."
 
 _NOTES: Final = """\
 - Both serve `GET /v1/region` with the same bytes, each by one process, by aiohttp and uvloop. The bare

@@ -1,13 +1,13 @@
-from bench.api.report import Cell, verdict
-from bench.load import Load
+from bench.api.report import Comparison, verdict
+from bench.load import LoadResult
 
 
-def cell(ours: float, *, failed: int = 0) -> Cell:
-    loads = (Load(answered=1, rate=rate, p50=0.001, p99=0.002, failed=failed) for rate in (ours, 100))
-    return Cell(16, *loads)
+def comparison(ours: float, *, failed: int = 0) -> Comparison:
+    loads = (LoadResult(succeeded=1, rate=rate, p50=0.001, p99=0.002, failed=failed) for rate in (ours, 100))
+    return Comparison(16, *loads)
 
 
-def test_the_goal_is_reached_where_every_cell_has_half_of_the_bare_rate_and_no_request_fails():
-    assert verdict([cell(50), cell(90)]).reached
-    assert not verdict([cell(49), cell(90)]).reached
-    assert not verdict([cell(90, failed=1)]).reached
+def test_goal_needs_half_the_bare_rate_at_every_concurrency_and_no_failures():
+    assert verdict([comparison(50), comparison(90)]).reached
+    assert not verdict([comparison(49), comparison(90)]).reached
+    assert not verdict([comparison(90, failed=1)]).reached

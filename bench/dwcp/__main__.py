@@ -18,15 +18,15 @@ from typing import Final, NamedTuple
 from bench.cli import Benchmark
 from bench.dwcp import delta_transfer, raw_throughput, report, wan_link, workloads
 from bench.dwcp.wan_link import MATRIX
-from bench.dwcp.workspace import TMPFS, Place, memory_folder, write_certificates, write_ssh
-from bench.measure import guarded, say
-from bench.system_info import Start
+from bench.dwcp.workspace import TMPFS, Workspace, tmpfs_directory, write_certificates, write_ssh
+from bench.measure import progress, record_errors
+from bench.system_info import RunInfo
 from bench.verdict import Section
 from tests.harness.toolchain import CHECKOUT
 
-KEPT: Final = CHECKOUT / ".novacron" / "bench" / "dwcp"
+CACHE_DIR: Final = CHECKOUT / ".novacron" / "bench" / "dwcp"
 
-OURS: Final = ("dwcp_runtime", "charts_py/contract")
+SOURCE_PACKAGES: Final = ("dwcp_runtime", "charts_py/contract")
 """What dwcp imports of this repository."""
 
 PACKAGES: Final = (
@@ -39,22 +39,22 @@ PACKAGES: Final = (
 class Part(NamedTuple):
     """`measure` gives its section anew whenever there is more of it."""
 
-    measures: str
-    measure: Callable[[Place], Iterator[Section]]
-    over_lines: bool
+    description: str
+    measure: Callable[[Workspace], Iterator[Section]]
+    needs_wan: bool
 
 
 PARTS: Final = {
-    "raw": Part(f"{len(MATRIX)} of {len(MATRIX)} lines", raw_throughput.over_lines, over_lines=True),
-    "image": Part("second versions of an image", delta_transfer.second_versions, over_lines=True),
-    "qcow2": Part("a qcow2 image", workloads.qcow2, over_lines=True),
-    "loopback": Part("loopback", workloads.loopback, over_lines=False),
-    "folder": Part("a folder", workloads.folder, over_lines=False),
-    "many": Part("many small files", workloads.many, over_lines=False),
-    "nightly": Part("a nightly job", workloads.nightly, over_lines=False),
-    "encoder": Part("the choice of levels", workloads.encoder, over_lines=True),
-    "memory": Part("memory", workloads.memory, over_lines=False),
-    "balancer": Part("a balancer", workloads.balancer, over_lines=True),
+    "raw": Part(f"{len(MATRIX)} of {len(MATRIX)} lines", raw_throughput.measure_all_links, needs_wan=True),
+    "image": Part("second versions of an image", delta_transfer.measure_deltas, needs_wan=True),
+    "qcow2": Part("a qcow2 image", workloads.qcow2, needs_wan=True),
+    "loopback": Part("loopback", workloads.loopback, needs_wan=False),
+    "folder": Part("a folder", workloads.small_directory, needs_wan=False),
+    "many": Part("many small files", workloads.many_files, needs_wan=False),
+    "nightly": Part("a nightly job", workloads.nightly, needs_wan=False),
+    "encoder": Part("the choice of levels", workloads.encoder, needs_wan=True),
+    "memory": Part("memory", workloads.memory, needs_wan=False),
+    "balancer": Part("a balancer", workloads.balancer, needs_wan=True),
 }
 """In the order of the page."""
 
@@ -64,30 +64,34 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
     if options.install_only:
         return
     # The lines take the time that the others leave.
-    chosen = sorted(options.part or PARTS, key=lambda part: part == "raw")
-    wan = wan_link.emulator(options.wan) if any(PARTS[part].over_lines for part in chosen) else ""
+    selected = sorted(options.part or PARTS, key=lambda part: part == "raw")
+    wan = wan_link.select_emulator(options.wan) if any(PARTS[part].needs_wan for part in selected) else ""
     # As an installer does: a checkout where Python may not keep what it compiled would do it at every start.
-    for package in OURS:
+    for package in SOURCE_PACKAGES:
         compileall.compile_dir(CHECKOUT / package, quiet=1)
-    start = Start()
-    before = benchmark.before() if options.part and options.write else ""
-    names = {name: part.measures for name, part in PARTS.items()}
-    found: dict[str, Section] = {}
-    with _place(options, wan) as (place, files):
+    run_info = RunInfo()
+    previous = benchmark.read_report() if options.part and options.write else ""
+    names = {name: part.description for name, part in PARTS.items()}
+    sections: dict[str, Section] = {}
+    with _open_workspace(options, wan) as (workspace, storage_note):
 
-        def text() -> str:
-            in_order = {name: found[name] for name in PARTS if name in found}
-            return report.page(
-                names, in_order, place.problems, report.about(start, wan or "netem", files), before
+        def render_report() -> str:
+            in_order = {name: sections[name] for name in PARTS if name in sections}
+            return report.render(
+                names,
+                in_order,
+                workspace.problems,
+                report.describe_run(run_info, wan or "netem", storage_note),
+                previous,
             )
 
-        for part in chosen:
-            say(f"{part}: {names[part]}")
-            with guarded(names[part], place.problems):
-                for section in PARTS[part].measure(place):
-                    found[part] = section
-                    yield text()
-        yield text()
+        for part in selected:
+            progress(f"{part}: {names[part]}")
+            with record_errors(names[part], workspace.problems):
+                for section in PARTS[part].measure(workspace):
+                    sections[part] = section
+                    yield render_report()
+        yield render_report()
 
 
 def _install(options: argparse.Namespace) -> None:
@@ -96,56 +100,58 @@ def _install(options: argparse.Namespace) -> None:
     missing = [package for package, program in programs.items() if shutil.which(program) is None]
     install = ["install", "--no-install-recommends", *missing]
     if missing and not options.install:
-        say(f"missing: apt-get {' '.join(install)}  (or, as root, --install)")
+        progress(f"missing: apt-get {' '.join(install)}  (or, as root, --install)")
     elif missing:
         environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive"}
-        for words in (["update", "-q"], [*install, "-q", "-y"]):
-            subprocess.run(["apt-get", *words], check=True, env=environment, stdout=subprocess.DEVNULL)
+        for args in (["update", "-q"], [*install, "-q", "-y"]):
+            subprocess.run(["apt-get", *args], check=True, env=environment, stdout=subprocess.DEVNULL)
 
 
 @contextlib.contextmanager
-def _place(options: argparse.Namespace, wan: str) -> Iterator[tuple[Place, str]]:
+def _open_workspace(options: argparse.Namespace, wan: str) -> Iterator[tuple[Workspace, str]]:
     """With new keys and certificates, and a sentence on where files lie."""
-    until = time.monotonic() + options.minutes * 60
+    deadline = time.monotonic() + options.minutes * 60
     with contextlib.ExitStack() as stack:
-        parent = options.folder or KEPT
+        parent = options.folder or CACHE_DIR
         parent.mkdir(parents=True, exist_ok=True)
-        disk = Path(tempfile.mkdtemp(prefix="dwcp-bench-", dir=parent))
-        stack.callback(shutil.rmtree, disk, ignore_errors=True)
-        folder, files = disk, "All files lie in one folder of this machine."
+        disk_dir = Path(tempfile.mkdtemp(prefix="dwcp-bench-", dir=parent))
+        stack.callback(shutil.rmtree, disk_dir, ignore_errors=True)
+        directory, storage_note = disk_dir, "All files lie in one folder of this machine."
         if not options.folder and TMPFS.is_dir():
-            folder, files = stack.enter_context(memory_folder())
-        write_certificates(disk / "secrets")
-        write_ssh(disk / "secrets")
-        place = Place(
-            folder=folder,
-            disk=disk,
-            kept=KEPT,
-            secrets=disk / "secrets",
+            directory, storage_note = stack.enter_context(tmpfs_directory())
+        write_certificates(disk_dir / "secrets")
+        write_ssh(disk_dir / "secrets")
+        workspace = Workspace(
+            directory=directory,
+            disk_dir=disk_dir,
+            cache_dir=CACHE_DIR,
+            secrets=disk_dir / "secrets",
             wan=wan,
             quick=options.quick,
             seconds=options.seconds or (3.0 if options.quick else 7.0),
             runs=options.runs,
-            lines=options.profile or (wan_link.QUICK if options.quick else MATRIX),
-            until=until,
+            profiles=options.profile or (wan_link.QUICK if options.quick else MATRIX),
+            deadline=deadline,
         )
-        yield place, files
+        yield workspace, storage_note
 
 
 benchmark = Benchmark(__file__, __doc__, runs=1)
-benchmark.option("--quick", action="store_true", help="two lines, small files: to try the benchmark")
-benchmark.only("--part", "this part", choices=PARTS)
-benchmark.only(
-    "--profile", "this line: Mbit/s, ms, probability", type=wan_link.parse, metavar="RATE:RTT:LOSS"
+benchmark.add_option("--quick", action="store_true", help="two lines, small files: to try the benchmark")
+benchmark.add_filter("--part", "this part", choices=PARTS)
+benchmark.add_filter(
+    "--profile", "this line: Mbit/s, ms, probability", type=wan_link.parse_profile, metavar="RATE:RTT:LOSS"
 )
-benchmark.option(
+benchmark.add_option(
     "--seconds", type=float, metavar="S", help="that a file takes at a line's rate (7, quick: 3)"
 )
-benchmark.option("--minutes", type=float, default=35.0, metavar="M", help="time for all of it (default: 35)")
-benchmark.option("--wan", metavar="TOOL", help="stands in for netem where the kernel has none")
-benchmark.option("--folder", type=Path, help="where files lie (default: in memory, large ones on disk)")
-benchmark.option("--install", action="store_true", help="install missing tools by apt-get, as root")
-benchmark.option("--install-only", action="store_true", help="say what is missing, and no more")
+benchmark.add_option(
+    "--minutes", type=float, default=35.0, metavar="M", help="time for all of it (default: 35)"
+)
+benchmark.add_option("--wan", metavar="TOOL", help="stands in for netem where the kernel has none")
+benchmark.add_option("--folder", type=Path, help="where files lie (default: in memory, large ones on disk)")
+benchmark.add_option("--install", action="store_true", help="install missing tools by apt-get, as root")
+benchmark.add_option("--install-only", action="store_true", help="say what is missing, and no more")
 
 if __name__ == "__main__":
     sys.exit(benchmark.main(_measure))

@@ -9,32 +9,31 @@ from typing import Final
 
 import numpy
 
-from bench.dwcp import disk_images
-from bench.dwcp import wan_link as lines
-from bench.dwcp.formatting import failures, faster_than_all, missing, own_words, table
-from bench.dwcp.raw_throughput import AGAIN
+from bench.dwcp import disk_images, wan_link
+from bench.dwcp.formatting import faster_than_all, format_failures, no_result_verdict, reported_values, table
+from bench.dwcp.raw_throughput import EXTRA_RUNS
 from bench.dwcp.tools import dwcp
 from bench.dwcp.tools.alternatives import BORG, CASYNC, RESTIC, RSYNC_DELTA, SCP, ZSTD, ZSTD_PATCH
 from bench.dwcp.transfer import Attempt, Runs, Tool
 from bench.dwcp.wan_link import IMAGE
-from bench.dwcp.workspace import Place
-from bench.measure import say
+from bench.dwcp.workspace import Workspace
+from bench.measure import progress
 from bench.verdict import Section, Verdict
 
-OURS: Final = (dwcp.WITH_BASELINE, dwcp.WITH_INVENTORY)
-DELTAS: Final = (ZSTD_PATCH, RSYNC_DELTA, CASYNC, BORG, RESTIC)
+DWCP_TOOLS: Final = (dwcp.WITH_BASELINE, dwcp.WITH_INVENTORY)
+DELTA_TOOLS: Final = (ZSTD_PATCH, RSYNC_DELTA, CASYNC, BORG, RESTIC)
 """The first is what the goal for bytes is measured by."""
-WHOLE: Final = (SCP, ZSTD)
-BYTES: Final = 1.1
+FULL_COPY_TOOLS: Final = (SCP, ZSTD)
+MAX_RATIO: Final = 1.1
 """Times what `zstd --patch-from -3` sends."""
-CLOSE: Final = 1.25
+CLOSE_RATIO: Final = 1.25
 """Times of our wall time up to which one run of another tool says nothing yet: where the encoder's CPU is the
 limit, one run of the same command differs from the next by as much."""
-_LIMIT_S: Final = 240.0
+_TIMEOUT_SECONDS: Final = 240.0
 
 
 @dataclass(frozen=True, kw_only=True)
-class SecondVersion:
+class DeltaResult:
     """One way in which the second version came about, and what each tool took to move it: ours with the
     baseline named comes first. `changed` are the bytes in 4 KiB pages that aren't where they were."""
 
@@ -45,82 +44,86 @@ class SecondVersion:
 
     @property
     def others(self) -> list[Runs]:
-        return [each for each in self.runs if each.tool not in {tool.name for tool in OURS}]
+        return [each for each in self.runs if each.tool not in {tool.name for tool in DWCP_TOOLS}]
 
-    def close(self) -> list[str]:
+    def tools_to_rerun(self) -> list[str]:
         """Ours, and the tools that are nearly as fast or faster; none when there are no such tools."""
         wall = self.runs[0].wall_s
-        near = [each.tool for each in self.others if wall and each.wall_s and each.wall_s <= wall * CLOSE]
+        near = [
+            each.tool for each in self.others if wall and each.wall_s and each.wall_s <= wall * CLOSE_RATIO
+        ]
         return [self.runs[0].tool, *near] if near else []
 
     @property
     def verdicts(self) -> list[Verdict]:
         ours, (patch, *_) = self.runs[0], self.others
-        goal = f"second version, {self.title}: at most {BYTES:g} times the bytes of zstd --patch-from -3"
-        sent, least = ours.wire_bytes, patch.wire_bytes
-        if sent is None or least is None:
-            of_bytes = missing(goal, ours)
+        goal = f"second version, {self.title}: at most {MAX_RATIO:g} times the bytes of zstd --patch-from -3"
+        sent, patch_bytes = ours.wire_bytes, patch.wire_bytes
+        if sent is None or patch_bytes is None:
+            bytes_verdict = no_result_verdict(goal, ours)
         else:
-            figures = f"{sent / 1e6:.1f} MB, {sent / least:.2f} times its {least / 1e6:.1f} MB"
-            of_bytes = Verdict(goal, sent <= BYTES * least, figures)
+            details = f"{sent / 1e6:.1f} MB, {sent / patch_bytes:.2f} times its {patch_bytes / 1e6:.1f} MB"
+            bytes_verdict = Verdict(goal, sent <= MAX_RATIO * patch_bytes, details)
         goal = f"second version, {self.title}: less wall time than every other tool"
-        return [of_bytes, faster_than_all(goal, ours, self.others)]
+        return [bytes_verdict, faster_than_all(goal, ours, self.others)]
 
 
-def second_versions(place: Place) -> Iterator[Section]:
+def measure_deltas(workspace: Workspace) -> Iterator[Section]:
     """Both ways. Tools that send all of it run only the first time: for them both are the same."""
-    images = disk_images.make(place.kept, quick=place.quick)
-    found = []
+    images = disk_images.build(workspace.cache_dir, quick=workspace.quick)
+    results = []
     for title, second, others in (
-        ("files added on a living disk", images.lived, (*DELTAS, *WHOLE)),
-        ("file system built anew", images.rebuilt, DELTAS),
+        ("files added on a living disk", images.updated, (*DELTA_TOOLS, *FULL_COPY_TOOLS)),
+        ("file system built anew", images.rebuilt, DELTA_TOOLS),
     ):
-        found.append(_measure(place, title, images.first, second, others))
-        yield section(found)
+        results.append(_measure(workspace, title, images.first, second, others))
+        yield section(results)
 
 
-def _measure(place: Place, title: str, first: Path, second: Path, others: Sequence[Tool]) -> SecondVersion:
-    """Ours as often as asked, the others once, and what comes close `AGAIN` times more, in turns."""
-    say(f"second version, {title}")
+def _measure(
+    workspace: Workspace, title: str, first: Path, second: Path, others: Sequence[Tool]
+) -> DeltaResult:
+    """Ours as often as asked, the others once, and what comes close `EXTRA_RUNS` times more, in turns."""
+    progress(f"second version, {title}")
     before, after = (numpy.memmap(path, dtype="V4096", mode="r") for path in (first, second))
     changed = int(numpy.count_nonzero(before != after)) * 4096
-    outcomes: dict[str, list[Attempt]] = {tool.name: [] for tool in (*OURS, *others)}
+    outcomes: dict[str, list[Attempt]] = {tool.name: [] for tool in (*DWCP_TOOLS, *others)}
 
-    def found() -> SecondVersion:
+    def current_result() -> DeltaResult:
         runs = [Runs(tool=name, outcomes=tuple(each)) for name, each in outcomes.items()]
-        return SecondVersion(title=title, size=second.stat().st_size, changed=changed, runs=runs)
+        return DeltaResult(title=title, size=second.stat().st_size, changed=changed, runs=runs)
 
-    with lines.opened(IMAGE, place.wan) as line:
+    with wan_link.open_link(IMAGE, workspace.wan) as link:
 
         def run(tools: Sequence[Tool]) -> None:
             for tool in tools:
-                outcome = place.transfer(tool, second, line, limit_s=_LIMIT_S, old=first)
+                outcome = workspace.transfer(tool, second, link, limit_s=_TIMEOUT_SECONDS, old=first)
                 outcomes[tool.name].append(outcome)
 
-        run((*OURS, *others))
-        for _ in range(place.runs - 1):
-            run(OURS)
-        close = found().close()
-        for _ in range(AGAIN):
-            run([tool for tool in (*OURS, *others) if tool.name in close])
-    return found()
+        run((*DWCP_TOOLS, *others))
+        for _ in range(workspace.runs - 1):
+            run(DWCP_TOOLS)
+        rerun = current_result().tools_to_rerun()
+        for _ in range(EXTRA_RUNS):
+            run([tool for tool in (*DWCP_TOOLS, *others) if tool.name in rerun])
+    return current_result()
 
 
-def section(found: Sequence[SecondVersion]) -> Section:
+def section(results: Sequence[DeltaResult]) -> Section:
     paragraphs = [
-        f"One run of each. Where another tool takes at most {CLOSE - 1:.0%} longer than ours with "
-        f"the baseline, both run {AGAIN} times more in turns."
+        f"One run of each. Where another tool takes at most {CLOSE_RATIO - 1:.0%} longer than ours with "
+        f"the baseline, both run {EXTRA_RUNS} times more in turns."
     ]
-    for way in found:
+    for result in results:
         paragraphs += [
-            f"**{way.title.capitalize()}**: an image of {way.size / 2**20:.0f} MiB, of which "
-            f"{way.changed / 1e6:.0f} MB are not where they were in the first version.",
-            table(way.runs),
-            f"Blocks by codec, with the baseline: {own_words(way.runs[0], 'blocks')}.",
-            failures(way.runs),
+            f"**{result.title.capitalize()}**: an image of {result.size / 2**20:.0f} MiB, of which "
+            f"{result.changed / 1e6:.0f} MB are not where they were in the first version.",
+            table(result.runs),
+            f"Blocks by codec, with the baseline: {reported_values(result.runs[0], 'blocks')}.",
+            format_failures(result.runs),
         ]
     return Section(
         title=f"The second version of an image ({IMAGE})",
         paragraphs=paragraphs,
-        verdicts=[verdict for way in found for verdict in way.verdicts],
+        verdicts=[verdict for result in results for verdict in result.verdicts],
     )

@@ -6,11 +6,11 @@ import shutil
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from bench.measure import MeasureError, run_command, words
+from bench.measure import MeasureError, build_argv, run_command
 
 IMAGE_MIB: Final = 1536
 
-_DEBIAN: Final = """\
+_DEBIAN_TREES_SCRIPT: Final = """\
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
 debootstrap --variant=minbase --include=ca-certificates,curl,git,ifupdown,linux-image-amd64,\
 openssh-server,python3,systemd-sysv,vim bookworm tree-1
@@ -23,13 +23,13 @@ chroot tree-2 apt-get install -q -y --no-install-recommends nginx-light nodejs p
 chroot tree-2 apt-get clean
 rm tree-2/usr/sbin/policy-rc.d"""
 
-_SMALL: Final = """\
+_SMALL_TREES_SCRIPT: Final = """\
 mkdir tree-1
 cp -a /usr/lib/python3 tree-1/python
 cp -a tree-1 tree-2
 cp -a /usr/share/doc tree-2/doc"""
 
-_IMAGES: Final = """
+_IMAGES_SCRIPT: Final = """
 mke2fs -q -F -t ext4 -L root -d tree-1 v1.img {size}M
 # A second of its own for the second: file systems of two builds never have the same times.
 sleep 1
@@ -46,29 +46,29 @@ class Images(NamedTuple):
     `rebuilt` is a file system made anew of the second tree: files lie elsewhere."""
 
     first: Path
-    lived: Path
+    updated: Path
     rebuilt: Path
 
 
-def make(kept: Path, *, quick: bool = False) -> Images:
+def build(cache_dir: Path, *, quick: bool = False) -> Images:
     """The images in a folder of `kept`, made when they aren't there: some minutes, root, and Debian's
     packages. `quick`: of this machine's own /usr/share, to try the benchmark itself. Raises MeasureError
     where they can't be made."""
-    folder = kept / ("image-quick" if quick else "image")
-    if not (folder / "finished").is_file():
-        shutil.rmtree(folder, ignore_errors=True)
-        folder.mkdir(parents=True)
-        script = "cd {folder}\n" + (_SMALL if quick else _DEBIAN) + _IMAGES
+    directory = cache_dir / ("image-quick" if quick else "image")
+    if not (directory / "finished").is_file():
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir(parents=True)
+        script = "cd {folder}\n" + (_SMALL_TREES_SCRIPT if quick else _DEBIAN_TREES_SCRIPT) + _IMAGES_SCRIPT
         try:
-            run_command(*words(script, folder=folder, size=512 if quick else IMAGE_MIB))
+            run_command(*build_argv(script, folder=directory, size=512 if quick else IMAGE_MIB))
         except OSError as error:
             raise MeasureError(f"no images: {str(error).splitlines()[-1]}") from error
         finally:
             for name in ("tree-1", "tree-2"):
-                shutil.rmtree(folder / name, ignore_errors=True)
-        (folder / "finished").touch()
-    return Images(*(folder / f"{name}.img" for name in ("v1", "v2-lived", "v2-rebuilt")))
+                shutil.rmtree(directory / name, ignore_errors=True)
+        (directory / "finished").touch()
+    return Images(*(directory / f"{name}.img" for name in ("v1", "v2-lived", "v2-rebuilt")))
 
 
-def is_made(kept: Path) -> bool:
-    return (kept / "image" / "finished").is_file()
+def is_built(cache_dir: Path) -> bool:
+    return (cache_dir / "image" / "finished").is_file()

@@ -25,12 +25,12 @@ from dwcp_runtime.encoding.page_buffer import page_buffer
 from dwcp_runtime.process import tls_context
 
 BLOCK: Final = 1 << 20
-_OPENING: Final = struct.Struct("!QHH")
+_HEADER: Final = struct.Struct("!QHH")
 """What a connection begins with: bytes of the file, the first block it brings, and how many connections."""
 
 
-def main(role: str, file: str, place: str, certificates: str = "") -> None:
-    host, _, port = place.rpartition(":")
+def main(role: str, file: str, address: str, certificates: str = "") -> None:
+    host, _, port = address.rpartition(":")
     contexts = tls_context.load(Path(certificates)) if certificates else None
     if role == "send":
         count = os.cpu_count() or 1
@@ -45,24 +45,24 @@ def main(role: str, file: str, place: str, certificates: str = "") -> None:
         return
     target = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
     with socket.create_server((host, int(port))) as server:
-        print("listening on", place, flush=True)
-        begun: list[tuple[socket.socket, int, int]] = []
+        print("listening on", address, flush=True)
+        streams: list[tuple[socket.socket, int, int]] = []
         count = 1
-        while len(begun) < count:
+        while len(streams) < count:
             plain, _ = server.accept()
             connection = contexts.server.wrap_socket(plain, server_side=True) if contexts else plain
-            opening = bytearray(_OPENING.size)
-            _fill(connection, memoryview(opening))
-            size, first, count = _OPENING.unpack(opening)
-            begun.append((connection, size, first))
-    writing = threading.Lock()
+            header = bytearray(_HEADER.size)
+            _receive_exactly(connection, memoryview(header))
+            size, first, count = _HEADER.unpack(header)
+            streams.append((connection, size, first))
+    write_lock = threading.Lock()
     with ThreadPoolExecutor(count) as threads:
-        list(threads.map(lambda each: _receive(target, each, count, writing), begun))
+        list(threads.map(lambda each: _receive(target, each, count, write_lock), streams))
 
 
 def _send(file: Path, connection: socket.socket, first: int, count: int) -> None:
     source, size = os.open(file, os.O_RDONLY), file.stat().st_size
-    connection.sendall(_OPENING.pack(size, first, count))
+    connection.sendall(_HEADER.pack(size, first, count))
     buffer = page_buffer(BLOCK)
     for offset in range(first * BLOCK, size, count * BLOCK):
         block = buffer[: size - offset]
@@ -72,26 +72,28 @@ def _send(file: Path, connection: socket.socket, first: int, count: int) -> None
     connection.recv(1)
 
 
-def _receive(target: int, begun: tuple[socket.socket, int, int], count: int, writing: threading.Lock) -> None:
-    connection, size, first = begun
+def _receive(
+    target: int, stream: tuple[socket.socket, int, int], count: int, write_lock: threading.Lock
+) -> None:
+    connection, size, first = stream
     buffer = page_buffer(BLOCK)
     with connection:
         for offset in range(first * BLOCK, size, count * BLOCK):
             block = buffer[: size - offset]
-            _fill(connection, block)
+            _receive_exactly(connection, block)
             blake3(block).digest()
-            with writing:
+            with write_lock:
                 os.pwrite(target, block, offset)
         connection.sendall(b"!")
 
 
-def _fill(connection: socket.socket, view: memoryview) -> None:
-    have = 0
-    while have < len(view):
-        count = connection.recv_into(view[have:])
+def _receive_exactly(connection: socket.socket, view: memoryview) -> None:
+    received = 0
+    while received < len(view):
+        count = connection.recv_into(view[received:])
         if not count:
             raise ConnectionError("the other end has gone")
-        have += count
+        received += count
 
 
 if __name__ == "__main__":

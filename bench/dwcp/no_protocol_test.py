@@ -14,8 +14,8 @@ from bench.dwcp.workspace import write_certificates
 
 @pytest.mark.parametrize("tool", [NO_PROTOCOL, NO_PROTOCOL_TLS])
 @pytest.mark.parametrize("size", [0, 1, 3 * BLOCK + 5])
-def test_what_is_read_is_written(tmp_path: Path, size: int, tool) -> None:
+def test_no_protocol_transfer_delivers_the_file_intact(tmp_path: Path, size: int, tool) -> None:
     write_certificates(tmp_path / "secrets")
     (tmp_path / "source").write_bytes(os.urandom(size))
-    task = Task(source=tmp_path / "source", line=LOOPBACK, folder=tmp_path, secrets=tmp_path / "secrets")
+    task = Task(source=tmp_path / "source", link=LOOPBACK, directory=tmp_path, secrets=tmp_path / "secrets")
     assert isinstance(run(tool, task, limit_s=60), Transfer)

@@ -10,55 +10,63 @@ from typing import Final
 
 from bench import report_file
 from bench.dwcp import wan_link
-from bench.dwcp.delta_transfer import DELTAS
-from bench.dwcp.raw_throughput import OTHERS, OTHERS_LIMIT, kernels_congestion
+from bench.dwcp.delta_transfer import DELTA_TOOLS
+from bench.dwcp.raw_throughput import OTHER_TOOLS, TIMEOUT_FACTOR, default_congestion_control
 from bench.dwcp.tools import iperf3
-from bench.system_info import Start, versions
-from bench.verdict import Section, listed
+from bench.system_info import RunInfo, versions
+from bench.verdict import Section, format_verdicts
 
 _GOALS: Final = "Goals"
 _METHOD: Final = "How it was measured"
 
 
-def page(
+def render(
     parts: Mapping[str, str],
-    found: Mapping[str, Section],
+    measured: Mapping[str, Section],
     problems: Sequence[str],
     about: str,
-    before: str = "",
+    previous: str = "",
 ) -> str:
     """Markdown: goals first, then a section for each part. `parts` says what each of them measures; those
     without a section are named as missing. `before`: an older page, in which only what was found is renewed.
     `about` goes into each section then: the rest was measured at another time."""
-    old = report_file.sections(before)
-    judged = [verdict for each in found.values() for verdict in each.verdicts]
-    kept = [
+    old = report_file.parse_sections(previous)
+    verdicts = [verdict for each in measured.values() for verdict in each.verdicts]
+    old_goals = [
         line
         for line in old.get(_GOALS, "").splitlines()
-        if not any(line.partition("**: ")[2].startswith(f"{verdict.goal}: ") for verdict in judged)
+        if not any(line.partition("**: ")[2].startswith(f"{verdict.goal}: ") for verdict in verdicts)
     ]
-    itself = f"Measured by itself: {about.splitlines()[0]}" if before else ""
-    texts = {each.title: "\n\n".join(filter(None, [itself, *each.paragraphs])) for each in found.values()}
-    goals = "\n".join(filter(None, [*kept, listed(judged, problems)]))
+    run_note = f"Measured by itself: {about.splitlines()[0]}" if previous else ""
+    texts = {
+        each.title: "\n\n".join(filter(None, [run_note, *each.paragraphs])) for each in measured.values()
+    }
+    goals = "\n".join(filter(None, [*old_goals, format_verdicts(verdicts, problems)]))
     sections = {_GOALS: goals, **{title: old[title] for title in old if title not in (_GOALS, _METHOD)}}
-    missing = [found[part].lacks if part in found else what for part, what in parts.items()]
-    lacks = ", ".join(filter(None, missing))
-    run = "one run on one machine" + (f", of a part: {lacks} are not in it" if lacks else "")
+    missing = [
+        measured[part].omitted if part in measured else description for part, description in parts.items()
+    ]
+    omitted = ", ".join(filter(None, missing))
+    run = "one run on one machine" + (f", of a part: {omitted} are not in it" if omitted else "")
     title = "# Moving a disk between regions: dwcp beside other ways"
-    head = (
-        [before.partition("\n\n## ")[0]] if before else [title, f"Made by `make bench-dwcp`: {run}.", about]
+    header = (
+        [previous.partition("\n\n## ")[0]]
+        if previous
+        else [title, f"Made by `make bench-dwcp`: {run}.", about]
     )
-    return report_file.text(*head, sections={**sections, **texts, _METHOD: _NOTES})
+    return report_file.render(*header, sections={**sections, **texts, _METHOD: _NOTES})
 
 
-def about(start: Start, emulator: str, files: str) -> str:
+def describe_run(run_info: RunInfo, emulator: str, storage_note: str) -> str:
     """What the figures depend on, for the head of the page. `files`: a sentence on where files lie."""
-    used = {name: metadata.version(name) for name in ("uvloop", "zstandard", "blake3")}
-    used |= {program: _version(program) for program in (tool.needs[0] for tool in (*OTHERS, *DELTAS))}
-    control = f"The kernel's own congestion control: {kernels_congestion()}."
-    return start.told(
-        f"Line: {wan_link.called(emulator)}. {control} {files}",
-        versions(**used),
+    tool_versions = {name: metadata.version(name) for name in ("uvloop", "zstandard", "blake3")}
+    tool_versions |= {
+        program: _version(program) for program in (tool.needs[0] for tool in (*OTHER_TOOLS, *DELTA_TOOLS))
+    }
+    control = f"The kernel's own congestion control: {default_congestion_control()}."
+    return run_info.describe(
+        f"Line: {wan_link.describe(emulator)}. {control} {storage_note}",
+        versions(**tool_versions),
         cores_for="both ends and the line",
     )
 
@@ -69,9 +77,9 @@ def _version(program: str) -> str:
         result = subprocess.run([program, option], capture_output=True, text=True, check=False)
     except OSError:
         return "not found here"
-    said = result.stdout + result.stderr
-    found = re.search(r"\d+(\.\d+)+\w*", said) or re.search(r"\d+", said)
-    return found[0] if found else "?"
+    output = result.stdout + result.stderr
+    match = re.search(r"\d+(\.\d+)+\w*", output) or re.search(r"\d+", output)
+    return match[0] if match else "?"
 
 
 _NOTES: Final = f"""\
@@ -88,12 +96,12 @@ _NOTES: Final = f"""\
 - Bytes on the line are those of IP packets both ways, by the counters of the sender's device; a packet that
   the card cuts into several counts its headers once.
 - iperf3 moves as many bytes as the others, over all of its streams together: 1 and 8 streams always, then
-  twice and half of the best so far until both are worse (1 to 32), or until one comes to {iperf3.FULL:.0%}
+  twice and half of the best so far until both are worse (1 to 32), or until one comes to {iperf3.CUTOFF:.0%}
   of what TCP can carry on the line. It uses the congestion control that ours told of, and the kernel's own
   choice as well where that is another.
 - The queue in front of the line's rate holds 50 ms. The kernel is told not to remember what it learned of the
   other end by an earlier connection.
-- Another tool is ended after {OTHERS_LIMIT:g} times what the line's rate takes, and its figure is a bound.
+- Another tool is ended after {TIMEOUT_FACTOR:g} times what the line's rate takes, and its figure is a bound.
   "Not run" are others on lines for which the benchmark's time did not last (`--minutes`): lines that stand
   for their neighbours come first, then clean ones.
 - The old version of an image lies at both ends beforehand. dwcp got it by a transfer before; casync, borg and

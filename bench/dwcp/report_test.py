@@ -4,52 +4,58 @@ import pytest
 
 from bench.dwcp import delta_transfer, formatting, raw_throughput, workloads
 from bench.dwcp.__main__ import PARTS
-from bench.dwcp.delta_transfer import DELTAS, OURS, SecondVersion
-from bench.dwcp.raw_throughput import OTHERS, OnLine
-from bench.dwcp.report import page
+from bench.dwcp.delta_transfer import DELTA_TOOLS, DWCP_TOOLS, DeltaResult
+from bench.dwcp.raw_throughput import OTHER_TOOLS, LinkResult
+from bench.dwcp.report import render
 from bench.dwcp.tools.iperf3 import Flow
 from bench.dwcp.transfer import Runs, Transfer
-from bench.dwcp.wan_link import MATRIX, Profile
+from bench.dwcp.wan_link import MATRIX, LinkProfile
 from bench.measure import Run
 
 SIZE = 1_000_000_000
-NAMES = {name: part.measures for name, part in PARTS.items()}
+NAMES = {name: part.description for name, part in PARTS.items()}
 
 
-def took(wall, *, wire=0, cpu=(1, 1), peak=1, cut=False, said=""):
-    sender, receiver = (Run(wall_s=wall, cpu_s=each, peak_bytes=peak, cut=cut) for each in cpu)
-    return Transfer(size=SIZE, sender=sender, receiver=receiver, wire_bytes=wire, said=said)
+def transfer(wall, *, wire=0, cpu=(1, 1), peak=1, timed_out=False, stdout=""):
+    sender, receiver = (Run(wall_s=wall, cpu_s=each, peak_bytes=peak, timed_out=timed_out) for each in cpu)
+    return Transfer(size=SIZE, sender=sender, receiver=receiver, wire_bytes=wire, stdout=stdout)
 
 
 def runs(*outcomes, tool="dwcp (TLS)"):
     return Runs(
-        tool=tool, outcomes=[each if isinstance(each, Transfer | str) else took(each) for each in outcomes]
+        tool=tool,
+        outcomes=[each if isinstance(each, Transfer | str) else transfer(each) for each in outcomes],
     )
 
 
-def reached(found):
-    return [verdict.reached for verdict in found.verdicts]
+def reached(section):
+    return [verdict.reached for verdict in section.verdicts]
 
 
-def on_line(loss, outcome, *rates, profile=None):
+def link_result(loss, outcome, *rates, profile=None):
     """`rates` are those of iperf3, with one stream more each."""
     flows = [Flow(number, rate, "bbr") for number, rate in enumerate(rates, 1)]
-    others = [Runs(tool=tool.name) for tool in OTHERS]
-    return OnLine(profile=profile or Profile(200, 50, loss), ours=runs(outcome), others=others, flows=flows)
+    others = [Runs(tool=tool.name) for tool in OTHER_TOOLS]
+    return LinkResult(
+        profile=profile or LinkProfile(200, 50, loss), ours=runs(outcome), others=others, flows=flows
+    )
 
 
-def test_a_run_that_was_ended_gives_a_bound_and_several_their_extremes():
-    assert formatting.rates(runs(took(80, cut=True))) == "< 100"
-    assert formatting.rates(runs(8, 16, 80)) == "500 (100-1000)"
+def test_rate_shows_a_bound_after_a_timeout_and_a_range_for_several_runs():
+    assert formatting.format_rate(runs(transfer(80, timed_out=True))) == "< 100"
+    assert formatting.format_rate(runs(8, 16, 80)) == "500 (100-1000)"
 
 
-def test_what_ours_said_last_counts_and_other_lines_are_passed_over():
-    said = '{"streams": 1}\nsome warning\n{"streams": 4, "elapsed": 2.0}\nend of it\n'
-    assert formatting.own_words(runs(took(3, said=said), took(3, said="nothing")), "streams") == "4, ?"
+def test_reported_value_comes_from_the_last_json_line():
+    stdout = '{"streams": 1}\nsome warning\n{"streams": 4, "elapsed": 2.0}\nend of it\n'
+    assert (
+        formatting.reported_values(runs(transfer(3, stdout=stdout), transfer(3, stdout="nothing")), "streams")
+        == "4, ?"
+    )
 
 
-def test_a_failure_is_told_even_where_other_runs_went_well():
-    assert formatting.failures([runs(1, "failed: boom", tool="x")]).endswith("- x: failed: boom")
+def test_failure_is_listed_even_if_other_runs_succeeded():
+    assert formatting.format_failures([runs(1, "failed: boom", tool="x")]).endswith("- x: failed: boom")
 
 
 @pytest.mark.parametrize(
@@ -63,97 +69,108 @@ def test_a_failure_is_told_even_where_other_runs_went_well():
         (1e-2, 12.6, False, True),
     ],
 )
-def test_nine_tenths_are_asked_for_up_to_a_loss_of_a_thousandth_and_eight_above(loss, wall, reached, close):
+def test_goal_is_90_percent_of_iperf3_up_to_a_loss_of_1e_3_and_80_percent_above(loss, wall, reached, close):
     # The best flow takes ten seconds for the file.
-    found = on_line(loss, wall, SIZE / 20, SIZE / 10)
-    assert (found.verdict.reached, found.is_close) == (reached, close)
+    result = link_result(loss, wall, SIZE / 20, SIZE / 10)
+    assert (result.verdict.reached, result.is_close) == (reached, close)
 
 
-def test_a_stream_count_that_ran_several_times_counts_by_its_median():
+def test_repeated_stream_count_uses_its_median_rate():
     flows = [Flow(1, SIZE / seconds, "bbr") for seconds in (10, 5, 8)]
-    found = OnLine(profile=MATRIX[0], ours=runs(10), others=(), flows=flows)
-    assert [flow.rate for flow in found.counts] == [SIZE / 8]
-    assert found.share == pytest.approx(0.8)
+    result = LinkResult(profile=MATRIX[0], ours=runs(10), others=(), flows=flows)
+    assert [flow.rate for flow in result.median_flows] == [SIZE / 8]
+    assert result.share == pytest.approx(0.8)
 
 
-def test_a_transfer_of_ours_that_fails_loses_and_a_missing_iperf3_says_nothing():
+def test_failed_dwcp_transfer_misses_the_goal_and_missing_iperf3_gives_no_verdict():
     failed = "failed: x"
-    lines = [on_line(0, failed, 1.0), on_line(0, took(1, cut=True), 1.0), on_line(0, 1)]
-    assert [on.verdict.reached for on in lines] == [False, False, None]
+    results = [
+        link_result(0, failed, 1.0),
+        link_result(0, transfer(1, timed_out=True), 1.0),
+        link_result(0, 1),
+    ]
+    assert [result.verdict.reached for result in results] == [False, False, None]
 
 
-def test_one_line_that_loses_loses_for_all_and_is_named():
-    found = raw_throughput.section([on_line(0, 10, SIZE / 10), on_line(1e-4, 20, SIZE / 10)], [], 7)
-    (verdict,) = found.verdicts
+def test_one_slow_link_misses_the_overall_goal_and_is_named():
+    section = raw_throughput.section([link_result(0, 10, SIZE / 10), link_result(1e-4, 20, SIZE / 10)], [], 7)
+    (verdict,) = section.verdicts
     assert verdict.reached is False
-    assert "1 of 2" in verdict.figures
-    assert "loss 0.0001 (50%)" in verdict.figures
+    assert "1 of 2" in verdict.details
+    assert "loss 0.0001 (50%)" in verdict.details
 
 
-def way(ours, *others, patch=None):
-    names = [OURS[0].name, DELTAS[0].name, "scp", "borg"]
-    outcomes = (ours, patch or took(9, wire=100), *others)
-    found = [runs(each, tool=name) for name, each in zip(names, outcomes, strict=False)]
-    return SecondVersion(title="x", size=SIZE, changed=0, runs=found)
+def delta_result(ours, *others, patch=None):
+    names = [DWCP_TOOLS[0].name, DELTA_TOOLS[0].name, "scp", "borg"]
+    outcomes = (ours, patch or transfer(9, wire=100), *others)
+    tool_runs = [runs(each, tool=name) for name, each in zip(names, outcomes, strict=False)]
+    return DeltaResult(title="x", size=SIZE, changed=0, runs=tool_runs)
 
 
-def test_a_tenth_more_bytes_than_the_patch_is_still_reached():
-    assert [way(took(5, wire=wire)).verdicts[0].reached for wire in (110, 111)] == [True, False]
+def test_delta_may_send_ten_percent_more_bytes_than_zstd_patch():
+    assert [delta_result(transfer(5, wire=wire)).verdicts[0].reached for wire in (110, 111)] == [True, False]
 
 
-def test_every_other_tool_has_to_be_slower_and_one_that_was_ended_is():
+def test_delta_must_beat_every_other_tool_and_a_timeout_counts_as_slower():
     missing = "scp: not found here"
-    for others, word in (((), True), ((4,), False), ((took(240, cut=True),), True), ((missing,), None)):
-        assert way(5, *others).verdicts[1].reached is word
-    assert "scp, 4.00 s" in way(5, 4).verdicts[1].figures
-    assert "no figure of scp" in way(5, missing).verdicts[1].figures
+    for others, expected in (
+        ((), True),
+        ((4,), False),
+        ((transfer(240, timed_out=True),), True),
+        ((missing,), None),
+    ):
+        assert delta_result(5, *others).verdicts[1].reached is expected
+    assert "scp, 4.00 s" in delta_result(5, 4).verdicts[1].details
+    assert "no figure of scp" in delta_result(5, missing).verdicts[1].details
 
 
-def test_ours_and_the_tools_that_come_close_or_win_run_again_and_without_one_nobody_does():
-    assert way(5, 6, 4).close() == [OURS[0].name, "scp", "borg"]
-    assert way(5, 7, "not found").close() == []
+def test_dwcp_and_close_competitors_are_rerun_only_if_there_are_any():
+    assert delta_result(5, 6, 4).tools_to_rerun() == [DWCP_TOOLS[0].name, "scp", "borg"]
+    assert delta_result(5, 7, "not found").tools_to_rerun() == []
 
 
 @pytest.mark.parametrize(
-    ("plain", "cpu", "scp", "wanted"), [(0.9, (1.6, 1.0), 3, True), (1.1, (1.0, 1.7), 1, False)]
+    ("plain", "cpu", "scp", "expected"), [(0.9, (1.6, 1.0), 3, True), (1.1, (1.0, 1.7), 1, False)]
 )
-def test_loopback_is_judged_by_rate_by_the_busier_core_and_by_scp(plain, cpu, scp, wanted):
-    outcomes = {"dwcp --insecure": took(plain), "dwcp (TLS)": took(2, cpu=cpu), "scp": took(scp)}
-    found = workloads.of_loopback(SIZE, [runs(each, tool=tool) for tool, each in outcomes.items()])
-    assert reached(found) == [wanted] * 4
+def test_loopback_verdicts_cover_rate_cpu_of_the_busier_end_and_scp(plain, cpu, scp, expected):
+    outcomes = {"dwcp --insecure": transfer(plain), "dwcp (TLS)": transfer(2, cpu=cpu), "scp": transfer(scp)}
+    section = workloads.loopback_section(SIZE, [runs(each, tool=tool) for tool, each in outcomes.items()])
+    assert reached(section) == [expected] * 4
 
 
-@pytest.mark.parametrize(("peak", "wanted"), [(109, True), (200, False)])
-def test_memory_may_not_grow_with_the_file(peak, wanted):
-    found = {1 << 30: runs(took(1, peak=100)), 8 << 30: runs(took(1, peak=peak))}
-    assert reached(workloads.of_memory(found)) == [wanted, wanted]
+@pytest.mark.parametrize(("peak", "expected"), [(109, True), (200, False)])
+def test_peak_memory_must_not_grow_with_file_size(peak, expected):
+    runs_by_size = {1 << 30: runs(transfer(1, peak=100)), 8 << 30: runs(transfer(1, peak=peak))}
+    assert reached(workloads.memory_section(runs_by_size)) == [expected, expected]
 
 
-@pytest.mark.parametrize(("wall", "wanted"), [(10.4, True), (10.6, False)])
-def test_the_choice_of_levels_loses_only_beyond_the_noise_of_two_runs(wall, wanted):
-    found = workloads.Encoded("loopback", "text", SIZE, chosen=runs(wall), raw=runs(10))
-    assert reached(workloads.of_encoder([found])) == [wanted]
+@pytest.mark.parametrize(("wall", "expected"), [(10.4, True), (10.6, False)])
+def test_adaptive_compression_misses_its_goal_only_beyond_the_noise_margin(wall, expected):
+    result = workloads.EncoderResult("loopback", "text", SIZE, adaptive=runs(wall), raw=runs(10))
+    assert reached(workloads.encoder_section([result])) == [expected]
 
 
-def test_behind_a_balancer_the_worst_region_counts():
-    found = [runs(took(wall, wire=100)) for wall in (10.0, 10.1, 10.2, 10.6)]
-    assert reached(workloads.of_balancer(SIZE, found)) == [True, False]
+def test_load_balancer_verdict_uses_the_worst_region():
+    results = [runs(transfer(wall, wire=100)) for wall in (10.0, 10.1, 10.2, 10.6)]
+    assert reached(workloads.balancer_section(SIZE, results)) == [True, False]
 
 
-def test_a_page_of_a_part_says_what_is_not_in_it():
-    some = raw_throughput.section([on_line(0, 10, profile=profile) for profile in MATRIX[:4]], [], 7)
-    text = page(NAMES, {"raw": some}, [], "about")
+def test_partial_report_lists_the_missing_parts():
+    partial_section = raw_throughput.section(
+        [link_result(0, 10, profile=profile) for profile in MATRIX[:4]], [], 7
+    )
+    text = render(NAMES, {"raw": partial_section}, [], "about")
     assert "of a part: 20 of 24 lines, second versions of an image, a qcow2 image, loopback" in text
 
 
 def nightly(ours):
-    return {"nightly": workloads.of_nightly([runs(ours), runs(3, tool="rsync")])}
+    return {"nightly": workloads.nightly_section([runs(ours), runs(3, tool="rsync")])}
 
 
-def test_a_part_that_is_measured_again_changes_its_own_section_and_goals_only():
-    ways = delta_transfer.section([way(5)])
-    old = page(NAMES, {"image": ways, **nightly(9)}, [], "then")
-    new = page(NAMES, nightly(2), [], "now", old)
+def test_rerun_of_one_part_replaces_only_its_section_and_goals():
+    delta_section = delta_transfer.section([delta_result(5)])
+    old = render(NAMES, {"image": delta_section, **nightly(9)}, [], "then")
+    new = render(NAMES, nightly(2), [], "now", old)
     assert "## The second version" in new
     assert ("9.00 s; the" in old, "9.00 s; the" in new, "2.00 s; the" in new) == (True, False, True)
     assert new.count("a nightly job: never slower") == new.count("## A nightly job") == 1

@@ -13,16 +13,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from bench.dwcp.sample_files import same, size
-from bench.dwcp.wan_link import Line
-from bench.measure import EXPECTED, MeasureError, Run, Started, run_command, words
+from bench.dwcp.sample_files import same_content, total_size
+from bench.dwcp.wan_link import Link
+from bench.measure import EXPECTED_ERRORS, MeasuredProcess, MeasureError, Run, build_argv, run_command
 from tests import worker
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 
-WATCH_INTERVAL_S: Final = 0.05
-_READY_S: Final = 60.0
-_SETTLE_S: Final = 2.0
-_GRACE_S: Final = 10.0
+MEMORY_SAMPLE_INTERVAL_SECONDS: Final = 0.05
+_READY_TIMEOUT_SECONDS: Final = 60.0
+_CHILDREN_TIMEOUT_SECONDS: Final = 2.0
+_GRACE_SECONDS: Final = 10.0
 _LISTENING: Final = re.compile(rb"listening on", re.IGNORECASE)
 
 SSH: Final = "ssh -F {secrets}/client -p {port}"
@@ -35,28 +35,28 @@ class Task:
     have. `secrets`: keys and certificates of both ends."""
 
     source: Path
-    line: Line
-    folder: Path
+    link: Link
+    directory: Path
     secrets: Path
     old: Path | None = None
     port: int = field(default_factory=worker.port)
 
     @property
     def target(self) -> Path:
-        return self.folder / "target" / self.source.name
+        return self.directory / "target" / self.source.name
 
     @property
     def scratch(self) -> Path:
         """Empty before each run."""
-        return self.folder / "scratch"
+        return self.directory / "scratch"
 
-    def words(self, script: str, there: str = "", *, mine: Path | None = None) -> list[str]:
+    def argv(self, script: str, remote_command: str = "", *, work_dir: Path | None = None) -> list[str]:
         """What a line of a tool means here."""
-        places: dict[str, object] = {
+        values: dict[str, object] = {
             "python": sys.executable,
             "sshd": shutil.which("sshd"),
             "user": getpass.getuser(),
-            "host": self.line.b.address,
+            "host": self.link.b.address,
             "port": self.port,
             "secrets": self.secrets,
             "source": self.source,
@@ -67,12 +67,14 @@ class Task:
             "old": self.old,
             "target": self.target,
             "folder": self.target.parent,
-            "mine": mine or self.scratch,
+            "mine": work_dir or self.scratch,
             "end": "",
         }
-        quoted = {name: shlex.quote(str(place)) for name, place in places.items()}
-        places["ssh"] = ssh = SSH.format(**quoted)
-        return words(script, **places, there=there.format(**{**quoted, "ssh": shlex.quote(ssh), "end": "-b"}))
+        quoted = {name: shlex.quote(str(value)) for name, value in values.items()}
+        values["ssh"] = ssh = SSH.format(**quoted)
+        return build_argv(
+            script, **values, there=remote_command.format(**{**quoted, "ssh": shlex.quote(ssh), "end": "-b"})
+        )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -82,20 +84,20 @@ class Tool:
 
     name: str
     client: str
-    there: str = ""
+    remote_command: str = ""
     server: str = SSHD
     needs: Sequence[str] = ()
     """Programs; the version of the first one is told."""
     variables: str = ""
     """For all of its lines. `{end}` differs between the ends."""
-    first: str = ""
+    seed_script: str = ""
     """Makes stores in `{mine}` that have the old version. They are kept, and each run has a copy."""
     prepare: Callable[[Task], None] = lambda _: None
     """Not measured, as `first` isn't."""
     environment: Callable[[], Mapping[str, str] | None] = lambda: None
 
-    def script(self, line: str) -> str:
-        return f"export {self.variables}\n{line}" if self.variables else line
+    def script(self, template: str) -> str:
+        return f"export {self.variables}\n{template}" if self.variables else template
 
 
 def copy_old(task: Task) -> None:
@@ -113,12 +115,12 @@ class Transfer:
     sender: Run
     receiver: Run
     wire_bytes: int | None
-    said: str = ""
+    stdout: str = ""
 
     @property
-    def cut(self) -> bool:
+    def timed_out(self) -> bool:
         """Whether it was ended at the limit: the file did not arrive."""
-        return self.sender.cut
+        return self.sender.timed_out
 
     @property
     def wall_s(self) -> float:
@@ -126,7 +128,7 @@ class Transfer:
 
     @property
     def rate(self) -> float:
-        return 0.0 if self.cut else self.size / self.wall_s
+        return 0.0 if self.timed_out else self.size / self.wall_s
 
 
 Attempt = Transfer | str
@@ -139,27 +141,27 @@ class Runs:
     outcomes: Sequence[Attempt] = ()
 
     @property
-    def done(self) -> list[Transfer]:
+    def completed(self) -> list[Transfer]:
         """Runs in which the file arrived."""
-        return [each for each in self.outcomes if isinstance(each, Transfer) and not each.cut]
+        return [each for each in self.outcomes if isinstance(each, Transfer) and not each.timed_out]
 
     @property
     def failed(self) -> bool:
         """Whether the tool was run and never did it."""
-        return bool(self.outcomes) and not self.done
+        return bool(self.outcomes) and not self.completed
 
     @property
     def problem(self) -> str:
         """Why there is no figure; empty where there is one."""
-        if self.done:
+        if self.completed:
             return ""
         first = next(iter(self.outcomes), "not run")
         return first if isinstance(first, str) else f"more than {first.wall_s:.0f} s, then ended"
 
-    def median(self, figure: Callable[[Transfer], float | None]) -> float | None:
+    def median(self, metric: Callable[[Transfer], float | None]) -> float | None:
         """Of the runs that have this figure; None without one."""
-        found = [each for run in self.done if (each := figure(run)) is not None]
-        return statistics.median(found) if found else None
+        values = [each for run in self.completed if (each := metric(run)) is not None]
+        return statistics.median(values) if values else None
 
     @property
     def rate(self) -> float | None:
@@ -178,75 +180,85 @@ def run(tool: Tool, task: Task, *, limit_s: float) -> Attempt:
     """One transfer; what goes wrong is an outcome too. The arrived file is compared and removed."""
     if missing := [program for program in tool.needs if shutil.which(program) is None]:
         return f"{', '.join(missing)}: not found here"
-    folders = (task.scratch, task.target.parent)
+    directories = (task.scratch, task.target.parent)
     try:
-        for folder in folders:
-            shutil.rmtree(folder, ignore_errors=True)
-            folder.mkdir(parents=True)
+        for directory in directories:
+            shutil.rmtree(directory, ignore_errors=True)
+            directory.mkdir(parents=True)
         return _run(tool, task, limit_s)
-    except EXPECTED as error:
+    except EXPECTED_ERRORS as error:
         lines = [line for line in str(error).splitlines() if line.strip()] or [type(error).__name__]
         return f"failed: {lines[-1].strip()[:160]}"
     finally:
-        for folder in folders:
-            shutil.rmtree(folder, ignore_errors=True)
+        for directory in directories:
+            shutil.rmtree(directory, ignore_errors=True)
 
 
 def _run(tool: Tool, task: Task, limit_s: float) -> Attempt:
     tool.prepare(task)
-    if tool.first:
-        shutil.copytree(_stores(tool, task), task.scratch, dirs_exist_ok=True)
-    logs, there = task.scratch / "logs", tool.environment()
+    if tool.seed_script:
+        shutil.copytree(_seeded_stores(tool, task), task.scratch, dirs_exist_ok=True)
+    logs, environment = task.scratch / "logs", tool.environment()
     logs.mkdir()
-    with start_server([*task.line.b.prefix, *task.words(tool.server)], logs / "server", there) as server:
-        before, to_listen = task.line.carried(), server.cpu_s
-        command = [*task.line.a.prefix, *task.words(tool.script(tool.client), tool.script(tool.there))]
-        with Started(
-            command, output=logs / "client", environment=there, interval_s=WATCH_INTERVAL_S
+    with start_server([*task.link.b.prefix, *task.argv(tool.server)], logs / "server", environment) as server:
+        before, startup_cpu_s = task.link.wire_bytes(), server.cpu_s
+        command = [
+            *task.link.a.prefix,
+            *task.argv(tool.script(tool.client), tool.script(tool.remote_command)),
+        ]
+        with MeasuredProcess(
+            command,
+            output=logs / "client",
+            environment=environment,
+            interval_s=MEMORY_SAMPLE_INTERVAL_SECONDS,
         ) as client:
             sender = client.wait(limit_s)
-        after = task.line.carried()
-        if not sender.cut:
-            server.settle(_SETTLE_S)
-        receiver = server.stop(_GRACE_S if not sender.cut else 0.0)
-    if not sender.cut and not same(task.source, task.target):
+        after = task.link.wire_bytes()
+        if not sender.timed_out:
+            server.wait_for_children(_CHILDREN_TIMEOUT_SECONDS)
+        receiver = server.stop(_GRACE_SECONDS if not sender.timed_out else 0.0)
+    if not sender.timed_out and not same_content(task.source, task.target):
         return "failed: what arrived is not what was sent"
     return Transfer(
-        size=size(task.source),
+        size=total_size(task.source),
         sender=sender,
-        receiver=replace(receiver, cpu_s=max(0.0, receiver.cpu_s - to_listen)),
+        receiver=replace(receiver, cpu_s=max(0.0, receiver.cpu_s - startup_cpu_s)),
         wire_bytes=None if before is None or after is None else after - before,
-        said=(logs / "client").read_text(errors="replace"),
+        stdout=(logs / "client").read_text(errors="replace"),
     )
 
 
-def _stores(tool: Tool, task: Task) -> Path:
+def _seeded_stores(tool: Tool, task: Task) -> Path:
     assert task.old is not None
-    kept = task.old.parent / "prepared" / tool.needs[0]
-    if not kept.is_dir():
-        unfinished = kept.with_suffix(".unfinished")
+    cached = task.old.parent / "prepared" / tool.needs[0]
+    if not cached.is_dir():
+        unfinished = cached.with_suffix(".unfinished")
         shutil.rmtree(unfinished, ignore_errors=True)
         unfinished.mkdir(parents=True)
-        run_command(*task.words(tool.script(tool.first), mine=unfinished))
-        unfinished.rename(kept)
-    return kept
+        run_command(*task.argv(tool.script(tool.seed_script), work_dir=unfinished))
+        unfinished.rename(cached)
+    return cached
 
 
-def start_server(command: Sequence[str], log: Path, environment: Mapping[str, str] | None = None) -> Started:
+def start_server(
+    command: Sequence[str], log: Path, environment: Mapping[str, str] | None = None
+) -> MeasuredProcess:
     """A server that has said that it listens. Raises MeasureError when it ends, TimeoutError when it doesn't
     say so."""
-    server = Started(command, output=log, environment=environment, interval_s=WATCH_INTERVAL_S)
-    called = " ".join(command)
+    server = MeasuredProcess(
+        command, output=log, environment=environment, interval_s=MEMORY_SAMPLE_INTERVAL_SECONDS
+    )
+    command_line = " ".join(command)
 
     def listens() -> bool:
         if _LISTENING.search(log.read_bytes() + server.errors().encode()):
             return True
         if not server.running:
-            raise MeasureError(f"{called}: ended before it listened\n{server.errors()}")
+            raise MeasureError(f"{command_line}: ended before it listened\n{server.errors()}")
         return False
 
     try:
-        until(f"{called} listening", listens, seconds=_READY_S, interval=0.01)
+        wait_until(f"{command_line} listening", listens, seconds=_READY_TIMEOUT_SECONDS, interval=0.01)
     except BaseException:
         server.stop(0.0)
         raise

@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from bench.measure import MeasureError, run_command, words
+from bench.measure import MeasureError, build_argv, run_command
 
 _MEBIBYTE: Final = 1 << 20
 
 
-class Profile(NamedTuple):
+class LinkProfile(NamedTuple):
     """A line: rate each way in Mbit/s (0: no limit), round-trip time in milliseconds, loss as a probability
     for each packet."""
 
@@ -31,7 +31,7 @@ class Profile(NamedTuple):
         rate = f"{self.rate_mbit:g} Mbit/s" if self.rate_mbit else "no rate limit"
         return f"{rate}, RTT {self.rtt_ms:g} ms, loss {self.loss:g}"
 
-    def size(self, seconds: float) -> int:
+    def bytes_in(self, seconds: float) -> int:
         """How many bytes the line carries in `seconds`, in whole MiB, at least one."""
         return max(1, round(self.rate_mbit * 1e6 / 8 * seconds / _MEBIBYTE)) * _MEBIBYTE
 
@@ -43,25 +43,25 @@ class Profile(NamedTuple):
 
 
 MATRIX: Final = tuple(
-    Profile(rate, rtt, loss)
+    LinkProfile(rate, rtt, loss)
     for rate in (200, 1000)
     for rtt in (10, 50, 150)
     for loss in (0, 1e-4, 1e-3, 1e-2)
 )
-IMAGE: Final = Profile(200, 50, 0)
+IMAGE: Final = LinkProfile(200, 50, 0)
 """The line over which the second version of an image goes."""
-QUICK: Final = (IMAGE, Profile(200, 50, 1e-2))
+QUICK: Final = (IMAGE, LinkProfile(200, 50, 1e-2))
 REPRESENTATIVE: Final = (
-    *(Profile(1000, 10, 0), Profile(200, 50, 1e-3)),
-    *(Profile(1000, 50, 1e-3), Profile(200, 150, 1e-2)),
+    *(LinkProfile(1000, 10, 0), LinkProfile(200, 50, 1e-3)),
+    *(LinkProfile(1000, 50, 1e-3), LinkProfile(200, 150, 1e-2)),
 )
 """Near and clean, far and lossy, and the usual in between: what other tools do differs little on their
 neighbours."""
-UNLIMITED: Final = Profile(0, 10, 0)
+UNLIMITED: Final = LinkProfile(0, 10, 0)
 """What the emulator itself can carry."""
 
 
-def parse(text: str) -> Profile:
+def parse_profile(text: str) -> LinkProfile:
     """`RATE:RTT:LOSS`, such as `1000:50:1e-3`. Raises ArgumentTypeError that says what is allowed."""
     try:
         rate, rtt, loss = map(float, text.split(":"))
@@ -73,10 +73,10 @@ def parse(text: str) -> Profile:
         raise ArgumentTypeError(
             f"{text!r}: the rate is above 0 Mbit/s, the RTT above 0 ms, the loss from 0 to below 1"
         )
-    return Profile(rate, rtt, loss)
+    return LinkProfile(rate, rtt, loss)
 
 
-def importance(profile: Profile) -> tuple[object, ...]:
+def priority(profile: LinkProfile) -> tuple[object, ...]:
     """Sorts lines by what they tell of others: those that stand for their neighbours first, then clean lines
     and the usual bad one, what lies between them and the worst after that."""
     return profile not in REPRESENTATIVE, {0: 0, 1e-3: 1, 1e-2: 2}.get(profile.loss, 3), profile
@@ -84,9 +84,9 @@ def importance(profile: Profile) -> tuple[object, ...]:
 
 _QUEUE_MS: Final = 50.0
 """Depth of the queue in front of the rate limit."""
-_PACKET: Final = 1500
+_PACKET_BYTES: Final = 1500
 
-_NETEM: Final = """\
+_NETEM_SCRIPT: Final = """\
 netem={netem}
 ip netns add {a}
 ip netns add {b}
@@ -103,7 +103,7 @@ done"""
 
 
 @dataclass(frozen=True, kw_only=True)
-class End:
+class Endpoint:
     """Where commands of one end run, and the address of that end."""
 
     address: str
@@ -115,33 +115,33 @@ class End:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Line:
+class Link:
     """`a` sends, `b` receives. `device` is that of `a`, None where bytes aren't counted."""
 
-    a: End
-    b: End
+    a: Endpoint
+    b: Endpoint
     device: str | None = None
 
-    def carried(self) -> int | None:
+    def wire_bytes(self) -> int | None:
         """Bytes of packets that `a` has sent and received so far, with IP and TCP headers; a packet that the
         card would cut into several counts its headers once."""
         if self.device is None:
             return None
-        told = run_command("ip", "-n", self.a.namespace, "-j", "-s", "link", "show", "dev", self.device)
-        counters = json.loads(told)[0]["stats64"]
+        output = run_command("ip", "-n", self.a.namespace, "-j", "-s", "link", "show", "dev", self.device)
+        counters = json.loads(output)[0]["stats64"]
         return int(counters["tx"]["bytes"]) + int(counters["rx"]["bytes"])
 
     @property
-    def inside_b(self) -> Line:
+    def receiver_loopback(self) -> Link:
         """No line at all: both ends where `b` is."""
-        end = End(address="127.0.0.1", namespace=self.b.namespace)
-        return Line(a=end, b=end)
+        end = Endpoint(address="127.0.0.1", namespace=self.b.namespace)
+        return Link(a=end, b=end)
 
 
-LOOPBACK: Final = Line(a=End(address="127.0.0.1"), b=End(address="127.0.0.1"))
+LOOPBACK: Final = Link(a=Endpoint(address="127.0.0.1"), b=Endpoint(address="127.0.0.1"))
 
 
-def emulator(wan: str | None) -> str:
+def select_emulator(wan: str | None) -> str:
     """What `opened` takes. Raises MeasureError when there is neither."""
     probe = "ip link add dwcp-probe type dummy && tc qdisc add dev dwcp-probe root netem delay 1ms"
     # The namespace goes with the command, and its device with that.
@@ -155,47 +155,47 @@ def emulator(wan: str | None) -> str:
     )
 
 
-def called(emulator: str) -> str:
+def describe(emulator: str) -> str:
     if emulator == "netem":
         return emulator
     return f"`{Path(emulator.split()[0]).name}`, as this kernel has no netem"
 
 
 @contextlib.contextmanager
-def opened(profile: Profile, wan: str) -> Iterator[Line]:
+def open_link(profile: LinkProfile, wan: str) -> Iterator[Link]:
     """A line of this profile by the named emulator, gone at the end of the context."""
-    with _netem(profile) if wan == "netem" else _tool(profile, wan) as (a, b):
+    with _netem_link(profile) if wan == "netem" else _external_link(profile, wan) as (a, b):
         for end in (a, b):
             # What the kernel remembers of the other end would let one tool start where the last one ended.
             run_command(*end.prefix, "sysctl", "-qw", "net.ipv4.tcp_no_metrics_save=1")
         route = run_command("ip", "-n", a.namespace, "-j", "route", "get", b.address)
-        yield Line(a=a, b=b, device=json.loads(route)[0]["dev"])
+        yield Link(a=a, b=b, device=json.loads(route)[0]["dev"])
 
 
 @contextlib.contextmanager
-def _netem(profile: Profile) -> Iterator[tuple[End, End]]:
+def _netem_link(profile: LinkProfile) -> Iterator[tuple[Endpoint, Endpoint]]:
     a, b = (f"dwcp-{end}-{os.getpid()}" for end in "ab")
     try:
-        run_command(*words(_NETEM, netem=netem_options(profile), a=a, b=b))
-        yield End(address="10.99.0.1", namespace=a), End(address="10.99.0.2", namespace=b)
+        run_command(*build_argv(_NETEM_SCRIPT, netem=netem_options(profile), a=a, b=b))
+        yield Endpoint(address="10.99.0.1", namespace=a), Endpoint(address="10.99.0.2", namespace=b)
     finally:
         for name in (a, b):
             # Its devices go with it.
             subprocess.run(["ip", "netns", "del", name], check=False, capture_output=True)
 
 
-def netem_options(profile: Profile) -> str:
+def netem_options(profile: LinkProfile) -> str:
     """What netem does in one direction. Its limit counts packets on their way too, so it holds the delay and
     the queue."""
     bits = (profile.rate_mbit or 10_000) * 1e6
-    limit = math.ceil(bits / 8 * (profile.rtt_ms / 2 + _QUEUE_MS) / 1e3 / _PACKET)
+    limit = math.ceil(bits / 8 * (profile.rtt_ms / 2 + _QUEUE_MS) / 1e3 / _PACKET_BYTES)
     loss = f" loss {profile.loss * 100:g}%" if profile.loss else ""
     rate = f" rate {profile.rate_mbit:g}mbit" if profile.rate_mbit else ""
     return f"limit {max(limit, 10)} delay {profile.rtt_ms / 2:g}ms{loss}{rate}"
 
 
 @contextlib.contextmanager
-def _tool(profile: Profile, wan: str) -> Iterator[tuple[End, End]]:
+def _external_link(profile: LinkProfile, wan: str) -> Iterator[tuple[Endpoint, Endpoint]]:
     # The tool takes the line down when its script ends, and the script ends with our end of the pipe,
     # however we go.
     script = 'echo "$WAN_A_NS $WAN_B_NS $WAN_A_IP $WAN_B_IP"; exec cat > /dev/null'
@@ -210,6 +210,6 @@ def _tool(profile: Profile, wan: str) -> Iterator[tuple[End, End]]:
             process.stdin.close()
             raise MeasureError(f"{shlex.join(command)} gave no line: {process.stderr.read().strip()}")
         try:
-            yield tuple(End(address=names[2 + end], namespace=names[end]) for end in (0, 1))  # type: ignore[misc]
+            yield tuple(Endpoint(address=names[2 + end], namespace=names[end]) for end in (0, 1))  # type: ignore[misc]
         finally:
             process.communicate()

@@ -12,55 +12,60 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from bench.dwcp import disk_images
-from bench.dwcp import wan_link as lines
+from bench.dwcp import disk_images, wan_link
 from bench.dwcp.formatting import (
     NOISE,
-    cost,
-    failures,
     faster_than_all,
-    missing,
-    own_words,
-    peaks,
+    format_cost,
+    format_failures,
+    format_peak_memory,
+    format_wall_time,
+    format_wire_bytes,
+    no_result_verdict,
+    reported_values,
     table,
-    walls,
-    wire,
 )
 from bench.dwcp.sample_files import write_random, write_text
 from bench.dwcp.tools import alternatives, dwcp
 from bench.dwcp.transfer import Runs
-from bench.dwcp.wan_link import IMAGE, LOOPBACK, Profile
-from bench.dwcp.workspace import TMPFS, Place
-from bench.measure import run_command, say
+from bench.dwcp.wan_link import IMAGE, LOOPBACK, LinkProfile
+from bench.dwcp.workspace import TMPFS, Workspace
+from bench.measure import progress, run_command
 from bench.table import markdown
 from bench.verdict import Section, Verdict
 
-_LIMIT_S: Final = 60.0
+_TIMEOUT_SECONDS: Final = 60.0
 """Of a transfer that takes a few seconds."""
 
 
-def _moved(title: str, about: str, runs: Sequence[Runs], *verdicts: Verdict, first: str = "tool") -> Section:
-    return Section(title=title, paragraphs=[about, table(runs, first), failures(runs)], verdicts=verdicts)
+def _transfer_section(
+    title: str, about: str, runs: Sequence[Runs], *verdicts: Verdict, first_column: str = "tool"
+) -> Section:
+    return Section(
+        title=title, paragraphs=[about, table(runs, first_column), format_failures(runs)], verdicts=verdicts
+    )
 
 
-def qcow2(place: Place) -> Iterator[Section]:
+def qcow2(workspace: Workspace) -> Iterator[Section]:
     """An image that the receiver has nothing of. Its content lies in clusters of 64 KiB, between tables."""
     # Debian's takes minutes to make, so it serves where another part has made it.
-    disk = disk_images.make(place.kept, quick=place.quick or not disk_images.is_made(place.kept)).first
+    disk = disk_images.build(
+        workspace.cache_dir, quick=workspace.quick or not disk_images.is_built(workspace.cache_dir)
+    ).first
     source = disk.with_suffix(".qcow2")
     run_command("qemu-img", "convert", "-O", "qcow2", disk, source)
     tools = (dwcp.TLS, alternatives.RSYNC_COMPRESSED, alternatives.ZSTD)
-    with lines.opened(IMAGE, place.wan) as line:
-        runs = place.in_turns(tools, source, line, limit_s=_LIMIT_S)
+    with wan_link.open_link(IMAGE, workspace.wan) as link:
+        runs = workspace.compare_tools(tools, source, link, limit_s=_TIMEOUT_SECONDS)
     about = (
         f"{source.stat().st_size / 1e6:.0f} MB: a disk with an ext4 file system, made by `qemu-img convert`."
     )
-    yield _moved(f"A qcow2 image that the receiver has nothing of ({IMAGE})", about, runs)
+    yield _transfer_section(f"A qcow2 image that the receiver has nothing of ({IMAGE})", about, runs)
 
 
-def loopback(place: Place) -> Iterator[Section]:
+def loopback(workspace: Workspace) -> Iterator[Section]:
     """No line at all: what both ends themselves can do, from memory to memory."""
-    size = (256 << 20) if place.quick else (2 << 30)
+    size = (256 << 20) if workspace.quick else (2 << 30)
     tools = (
         dwcp.PLAIN,
         dwcp.NO_PROTOCOL,
@@ -69,20 +74,28 @@ def loopback(place: Place) -> Iterator[Section]:
         alternatives.SCP,
         alternatives.RSYNC,
     )
-    with place.random_file(size) as source:
-        yield of_loopback(size, place.in_turns(tools, source, LOOPBACK, least=5, limit_s=2 * _LIMIT_S))
+    with workspace.random_file(size) as source:
+        yield loopback_section(
+            size, workspace.compare_tools(tools, source, LOOPBACK, min_runs=5, limit_s=2 * _TIMEOUT_SECONDS)
+        )
 
 
-def of_loopback(size: int, runs: Sequence[Runs]) -> Section:
+def loopback_section(size: int, runs: Sequence[Runs]) -> Section:
     by_tool = {each.tool: each for each in runs}
     plain, tls, scp = (by_tool[tool.name] for tool in (dwcp.PLAIN, dwcp.TLS, alternatives.SCP))
     core = tls.median(lambda run: run.size / max(run.sender.cpu_s, run.receiver.cpu_s, 1e-9))
     per_core = f"{(core or 0) / 1e9:.2f} GB/s; {(tls.rate or 0) / 1e9:.2f} GB/s of wall time"
     rows = [
-        (each.tool, str(len(each.done)), f"{(each.rate or 0) / 1e9:.2f}", walls(each), *cost(each))
+        (
+            each.tool,
+            str(len(each.completed)),
+            f"{(each.rate or 0) / 1e9:.2f}",
+            format_wall_time(each),
+            *format_cost(each),
+        )
         for each in runs
     ]
-    head = (
+    columns = (
         "tool",
         "runs",
         "GB/s",
@@ -96,15 +109,15 @@ def of_loopback(size: int, runs: Sequence[Runs]) -> Section:
         title="Loopback, no line",
         paragraphs=[
             f"{size / 1e9:.2f} GB that don't compress, from memory to memory.",
-            markdown(head, rows),
+            markdown(columns, rows),
             "`no protocol` is a program for this table alone: one end reads, hashes and sends, the other "
             "receives, hashes and writes, on all cores; it compares nothing and can take up nothing. A "
             "transfer that verifies what arrives has all that to do, too.",
-            failures(runs),
+            format_failures(runs),
         ],
         verdicts=[
-            _at_least("loopback, plain: at least 1 GB/s", 1e9, plain.rate, plain),
-            _at_least(
+            _min_rate_verdict("loopback, plain: at least 1 GB/s", 1e9, plain.rate, plain),
+            _min_rate_verdict(
                 "loopback, TLS: at least 0.6 GB/s per core: for each second of CPU of the busier end",
                 *(0.6e9, core, tls, per_core),
             ),
@@ -114,60 +127,64 @@ def of_loopback(size: int, runs: Sequence[Runs]) -> Section:
     )
 
 
-def _at_least(goal: str, least: float, rate: float | None, runs: Runs, figures: str = "") -> Verdict:
+def _min_rate_verdict(
+    goal: str, min_rate: float, rate: float | None, runs: Runs, details: str = ""
+) -> Verdict:
     if rate is None:
-        return missing(goal, runs)
-    return Verdict(goal, rate >= least, figures or f"{rate / 1e9:.2f} GB/s")
+        return no_result_verdict(goal, runs)
+    return Verdict(goal, rate >= min_rate, details or f"{rate / 1e9:.2f} GB/s")
 
 
-_SMALL: Final = 2000
-_SMALL_BYTES: Final = 4096
+_SMALL_FILES: Final = 2000
+_SMALL_FILE_BYTES: Final = 4096
 
 
-def folder(place: Place) -> Iterator[Section]:
-    source = place.folder / "files"
-    _write_tree(source, files=_SMALL, size=_SMALL_BYTES)
-    runs = place.in_turns(
-        (dwcp.ARCHIVE, alternatives.RSYNC_ARCHIVE), source, LOOPBACK, least=5, limit_s=_LIMIT_S
+def small_directory(workspace: Workspace) -> Iterator[Section]:
+    source = workspace.directory / "files"
+    _write_tree(source, files=_SMALL_FILES, size=_SMALL_FILE_BYTES)
+    runs = workspace.compare_tools(
+        (dwcp.ARCHIVE, alternatives.RSYNC_ARCHIVE), source, LOOPBACK, min_runs=5, limit_s=_TIMEOUT_SECONDS
     )
     shutil.rmtree(source)
-    about = f"Each has {_SMALL_BYTES} bytes that don't compress."
-    yield _moved(f"A folder of {_SMALL:,} files (no line)", about, runs)
+    about = f"Each has {_SMALL_FILE_BYTES} bytes that don't compress."
+    yield _transfer_section(f"A folder of {_SMALL_FILES:,} files (no line)", about, runs)
 
 
-def _write_tree(folder: Path, *, files: int, size: int) -> None:
+def _write_tree(root: Path, *, files: int, size: int) -> None:
     """A hundred files in each folder."""
     for number in range(files):
-        path = folder / str(number // 100) / str(number)
+        path = root / str(number // 100) / str(number)
         path.parent.mkdir(parents=True, exist_ok=True)
         write_random(path, size, seed=number)
 
 
-_MANY: Final = 300_000
+_MANY_FILES: Final = 300_000
 
 
-def many(place: Place) -> Iterator[Section]:
+def many_files(workspace: Workspace) -> Iterator[Section]:
     """A first copy, from disk to disk."""
-    source = place.disk / "many"
-    _write_tree(source, files=_MANY // (20 if place.quick else 1), size=_NIGHTLY_BYTES)
+    source = workspace.disk_dir / "many"
+    _write_tree(source, files=_MANY_FILES // (20 if workspace.quick else 1), size=_NIGHTLY_BYTES)
     # Writing it back must not meet the first run.
     run_command("sync", "--file-system", source)
     tools = (dwcp.ARCHIVE, alternatives.RSYNC_ARCHIVE, alternatives.RSYNC_SYNCED)
-    runs = replace(place, folder=place.disk).in_turns(tools, source, LOOPBACK, limit_s=5 * _LIMIT_S)
+    runs = replace(workspace, directory=workspace.disk_dir).compare_tools(
+        tools, source, LOOPBACK, limit_s=5 * _TIMEOUT_SECONDS
+    )
     shutil.rmtree(source)
     about = f"Each has {_NIGHTLY_BYTES} bytes, on a disk at both ends."
     verdict = faster_than_all("many small files: never slower than rsync", runs[0], runs[1:])
-    yield _moved(f"A first copy of {_MANY:,} files (no line)", about, runs, verdict)
+    yield _transfer_section(f"A first copy of {_MANY_FILES:,} files (no line)", about, runs, verdict)
 
 
-_NIGHTLY: Final = 100_000
-_CHANGED: Final = 50
+_NIGHTLY_FILES: Final = 100_000
+_CHANGED_FILES: Final = 50
 _NIGHTLY_BYTES: Final = 1500
 
 
-def nightly(place: Place) -> Iterator[Section]:
+def nightly(workspace: Workspace) -> Iterator[Section]:
     """A tree of which the receiver has all but a few files."""
-    files = _NIGHTLY // (20 if place.quick else 1)
+    files = _NIGHTLY_FILES // (20 if workspace.quick else 1)
     tools = (
         dwcp.ARCHIVE,
         alternatives.RSYNC_ARCHIVE,
@@ -175,68 +192,78 @@ def nightly(place: Place) -> Iterator[Section]:
         alternatives.RCLONE_SYNC,
     )
     # Not in the place's own memory, where each small file may take a large page.
-    parent = TMPFS if TMPFS.is_dir() else place.disk
-    with tempfile.TemporaryDirectory(prefix="dwcp-bench-", dir=parent) as made:
-        old, new = Path(made, "yesterday"), Path(made, "tree")
+    parent = TMPFS if TMPFS.is_dir() else workspace.disk_dir
+    with tempfile.TemporaryDirectory(prefix="dwcp-bench-", dir=parent) as temp_dir:
+        old, new = Path(temp_dir, "yesterday"), Path(temp_dir, "tree")
         _write_tree(old, files=files, size=_NIGHTLY_BYTES)
         run_command("cp", "-a", old, new)
-        for number in range(0, files, files // _CHANGED):
+        for number in range(0, files, files // _CHANGED_FILES):
             write_random(new / str(number // 100) / str(number), _NIGHTLY_BYTES, seed=files + number)
-        small = replace(place, folder=Path(made))
-        yield of_nightly(small.in_turns(tools, new, LOOPBACK, least=3, limit_s=5 * _LIMIT_S, old=old))
+        small_pages = replace(workspace, directory=Path(temp_dir))
+        yield nightly_section(
+            small_pages.compare_tools(tools, new, LOOPBACK, min_runs=3, limit_s=5 * _TIMEOUT_SECONDS, old=old)
+        )
 
 
-def of_nightly(runs: Sequence[Runs]) -> Section:
+def nightly_section(runs: Sequence[Runs]) -> Section:
     """Ours is the first."""
-    return _moved(
-        f"A nightly job: {_CHANGED} of {_NIGHTLY:,} files changed (no line)",
+    return _transfer_section(
+        f"A nightly job: {_CHANGED_FILES} of {_NIGHTLY_FILES:,} files changed (no line)",
         f"Each has {_NIGHTLY_BYTES} bytes. The receiver has yesterday's tree with its times.",
         runs,
         faster_than_all("a nightly job: never slower than rsync and rclone", runs[0], runs[1:]),
     )
 
 
-_FAST: Final = Profile(1000, 10, 0)
+_FAST_LINK: Final = LinkProfile(1000, 10, 0)
 
 
-class Encoded(NamedTuple):
+class EncoderResult(NamedTuple):
     """One kind of content in one place: `chosen` and `raw` are the runs without and with `--level 0`."""
 
-    over: str
+    link_name: str
     content: str
     size: int
-    chosen: Runs
+    adaptive: Runs
     raw: Runs
 
 
-def encoder(place: Place) -> Iterator[Section]:
+def encoder(workspace: Workspace) -> Iterator[Section]:
     """Whether choosing how to encode ever costs time beside sending all of it raw, where the link is fast."""
-    found = []
-    with lines.opened(_FAST, place.wan) as fast:
-        for over, line, megabytes in (("loopback", LOOPBACK, 512), (str(_FAST), fast, 256)):
-            size = (megabytes << 20) // (8 if place.quick else 1)
+    results = []
+    with wan_link.open_link(_FAST_LINK, workspace.wan) as fast:
+        for link_name, link, megabytes in (("loopback", LOOPBACK, 512), (str(_FAST_LINK), fast, 256)):
+            size = (megabytes << 20) // (8 if workspace.quick else 1)
             for content, write in (("random", write_random), ("text", write_text)):
-                say(f"encoder, {over}: {size / 1e6:.0f} MB of {content}")
-                source = place.folder / content
+                progress(f"encoder, {link_name}: {size / 1e6:.0f} MB of {content}")
+                source = workspace.directory / content
                 write(source, size)
-                runs = place.in_turns((dwcp.TLS, dwcp.RAW), source, line, least=5, limit_s=_LIMIT_S)
+                runs = workspace.compare_tools(
+                    (dwcp.TLS, dwcp.RAW), source, link, min_runs=5, limit_s=_TIMEOUT_SECONDS
+                )
                 source.unlink()
-                found.append(Encoded(over, content, size, *runs))
-    yield of_encoder(found)
+                results.append(EncoderResult(link_name, content, size, *runs))
+    yield encoder_section(results)
 
 
-def of_encoder(found: Sequence[Encoded]) -> Section:
-    head = ("content", "over", "MB", "wall", "on the line", "last level", "wall, raw", "on the line, raw")
+def encoder_section(results: Sequence[EncoderResult]) -> Section:
+    columns = ("content", "over", "MB", "wall", "on the line", "last level", "wall, raw", "on the line, raw")
     rows, verdicts = [], []
-    for over, content, size, chosen, raw in found:
-        figures = (walls(chosen), wire(chosen), own_words(chosen, "level"), walls(raw), wire(raw))
-        rows.append((content, over, f"{size / 1e6:.0f}", *figures))
-        goal = f"{content}, {over}: the choice of levels never slower than raw (within {NOISE:.0%})"
-        if chosen.wall_s is None or raw.wall_s is None:
-            verdicts.append(Verdict(goal, None, chosen.problem or raw.problem))
+    for link_name, content, size, adaptive, raw in results:
+        cells = (
+            format_wall_time(adaptive),
+            format_wire_bytes(adaptive),
+            reported_values(adaptive, "level"),
+            format_wall_time(raw),
+            format_wire_bytes(raw),
+        )
+        rows.append((content, link_name, f"{size / 1e6:.0f}", *cells))
+        goal = f"{content}, {link_name}: the choice of levels never slower than raw (within {NOISE:.0%})"
+        if adaptive.wall_s is None or raw.wall_s is None:
+            verdicts.append(Verdict(goal, None, adaptive.problem or raw.problem))
         else:
-            said = f"{chosen.wall_s:.2f} s; raw {raw.wall_s:.2f} s"
-            verdicts.append(Verdict(goal, chosen.wall_s <= raw.wall_s * (1 + NOISE), said))
+            details = f"{adaptive.wall_s:.2f} s; raw {raw.wall_s:.2f} s"
+            verdicts.append(Verdict(goal, adaptive.wall_s <= raw.wall_s * (1 + NOISE), details))
     about = (
         "dwcp (TLS), from memory to memory, in turns: as it is, and with `--level 0`. Text becomes a third."
     )
@@ -244,81 +271,88 @@ def of_encoder(found: Sequence[Encoded]) -> Section:
         title="The choice of levels beside sending raw",
         paragraphs=[
             about,
-            markdown(head, rows),
-            failures(runs for each in found for runs in (each.chosen, each.raw)),
+            markdown(columns, rows),
+            format_failures(runs for each in results for runs in (each.adaptive, each.raw)),
         ],
         verdicts=verdicts,
     )
 
 
-_MEMORY_GROWTH: Final = 1.1
+_MAX_MEMORY_GROWTH: Final = 1.1
 """Between the small and the large file; below it the same file twice can differ as much."""
 
 
-def memory(place: Place) -> Iterator[Section]:
+def memory(workspace: Workspace) -> Iterator[Section]:
     """Whether it grows with the file: from disk to disk, as memory is not to hold the file by another name,
     and over as many streams each time, as it grows with those."""
-    found, on_disk = {}, replace(place, folder=place.disk)
+    runs_by_size, on_disk = {}, replace(workspace, directory=workspace.disk_dir)
     for size in (1 << 30, 8 << 30):
-        size //= 16 if place.quick else 1
+        size //= 16 if workspace.quick else 1
         with on_disk.random_file(size) as source:
             # Writing it back must not meet the run that reads it.
             run_command("sync", source)
-            outcome = on_disk.transfer(dwcp.FOUR_STREAMS, source, LOOPBACK, limit_s=5 * _LIMIT_S)
-        found[size] = Runs(tool=dwcp.FOUR_STREAMS.name, outcomes=(outcome,))
-    yield of_memory(found)
+            outcome = on_disk.transfer(dwcp.FOUR_STREAMS, source, LOOPBACK, limit_s=5 * _TIMEOUT_SECONDS)
+        runs_by_size[size] = Runs(tool=dwcp.FOUR_STREAMS.name, outcomes=(outcome,))
+    yield memory_section(runs_by_size)
 
 
-def of_memory(found: Mapping[int, Runs]) -> Section:
+def memory_section(runs_by_size: Mapping[int, Runs]) -> Section:
     """By the size of the file, the smallest first."""
     rows = [
-        (f"{size / 2**30:g} GiB", walls(runs), own_words(runs, "most_streams"), *peaks(runs))
-        for size, runs in found.items()
+        (
+            f"{size / 2**30:g} GiB",
+            format_wall_time(runs),
+            reported_values(runs, "most_streams"),
+            *format_peak_memory(runs),
+        )
+        for size, runs in runs_by_size.items()
     ]
     return Section(
         title="Peak memory",
         paragraphs=[
             "dwcp (TLS) over loopback, from disk to disk, each file over 4 streams: memory grows with them.",
             markdown(("file", "wall", "most streams", "sender", "receiver"), rows),
-            failures(found.values()),
+            format_failures(runs_by_size.values()),
         ],
-        verdicts=[_grows_with_file(end, found) for end in ("sender", "receiver")],
+        verdicts=[_memory_growth_verdict(end, runs_by_size) for end in ("sender", "receiver")],
     )
 
 
-def _grows_with_file(end: str, found: Mapping[int, Runs]) -> Verdict:
+def _memory_growth_verdict(end: str, runs_by_size: Mapping[int, Runs]) -> Verdict:
     goal = f"memory of the {end}: alike for the smallest and the largest file"
-    peak = [runs.median(lambda run: getattr(run, end).peak_bytes) for runs in found.values()]
+    peak = [runs.median(lambda run: getattr(run, end).peak_bytes) for runs in runs_by_size.values()]
     small, large = peak[0], peak[-1]
     if small is None or large is None:
         return Verdict(goal, False, "a transfer failed")
-    sizes = " and ".join(f"{size / 2**30:g}" for size in found)
-    figures = f"{small / 1e6:.0f} and {large / 1e6:.0f} MB for {sizes} GiB"
-    return Verdict(goal, large <= small * _MEMORY_GROWTH, figures)
+    sizes = " and ".join(f"{size / 2**30:g}" for size in runs_by_size)
+    details = f"{small / 1e6:.0f} and {large / 1e6:.0f} MB for {sizes} GiB"
+    return Verdict(goal, large <= small * _MAX_MEMORY_GROWTH, details)
 
 
-def balancer(place: Place) -> Iterator[Section]:
-    size = IMAGE.size(place.seconds)
-    tools = (dwcp.TLS, *map(dwcp.behind, (1, 3, 16)))
-    with place.random_file(size) as source, lines.opened(IMAGE, place.wan) as line:
-        yield of_balancer(size, place.in_turns(tools, source, line, least=3, limit_s=place.seconds * 5))
+def balancer(workspace: Workspace) -> Iterator[Section]:
+    size = IMAGE.bytes_in(workspace.seconds)
+    tools = (dwcp.TLS, *map(dwcp.behind_balancer, (1, 3, 16)))
+    with workspace.random_file(size) as source, wan_link.open_link(IMAGE, workspace.wan) as link:
+        yield balancer_section(
+            size, workspace.compare_tools(tools, source, link, min_runs=3, limit_s=workspace.seconds * 5)
+        )
 
 
-def of_balancer(size: int, runs: Sequence[Runs]) -> Section:
+def balancer_section(size: int, runs: Sequence[Runs]) -> Section:
     """The first is that of one receiver without a balancer."""
     verdicts = []
-    for what, figure in (("bytes", "wire_bytes"), ("wall time", "wall_s")):
-        first, *rest = (getattr(each, figure) for each in runs)
+    for metric, attribute in (("bytes", "wire_bytes"), ("wall time", "wall_s")):
+        first, *rest = (getattr(each, attribute) for each in runs)
         known = [each for each in rest if each is not None]
         worst = max(known) / first if known and first else None
-        reached, figures = (worst <= 1 + NOISE, f"{worst:.2f} times") if worst else (None, "-")
+        reached, details = (worst <= 1 + NOISE, f"{worst:.2f} times") if worst else (None, "-")
         if any(each.failed for each in runs[1:]):
-            reached, figures = False, "a transfer failed"
-        goal = f"behind a balancer: the {what} of one receiver (within {NOISE:.0%}), whichever agents"
-        verdicts.append(Verdict(f"{goal} connections reach", reached, figures))
+            reached, details = False, "a transfer failed"
+        goal = f"behind a balancer: the {metric} of one receiver (within {NOISE:.0%}), whichever agents"
+        verdicts.append(Verdict(f"{goal} connections reach", reached, details))
     about = (
         f"{size / 1e6:.0f} MB that don't compress ({IMAGE}), to one receiver, and to regions with so many "
         "agents. The balancer picks one by chance for each connection. CPU and memory of the receiving end "
         "are those of all agents."
     )
-    return _moved("Behind a balancer", about, runs, *verdicts, first="receiver")
+    return _transfer_section("Behind a balancer", about, runs, *verdicts, first_column="receiver")

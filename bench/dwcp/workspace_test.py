@@ -9,8 +9,8 @@ from bench.dwcp import workspace
 pytestmark = pytest.mark.skipif(not workspace.TMPFS.is_dir(), reason="no tmpfs on this machine")
 
 
-def _setting() -> str | None:
-    path = workspace.REPORTED_ORDER
+def _page_reporting_order() -> str | None:
+    path = workspace.PAGE_REPORTING_ORDER
     return path.read_text() if path.exists() else None
 
 
@@ -18,13 +18,13 @@ def _mounts() -> str:
     return Path("/proc/self/mounts").read_text()
 
 
-def test_files_lie_in_memory_and_nothing_is_left_even_after_an_error():
-    before = _setting()
-    with pytest.raises(ZeroDivisionError), workspace.memory_folder() as (folder, told):
-        (folder / "file").write_bytes(b"x")
-        assert ("large pages" in told) == (str(folder) in _mounts())
-        assert "memory that is free" in told
+def test_tmpfs_directory_is_removed_and_settings_are_restored_after_an_error():
+    before = _page_reporting_order()
+    with pytest.raises(ZeroDivisionError), workspace.tmpfs_directory() as (directory, description):
+        (directory / "file").write_bytes(b"x")
+        assert ("large pages" in description) == (str(directory) in _mounts())
+        assert "memory that is free" in description
         raise ZeroDivisionError
-    assert not folder.exists()
-    assert str(folder) not in _mounts()
-    assert _setting() == before
+    assert not directory.exists()
+    assert str(directory) not in _mounts()
+    assert _page_reporting_order() == before

@@ -11,24 +11,29 @@ import time
 from collections.abc import Iterator
 from typing import Any, Final
 
-from bench.cli import Benchmark, count
-from bench.measure import resident, say
-from bench.operator.argocd_comparison import beside, platform, remove, start_operator
-from bench.operator.fake_regions import Cluster, PlayedRegions
-from bench.operator.report import Cell, page
-from bench.system_info import Start, versions
+from bench.cli import Benchmark, positive_int
+from bench.measure import progress, resident_bytes
+from bench.operator.argocd_comparison import (
+    cluster_manifest,
+    compare_with_argocd,
+    delete_cluster,
+    start_operator,
+)
+from bench.operator.fake_regions import FakeCluster, FakeRegions
+from bench.operator.report import ScaleResult, render
+from bench.system_info import RunInfo, versions
 from dwcp_runtime.operator import certificate_issuer
-from dwcp_runtime.operator.kube.kind import CLUSTERS, OWN_SECRETS
+from dwcp_runtime.operator.kube.kind import CLUSTERS, SYSTEM_SECRETS
 from tests.e2e.control_plane import ControlPlane, start_control_plane, start_etcd
-from tests.e2e.delivery_clusters import delete, installed, kube, registration
+from tests.e2e.delivery_clusters import delete, kube_client, operator_manifests, registration_manifest
 from tests.e2e.kubectl import condition
 from tests.harness.processes import Process, Supervisor
-from tests.harness.toolchain import look
+from tests.harness.toolchain import find_toolchain
 
 REGIONS: Final = (3, 30, 300)
-OF_ONE_CLUSTER: Final = 100
+REGIONS_PER_CLUSTER: Final = 100
 IDLE_SECONDS: Final = 20.0
-BESIDE_EDITS: Final = 10
+MAX_COMPARISON_EDITS: Final = 10
 """Beside Argo CD, which takes seconds for each."""
 
 QUIET_SECONDS: Final = 4.0
@@ -36,58 +41,60 @@ QUIET_SECONDS: Final = 4.0
 
 
 def _measure(options: argparse.Namespace) -> Iterator[str]:
-    start, found = Start(), look("e2e")
-    used = versions(**{name: found.versions[name] for name in ("kube-apiserver", "argocd")})
-    cells: list[Cell] = []
+    run_info, toolchain = RunInfo(), find_toolchain("e2e")
+    tool_versions = versions(**{name: toolchain.versions[name] for name in ("kube-apiserver", "argocd")})
+    results: list[ScaleResult] = []
     with Supervisor() as supervisor:
         hub = start_control_plane(supervisor, start_etcd(supervisor), "bench", controllers=False)
         for part in ("definitions", "deployment"):
-            hub.kubectl("apply", "-f", "-", stdin=installed(part))
+            hub.kubectl("apply", "-f", "-", stdin=operator_manifests(part))
         for regions in options.regions or REGIONS:
-            say(f"{regions} regions")
-            cells.append(asyncio.run(Bench(supervisor, hub, regions, options.edits).run()))
-            yield page(cells, [], start.told(used))
-        say("beside Argo CD")
+            progress(f"{regions} regions")
+            results.append(asyncio.run(ScaleBenchmark(supervisor, hub, regions, options.edits).run()))
+            yield render(results, [], run_info.describe(tool_versions))
+        progress("beside Argo CD")
         try:
-            both = asyncio.run(beside(supervisor, found, hub, min(options.edits, BESIDE_EDITS)))
+            comparison = asyncio.run(
+                compare_with_argocd(supervisor, toolchain, hub, min(options.edits, MAX_COMPARISON_EDITS))
+            )
         except LookupError as error:
-            say(str(error))
+            progress(str(error))
         else:
-            yield page(cells, both, start.told(used))
+            yield render(results, comparison, run_info.describe(tool_versions))
 
 
-class Bench:
+class ScaleBenchmark:
     def __init__(self, supervisor: Supervisor, hub: ControlPlane, regions: int, edits: int) -> None:
         self._supervisor = supervisor
         self._hub = hub
         self._names = [f"r{number:03}" for number in range(regions)]
         self._edits = edits
-        self._played = PlayedRegions()
-        self._pods: dict[str, int] = dict.fromkeys(self._names, 3)
+        self._fake_regions = FakeRegions()
+        self._replicas: dict[str, int] = dict.fromkeys(self._names, 3)
 
-    async def run(self) -> Cell:
-        self._speaks = kube(self._hub)
+    async def run(self) -> ScaleResult:
+        self._client = kube_client(self._hub)
         try:
-            await self._register()
-            for first in range(0, len(self._names), OF_ONE_CLUSTER):
-                await self._apply(first // OF_ONE_CLUSTER)
+            await self._register_regions()
+            for first in range(0, len(self._names), REGIONS_PER_CLUSTER):
+                await self._apply(first // REGIONS_PER_CLUSTER)
             with self._supervisor.scope():
                 operator = self._start("first")
-                await self._steady()
+                await self._wait_until_steady()
                 edits = [await self._edit() for _ in range(self._edits)]
-                await self._steady()
-                idle = await self._idle()
-                memory = resident(operator.handle.pid)
-            begun, self._played.writes = time.monotonic(), 0
+                await self._wait_until_steady()
+                idle = await self._count_idle_writes()
+                memory = resident_bytes(operator.handle.pid)
+            started_at, self._fake_regions.writes = time.monotonic(), 0
             with self._supervisor.scope():
                 self._start("second")
-                await self._steady()
-            steady = self._played.written_at - begun
-            await self._clean()
+                await self._wait_until_steady()
+            steady = self._fake_regions.written_at - started_at
+            await self._clean_up()
         finally:
-            await self._speaks.close()
-            await self._played.close()
-        return Cell(
+            await self._client.close()
+            await self._fake_regions.close()
+        return ScaleResult(
             regions=len(self._names),
             edits_s=tuple(edits),
             idle_writes=round(idle * 60 / IDLE_SECONDS),
@@ -95,64 +102,67 @@ class Bench:
             steady_s=steady,
         )
 
-    async def _register(self) -> None:
-        now, folder = time.time(), self._supervisor.folder
-        authority = certificate_issuer.authority("bench", "played", now)
-        pair = certificate_issuer.certificate(authority, ["127.0.0.1"], now)
-        (folder / "played.pem").write_bytes(pair.certificate + pair.key)
+    async def _register_regions(self) -> None:
+        now, directory = time.time(), self._supervisor.directory
+        ca = certificate_issuer.create_ca("bench", "played", now)
+        pair = certificate_issuer.issue_certificate(ca, ["127.0.0.1"], now)
+        (directory / "played.pem").write_bytes(pair.certificate + pair.key)
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        context.load_cert_chain(folder / "played.pem")
-        address = await self._played.serve(context)
+        context.load_cert_chain(directory / "played.pem")
+        address = await self._fake_regions.serve(context)
         for name in self._names:
-            secret = registration(name, f"{address}/{name}", "t", authority.certificate.decode())
-            await self._speaks.apply(OWN_SECRETS.one(name), secret)
+            secret = registration_manifest(name, f"{address}/{name}", "t", ca.certificate.decode())
+            await self._client.apply(SYSTEM_SECRETS.object_path(name), secret)
 
     async def _apply(self, number: int) -> None:
-        listed = self._names[number * OF_ONE_CLUSTER :][:OF_ONE_CLUSTER]
-        regions = [{"name": name, "replicas": self._pods[name]} for name in listed]
+        batch = self._names[number * REGIONS_PER_CLUSTER :][:REGIONS_PER_CLUSTER]
+        regions = [{"name": name, "replicas": self._replicas[name]} for name in batch]
         name = f"bench-{number}"
-        await self._speaks.apply(CLUSTERS.one(name), platform(name, *regions))
+        await self._client.apply(CLUSTERS.object_path(name), cluster_manifest(name, *regions))
 
     def _start(self, name: str) -> Process:
         return start_operator(self._supervisor, self._hub, f"{name}-{len(self._names)}")
 
-    async def _steady(self) -> None:
+    async def _wait_until_steady(self) -> None:
         """Wait until all platforms are ready and nothing was written for a while."""
         while True:
-            quiet = time.monotonic() - self._played.written_at >= QUIET_SECONDS and self._played.writes
+            quiet = (
+                time.monotonic() - self._fake_regions.written_at >= QUIET_SECONDS
+                and self._fake_regions.writes
+            )
             if quiet and all(map(_is_ready, await self._platforms())):
                 return
             await asyncio.sleep(0.2)
 
     async def _platforms(self) -> list[dict[str, Any]]:
-        found: list[dict[str, Any]] = (await self._speaks.get(CLUSTERS.path))["items"]
-        return found
+        items: list[dict[str, Any]] = (await self._client.get(CLUSTERS.path))["items"]
+        return items
 
     async def _edit(self) -> float:
         position = random.randrange(len(self._names))
         name = self._names[position]
-        self._pods[name] = self._pods[name] % 90 + 1
-        cluster: Cluster = self._played.clusters[name]
-        cluster.arrived = asyncio.get_running_loop().create_future()
-        begun = time.monotonic()
-        await self._apply(position // OF_ONE_CLUSTER)
+        self._replicas[name] = self._replicas[name] % 90 + 1
+        cluster: FakeCluster = self._fake_regions.clusters[name]
+        cluster.hpa_applied = asyncio.get_running_loop().create_future()
+        started_at = time.monotonic()
+        await self._apply(position // REGIONS_PER_CLUSTER)
         async with asyncio.timeout(60):
-            return await cluster.arrived - begun
+            return await cluster.hpa_applied - started_at
 
-    async def _idle(self) -> int:
+    async def _count_idle_writes(self) -> int:
         async def versions() -> list[str]:
             return [each["metadata"]["resourceVersion"] for each in await self._platforms()]
 
-        before = self._played.writes, await versions()
+        before = self._fake_regions.writes, await versions()
         await asyncio.sleep(IDLE_SECONDS)
         changed = sum(old != new for old, new in zip(before[1], await versions(), strict=True))
-        return self._played.writes - before[0] + changed
+        return self._fake_regions.writes - before[0] + changed
 
-    async def _clean(self) -> None:
-        for each in await self._platforms():
-            await remove(self._speaks, each["metadata"]["name"])
+    async def _clean_up(self) -> None:
+        for cluster in await self._platforms():
+            await delete_cluster(self._client, cluster["metadata"]["name"])
         for name in self._names:
-            await delete(self._speaks, OWN_SECRETS.one(name))
+            await delete(self._client, SYSTEM_SECRETS.object_path(name))
 
 
 def _is_ready(cluster: dict[str, Any]) -> bool:
@@ -162,6 +172,8 @@ def _is_ready(cluster: dict[str, Any]) -> bool:
 
 if __name__ == "__main__":
     benchmark = Benchmark(__file__, __doc__)
-    benchmark.only("--regions", "so many", type=count, metavar="N")
-    benchmark.option("--edits", type=count, default=100, metavar="N", help="of each (default: 100)")
+    benchmark.add_filter("--regions", "so many", type=positive_int, metavar="N")
+    benchmark.add_option(
+        "--edits", type=positive_int, default=100, metavar="N", help="of each (default: 100)"
+    )
     sys.exit(benchmark.main(_measure))

@@ -10,24 +10,24 @@ from typing import Any, Final
 
 import yaml
 
-from bench.measure import resident
+from bench.measure import resident_bytes
 from charts_py.contract import labels, names
 from dwcp_runtime.operator.decisions.delivery import objects
-from dwcp_runtime.operator.decisions.delivery.regions import as_possible, regions_of
-from dwcp_runtime.operator.kube.client import Kube
-from dwcp_runtime.operator.kube.kind import CLUSTERS, OWN_SECRETS, Kind
+from dwcp_runtime.operator.decisions.delivery.regions import regions_from_cluster, without_missing_add_ons
+from dwcp_runtime.operator.kube.client import KubeClient
+from dwcp_runtime.operator.kube.kind import CLUSTERS, SYSTEM_SECRETS, Kind
 from tests.e2e.argo import NAMESPACE, start_argo
 from tests.e2e.control_plane import ControlPlane
-from tests.e2e.crds import mirror_folder, third_party
-from tests.e2e.delivery_clusters import delete, kube, registration
+from tests.e2e.crds import load_third_party_crds, mirror_directory
+from tests.e2e.delivery_clusters import delete, kube_client, registration_manifest
 from tests.e2e.git_repository import BRANCH, GitRepository
 from tests.harness.processes import Process, Supervisor
-from tests.harness.toolchain import Machine
+from tests.harness.toolchain import Toolchain
 
 NAME: Final = "beside"
 """Of the platform and of its only region."""
 
-SCALER: Final = Kind("autoscaling/v2", "HorizontalPodAutoscaler", names.NAMESPACE)
+HPAS: Final = Kind("autoscaling/v2", "HorizontalPodAutoscaler", names.NAMESPACE)
 APPLICATIONS: Final = Kind("argoproj.io/v1alpha1", "Application", NAMESPACE)
 
 ARGO_PROCESSES: Final = ("argocd-application-controller", "argocd-repo-server", "redis")
@@ -35,8 +35,8 @@ ARGO_PROCESSES: Final = ("argocd-application-controller", "argocd-repo-server", 
 
 
 @dataclass(frozen=True, kw_only=True)
-class Beside:
-    who: str
+class DeliveryResult:
+    tool: str
     edits_s: tuple[float, ...]
     """From each edit to the changed object."""
     memory_bytes: int
@@ -44,7 +44,9 @@ class Beside:
 
 def start_operator(supervisor: Supervisor, hub: ControlPlane, name: str) -> Process:
     """As its Deployment runs it, where platforms are applied."""
-    account = hub.write_account(supervisor.folder / "account", names.DELIVERY, names.SYSTEM_NAMESPACE)
+    account = hub.write_service_account(
+        supervisor.directory / "account", names.DELIVERY, names.SYSTEM_NAMESPACE
+    )
     return supervisor.start_runtime(
         name,
         *("operator", "deliver", "--server", hub.server, "--account", account),
@@ -52,89 +54,97 @@ def start_operator(supervisor: Supervisor, hub: ControlPlane, name: str) -> Proc
     )
 
 
-async def beside(supervisor: Supervisor, found: Machine, hub: ControlPlane, edits: int) -> list[Beside]:
+async def compare_with_argocd(
+    supervisor: Supervisor, toolchain: Toolchain, hub: ControlPlane, edits: int
+) -> list[DeliveryResult]:
     """Both, one after the other. LookupError if Argo CD's definitions can't be had."""
-    crds = third_party({"argoproj.io"}, mirror=mirror_folder(None), go=found.go)
-    speaks = kube(hub)
+    crds = load_third_party_crds({"argoproj.io"}, mirror=mirror_directory(None), go=toolchain.go)
+    client = kube_client(hub)
     try:
         with supervisor.scope():
-            ours = await _by_us(supervisor, hub, speaks, edits)
-        await remove(speaks, NAME)
-        await delete(speaks, SCALER.one(names.API_HPA))
+            ours = await _measure_operator(supervisor, hub, client, edits)
+        await delete_cluster(client, NAME)
+        await delete(client, HPAS.object_path(names.API_HPA))
         with supervisor.scope():
             start_argo(supervisor, hub.kubectl, list(crds.objects.values()))
-            theirs = await _by_argo(supervisor, speaks, edits)
+            theirs = await _measure_argocd(supervisor, client, edits)
     finally:
-        await speaks.close()
+        await client.close()
     return [ours, theirs]
 
 
-async def _by_us(supervisor: Supervisor, hub: ControlPlane, speaks: Kube, edits: int) -> Beside:
-    secret = registration(NAME, hub.server, hub.token, hub.certificate.read_text())
-    await speaks.apply(OWN_SECRETS.one(NAME), secret)
+async def _measure_operator(
+    supervisor: Supervisor, hub: ControlPlane, client: KubeClient, edits: int
+) -> DeliveryResult:
+    secret = registration_manifest(NAME, hub.server, hub.token, hub.certificate.read_text())
+    await client.apply(SYSTEM_SECRETS.object_path(NAME), secret)
     process = start_operator(supervisor, hub, NAME)
 
-    async def edit(pods: int) -> None:
-        await speaks.apply(CLUSTERS.one(NAME), _only(pods))
+    async def edit(replicas: int) -> None:
+        await client.apply(CLUSTERS.object_path(NAME), _single_region_cluster(replicas))
 
-    taken = await _edits(speaks, edit, edits)
-    return Beside(who="`novacron-delivery`", edits_s=taken, memory_bytes=resident(process.handle.pid))
+    durations = await _time_edits(client, edit, edits)
+    return DeliveryResult(
+        tool="`novacron-delivery`", edits_s=durations, memory_bytes=resident_bytes(process.handle.pid)
+    )
 
 
-async def _by_argo(supervisor: Supervisor, speaks: Kube, edits: int) -> Beside:
-    repository = GitRepository(supervisor.folder)
-    folder = repository.work / "region"
-    folder.mkdir()
-    application = APPLICATIONS.one(NAME)
+async def _measure_argocd(supervisor: Supervisor, client: KubeClient, edits: int) -> DeliveryResult:
+    repository = GitRepository(supervisor.directory)
+    directory = repository.work / "region"
+    directory.mkdir()
+    application = APPLICATIONS.object_path(NAME)
 
-    async def edit(pods: int) -> None:
-        await asyncio.to_thread(_commit, repository, pods)
+    async def edit(replicas: int) -> None:
+        await asyncio.to_thread(_commit, repository, replicas)
         # The annotation is what a webhook leads to: Argo CD looks at once.
-        await speaks.apply(application, _application(repository.url))
+        await client.apply(application, _application(repository.url))
 
-    taken = await _edits(speaks, edit, edits)
-    memory = sum(resident(supervisor.named(each).handle.pid) for each in ARGO_PROCESSES)
-    return Beside(who="Argo CD", edits_s=taken, memory_bytes=memory)
+    durations = await _time_edits(client, edit, edits)
+    memory = sum(resident_bytes(supervisor.process_named(each).handle.pid) for each in ARGO_PROCESSES)
+    return DeliveryResult(tool="Argo CD", edits_s=durations, memory_bytes=memory)
 
 
-async def _edits(speaks: Kube, edit: Callable[[int], Awaitable[None]], edits: int) -> tuple[float, ...]:
+async def _time_edits(
+    client: KubeClient, edit: Callable[[int], Awaitable[None]], edits: int
+) -> tuple[float, ...]:
     """How long each took. The first one makes the region and isn't counted."""
-    found = []
-    for pods in range(2, edits + 3):
-        begun = time.monotonic()
-        await edit(pods)
+    durations = []
+    for replicas in range(2, edits + 3):
+        started_at = time.monotonic()
+        await edit(replicas)
         async with asyncio.timeout(120):
-            await _arrived(speaks, pods)
-        found.append(time.monotonic() - begun)
-    return tuple(found[1:])
+            await _wait_for_replicas(client, replicas)
+        durations.append(time.monotonic() - started_at)
+    return tuple(durations[1:])
 
 
-async def _arrived(speaks: Kube, pods: int) -> None:
-    path = SCALER.one(names.API_HPA)
+async def _wait_for_replicas(client: KubeClient, replicas: int) -> None:
+    path = HPAS.object_path(names.API_HPA)
     while True:
-        found = await speaks.find(path)
-        if found is not None and found["spec"]["minReplicas"] == pods:
+        hpa = await client.find(path)
+        if hpa is not None and hpa["spec"]["minReplicas"] == replicas:
             return
         await asyncio.sleep(0.005)
 
 
-def platform(name: str, *regions: dict[str, Any]) -> dict[str, Any]:
-    return CLUSTERS.made(name, spec={"version": "3.0.0", "regions": list(regions)})
+def cluster_manifest(name: str, *regions: dict[str, Any]) -> dict[str, Any]:
+    return CLUSTERS.manifest(name, spec={"version": "3.0.0", "regions": list(regions)})
 
 
-def _only(pods: int) -> dict[str, Any]:
-    return platform(NAME, {"name": NAME, "replicas": pods, "maxReplicas": 100})
+def _single_region_cluster(replicas: int) -> dict[str, Any]:
+    return cluster_manifest(NAME, {"name": NAME, "replicas": replicas, "maxReplicas": 100})
 
 
-def _commit(repository: GitRepository, pods: int) -> None:
+def _commit(repository: GitRepository, replicas: int) -> None:
     """The same objects in Git. Without their waves, so that Argo CD waits for nothing between them."""
-    (region,) = regions_of(_only(pods))
-    possible, _ = as_possible(region, frozenset(), None)
-    for each in objects.of_region(possible):
-        each["metadata"].get("annotations", {}).pop(labels.SYNC_WAVE, None)
-        name = f"{each['kind']}-{each['metadata'].get('namespace', '')}-{each['metadata']['name']}.yaml"
-        (repository.work / "region" / name).write_text(yaml.dump(each, Dumper=yaml.CSafeDumper))
-    repository.push(f"{pods} pods")
+    (region,) = regions_from_cluster(_single_region_cluster(replicas))
+    possible, _ = without_missing_add_ons(region, frozenset(), None)
+    for obj in objects.region_manifests(possible):
+        obj["metadata"].get("annotations", {}).pop(labels.SYNC_WAVE, None)
+        name = f"{obj['kind']}-{obj['metadata'].get('namespace', '')}-{obj['metadata']['name']}.yaml"
+        (repository.work / "region" / name).write_text(yaml.dump(obj, Dumper=yaml.CSafeDumper))
+    repository.push(f"{replicas} pods")
 
 
 def _application(url: str) -> dict[str, Any]:
@@ -145,14 +155,14 @@ def _application(url: str) -> dict[str, Any]:
         "destination": {"server": "https://kubernetes.default.svc", "namespace": names.NAMESPACE},
         "syncPolicy": {"automated": {"selfHeal": True}, "syncOptions": options},
     }
-    found = APPLICATIONS.made(NAME, spec=spec)
-    found["metadata"]["annotations"] = {"argocd.argoproj.io/refresh": "normal"}
-    return found
+    application = APPLICATIONS.manifest(NAME, spec=spec)
+    application["metadata"]["annotations"] = {"argocd.argoproj.io/refresh": "normal"}
+    return application
 
 
-async def remove(speaks: Kube, name: str) -> None:
+async def delete_cluster(client: KubeClient, name: str) -> None:
     """Take a platform away, and leave its objects to whoever comes next."""
-    found = await speaks.get(CLUSTERS.one(name))
-    free = {"metadata": {"finalizers": None}}
-    await speaks.merge(CLUSTERS.one(name), free, version=found["metadata"]["resourceVersion"])
-    await delete(speaks, CLUSTERS.one(name))
+    cluster = await client.get(CLUSTERS.object_path(name))
+    patch = {"metadata": {"finalizers": None}}
+    await client.merge(CLUSTERS.object_path(name), patch, version=cluster["metadata"]["resourceVersion"])
+    await delete(client, CLUSTERS.object_path(name))

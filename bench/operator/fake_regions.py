@@ -17,25 +17,25 @@ from charts_py.contract import names
 from tests.fakes.region_cluster import GROUPS
 
 _NAMESPACE = re.compile(r"/namespaces/[^/]+(?=/)")
-_SCALER = f"/horizontalpodautoscalers/{names.API_HPA}"
+_HPA_PATH = f"/horizontalpodautoscalers/{names.API_HPA}"
 
 
-class Cluster:
+class FakeCluster:
     """One of them, by what its API server has."""
 
     def __init__(self) -> None:
         self.objects: dict[str, dict[str, Any]] = {}
         """By the path of each."""
         self.changed = asyncio.Condition()
-        self.arrived: asyncio.Future[float] | None = None
+        self.hpa_applied: asyncio.Future[float] | None = None
         """Set to the time at which the API's autoscaler is applied next."""
 
 
-class PlayedRegions:
+class FakeRegions:
     """Serves them under `/NAME` of one address."""
 
     def __init__(self) -> None:
-        self.clusters: dict[str, Cluster] = {}
+        self.clusters: dict[str, FakeCluster] = {}
         self.writes = 0
         self.written_at = 0.0
         """When the last write came."""
@@ -53,7 +53,7 @@ class PlayedRegions:
         await self._runner.cleanup()
 
     async def _handle(self, request: web.Request) -> web.StreamResponse:
-        cluster = self.clusters.setdefault(request.match_info["cluster"], Cluster())
+        cluster = self.clusters.setdefault(request.match_info["cluster"], FakeCluster())
         path = f"/{request.match_info['path']}"
         if request.method == "PATCH":
             return await self._apply(cluster, path, json.loads(await request.read()))
@@ -64,55 +64,60 @@ class PlayedRegions:
                 return await self._watch(request, cluster, path)
             return web.Response()
         if not request.query:
-            found = cluster.objects.get(path)
-            return web.json_response(found or {"message": "not found"}, status=200 if found else 404)
-        items = [each for at, each in cluster.objects.items() if _is_in(at, path)]
-        head = {"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": str(self._version)}}
-        return web.json_response({**head, "items": items})
+            stored = cluster.objects.get(path)
+            return web.json_response(stored or {"message": "not found"}, status=200 if stored else 404)
+        items = [
+            each for object_path, each in cluster.objects.items() if _is_in_collection(object_path, path)
+        ]
+        envelope = {"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": str(self._version)}}
+        return web.json_response({**envelope, "items": items})
 
-    async def _apply(self, cluster: Cluster, path: str, body: dict[str, Any]) -> web.Response:
+    async def _apply(self, cluster: FakeCluster, path: str, body: dict[str, Any]) -> web.Response:
         self.writes, self.written_at, self._version = self.writes + 1, time.monotonic(), self._version + 1
-        before = cluster.objects.get(path, {"metadata": {"generation": 0}})
+        previous = cluster.objects.get(path, {"metadata": {"generation": 0}})
         digest = hashlib.blake2b(json.dumps(sorted(body)).encode(), digest_size=8).hexdigest()
-        own = {"manager": names.DELIVERY, "operation": "Apply", "fieldsV1": {digest: {}}}
+        managed_fields = {"manager": names.DELIVERY, "operation": "Apply", "fieldsV1": {digest: {}}}
         metadata = {
             **body["metadata"],
             "uid": path,
-            "generation": before["metadata"]["generation"] + 1,
+            "generation": previous["metadata"]["generation"] + 1,
             "resourceVersion": str(self._version),
-            "managedFields": [own],
+            "managedFields": [managed_fields],
         }
-        found = {"apiVersion": body["apiVersion"], "kind": body["kind"], "metadata": metadata}
+        stored = {"apiVersion": body["apiVersion"], "kind": body["kind"], "metadata": metadata}
         if body["kind"] == "NovaCronRegion":
-            found |= {"spec": body["spec"], "status": _ready(metadata["generation"], body["spec"]["version"])}
-        cluster.objects[path] = found
-        if path.endswith(_SCALER) and cluster.arrived is not None and not cluster.arrived.done():
-            cluster.arrived.set_result(time.monotonic())
+            stored |= {
+                "spec": body["spec"],
+                "status": _ready_status(metadata["generation"], body["spec"]["version"]),
+            }
+        cluster.objects[path] = stored
+        if path.endswith(_HPA_PATH) and cluster.hpa_applied is not None and not cluster.hpa_applied.done():
+            cluster.hpa_applied.set_result(time.monotonic())
         async with cluster.changed:
             cluster.changed.notify_all()
-        return web.json_response(found)
+        return web.json_response(stored)
 
-    async def _watch(self, request: web.Request, cluster: Cluster, path: str) -> web.StreamResponse:
+    async def _watch(self, request: web.Request, cluster: FakeCluster, path: str) -> web.StreamResponse:
         response = web.StreamResponse()
         await response.prepare(request)
-        seen = int(request.query["resourceVersion"])
+        last_version = int(request.query["resourceVersion"])
         while True:
-            for at, found in list(cluster.objects.items()):
-                version = int(found["metadata"]["resourceVersion"])
-                if _is_in(at, path) and version > seen:
-                    seen = version
-                    await response.write(json.dumps({"type": "MODIFIED", "object": found}).encode() + b"\n")
+            for object_path, stored in list(cluster.objects.items()):
+                version = int(stored["metadata"]["resourceVersion"])
+                if _is_in_collection(object_path, path) and version > last_version:
+                    last_version = version
+                    await response.write(json.dumps({"type": "MODIFIED", "object": stored}).encode() + b"\n")
             async with cluster.changed:
                 await cluster.changed.wait()
 
 
-def _is_in(path: str, of: str) -> bool:
+def _is_in_collection(path: str, collection: str) -> bool:
     """Whether an object is in a list, be it of a namespace or of all."""
-    listed = path.rpartition("/")[0]
-    return of in (listed, _NAMESPACE.sub("", listed))
+    parent = path.rpartition("/")[0]
+    return collection in (parent, _NAMESPACE.sub("", parent))
 
 
-def _ready(generation: int, version: str) -> dict[str, Any]:
+def _ready_status(generation: int, version: str) -> dict[str, Any]:
     condition = {"type": "Ready", "status": "True", "reason": "AllReady", "message": "played"}
     return {
         "observedGeneration": generation,

@@ -8,11 +8,11 @@ from statistics import median
 from typing import Final
 
 from bench import report_file
-from bench.operator.argocd_comparison import Beside
+from bench.operator.argocd_comparison import DeliveryResult
 from bench.table import markdown
-from bench.verdict import Verdict, listed
+from bench.verdict import Verdict, format_verdicts
 
-EDIT_GOAL_S: Final = 0.1
+EDIT_GOAL_SECONDS: Final = 0.1
 """From an edit to its arrival in the region's cluster, p99 with 30 regions."""
 
 MEMORY_GOAL_BYTES: Final = 60 << 20
@@ -20,7 +20,7 @@ MEMORY_GOAL_BYTES: Final = 60 << 20
 
 
 @dataclass(frozen=True, kw_only=True)
-class Cell:
+class ScaleResult:
     regions: int
     edits_s: tuple[float, ...]
     """From each edit of the NovaCronCluster to the changed object at the region's API server."""
@@ -36,20 +36,20 @@ def quantile(values: Sequence[float], share: float) -> float:
     return sorted(values)[min(len(values) - 1, int(share * len(values)))]
 
 
-def verdicts(cells: Sequence[Cell]) -> list[Verdict]:
-    by_regions = {cell.regions: cell for cell in cells}
+def verdicts(results: Sequence[ScaleResult]) -> list[Verdict]:
+    by_regions = {result.regions: result for result in results}
     edit = quantile(by_regions[30].edits_s, 0.99) if 30 in by_regions else None
     memory = by_regions[300].memory_bytes if 300 in by_regions else None
     return [
         Verdict(
             "an edit arrives within 0.1 s, p99 with 30 regions",
-            None if edit is None else edit <= EDIT_GOAL_S,
+            None if edit is None else edit <= EDIT_GOAL_SECONDS,
             "none" if edit is None else _milliseconds(edit),
         ),
         Verdict(
             "nothing is written while nothing changes",
-            all(cell.idle_writes == 0 for cell in cells),
-            ", ".join(f"{cell.idle_writes} with {cell.regions}" for cell in cells),
+            all(result.idle_writes == 0 for result in results),
+            ", ".join(f"{result.idle_writes} with {result.regions}" for result in results),
         ),
         Verdict(
             "300 regions in 60 MiB",
@@ -59,26 +59,29 @@ def verdicts(cells: Sequence[Cell]) -> list[Verdict]:
     ]
 
 
-def page(cells: Sequence[Cell], both: Sequence[Beside], about: str) -> str:
+def render(results: Sequence[ScaleResult], comparison: Sequence[DeliveryResult], about: str) -> str:
     """All of it. both: the operator and Argo CD with the same region; none if that was not measured."""
     edit = ("edit to applied, p50", "p99")
-    head = ("regions", *edit, "writes a minute, idle", "memory", "cold start until steady")
+    columns = ("regions", *edit, "writes a minute, idle", "memory", "cold start until steady")
     rows = [
         (
-            *(str(cell.regions), *_times(cell.edits_s), str(cell.idle_writes)),
-            *(_mebibytes(cell.memory_bytes), f"{cell.steady_s:.1f} s"),
+            *(str(result.regions), *_format_latencies(result.edits_s), str(result.idle_writes)),
+            *(_mebibytes(result.memory_bytes), f"{result.steady_s:.1f} s"),
         )
-        for cell in cells
+        for result in results
     ]
-    beside = "Not measured: the definitions of Argo CD's kinds can't be had here."
-    if both:
-        figures = [(each.who, *_times(each.edits_s), _mebibytes(each.memory_bytes)) for each in both]
-        beside = f"{markdown(('one region', *edit, 'memory'), figures)}\n\n{_BESIDE_NOTES}"
-    parts = (_HEAD, about, listed(verdicts(cells)), markdown(head, rows), _NOTES)
-    return report_file.text(*parts, sections={"Beside Argo CD": beside})
+    argocd_section = "Not measured: the definitions of Argo CD's kinds can't be had here."
+    if comparison:
+        comparison_rows = [
+            (each.tool, *_format_latencies(each.edits_s), _mebibytes(each.memory_bytes))
+            for each in comparison
+        ]
+        argocd_section = f"{markdown(('one region', *edit, 'memory'), comparison_rows)}\n\n{_ARGOCD_NOTES}"
+    parts = (_HEADER, about, format_verdicts(verdicts(results)), markdown(columns, rows), _NOTES)
+    return report_file.render(*parts, sections={"Beside Argo CD": argocd_section})
 
 
-def _times(edits_s: Sequence[float]) -> tuple[str, str]:
+def _format_latencies(edits_s: Sequence[float]) -> tuple[str, str]:
     return _milliseconds(median(edits_s)), _milliseconds(quantile(edits_s, 0.99))
 
 
@@ -90,7 +93,7 @@ def _mebibytes(size: int) -> str:
     return f"{size / (1 << 20):.0f} MiB"
 
 
-_HEAD: Final = "# The operator that applies regions\n\nMade by `make bench-operator`."
+_HEADER: Final = "# The operator that applies regions\n\nMade by `make bench-operator`."
 
 _NOTES: Final = """\
 - The API server on which platforms are edited is real. The clusters of the regions are played by one
@@ -100,7 +103,7 @@ _NOTES: Final = """\
 - Memory is all that the process has resident, with the pages that it shares with others.
 - All of it shares the machine's cores."""
 
-_BESIDE_NOTES: Final = """\
+_ARGOCD_NOTES: Final = """\
 - Both deliver the same objects to the API server on which the platform is edited, which is real, and change
   the same number.
 - Argo CD gets them from Git, as `novacron synth` would commit them. Its edit is a commit, a push to a

@@ -1,20 +1,24 @@
-from bench.operator.report import Cell, quantile, verdicts
+from bench.operator.report import ScaleResult, quantile, verdicts
 
 
-def cell(regions, **more):
-    figures = {"edits_s": (0.02, 0.05), "idle_writes": 0, "memory_bytes": 50 << 20, "steady_s": 3.0}
-    return Cell(regions=regions, **{**figures, **more})
+def scale_result(regions, **overrides):
+    defaults = {"edits_s": (0.02, 0.05), "idle_writes": 0, "memory_bytes": 50 << 20, "steady_s": 3.0}
+    return ScaleResult(regions=regions, **{**defaults, **overrides})
 
 
-def words(cells):
-    return [verdict.word for verdict in verdicts(cells)]
+def labels(results):
+    return [verdict.label for verdict in verdicts(results)]
 
 
-def test_a_goal_counts_where_it_was_measured():
-    assert words([cell(30), cell(300)]) == ["reached"] * 3
-    assert words([cell(3)]) == ["no figure", "reached", "no figure"]
-    assert words([cell(30, edits_s=(0.2,)), cell(300, memory_bytes=90 << 20)]) == ["LOST", "reached", "LOST"]
+def test_goal_has_a_verdict_only_if_its_region_count_was_measured():
+    assert labels([scale_result(30), scale_result(300)]) == ["reached"] * 3
+    assert labels([scale_result(3)]) == ["no figure", "reached", "no figure"]
+    assert labels([scale_result(30, edits_s=(0.2,)), scale_result(300, memory_bytes=90 << 20)]) == [
+        "LOST",
+        "reached",
+        "LOST",
+    ]
 
 
-def test_the_99th_percentile_of_few_values_is_the_largest():
+def test_p99_of_a_few_values_is_the_maximum():
     assert quantile([3.0, 1.0, 2.0], 0.99) == 3.0

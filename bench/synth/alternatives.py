@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 import yaml
 
-from bench.measure import words
+from bench.measure import build_argv
 from charts_py.charts.node import node_executable, npm_command
 from charts_py.contract import names
 from tests.harness.toolchain import BINARIES, CHECKOUT
@@ -27,93 +27,93 @@ _APP: Final = Path(__file__).with_name("cdk8s-ts")
 def read_tree(root: Path) -> Objects:
     """Every object under `generated/` and `argocd/` of `root`. Clusters hold objects of the same name, which
     kustomize refuses in one list: each gets its cluster's name appended."""
-    found: Objects = {}
+    by_cluster: Objects = {}
     for file in sorted(root.glob("generated/*/*/**/*.yaml")):
-        environment, region, part = file.relative_to(root / "generated").parts[:3]
-        cluster = f"{environment}-{part if part == names.FEDERATION else region}"
-        found.setdefault(cluster, []).extend(parse(file.read_text()))
-    for cluster, objects in found.items():
+        environment, region, layer = file.relative_to(root / "generated").parts[:3]
+        cluster = f"{environment}-{layer if layer == names.FEDERATION else region}"
+        by_cluster.setdefault(cluster, []).extend(parse(file.read_text()))
+    for cluster, objects in by_cluster.items():
         for each in objects:
             each["metadata"]["name"] += f"-{cluster}"
-    found["argocd"] = [
+    by_cluster["argocd"] = [
         each for file in sorted(root.glob("argocd/**/*.yaml")) for each in parse(file.read_text())
     ]
-    return found
+    return by_cluster
 
 
 def parse(text: str) -> list[dict[str, Any]]:
     return [each for each in yaml.load_all(text, yaml.CSafeLoader) if each and "kind" in each]
 
 
-def everything(objects: Objects) -> list[dict[str, Any]]:
-    return [each for of_cluster in objects.values() for each in of_cluster]
+def all_objects(objects: Objects) -> list[dict[str, Any]]:
+    return [each for cluster_objects in objects.values() for each in cluster_objects]
 
 
-def _chart(objects: Objects, folder: Path) -> None:
-    _write(everything(objects), folder / "templates", HELM_BRACES)
-    (folder / "Chart.yaml").write_text("apiVersion: v2\nname: bench\nversion: 1.0.0\n")
+def _write_chart(objects: Objects, directory: Path) -> None:
+    _write_objects(all_objects(objects), directory / "templates", HELM_BRACES)
+    (directory / "Chart.yaml").write_text("apiVersion: v2\nname: bench\nversion: 1.0.0\n")
 
 
-def _list(objects: Sequence[dict[str, Any]], folder: Path) -> None:
-    listed = [f"objects/{name}" for name in _write(objects, folder / "objects")]
-    head = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization"}
-    (folder / "kustomization.yaml").write_text(yaml.safe_dump({**head, "resources": listed}))
+def _write_kustomization(objects: Sequence[dict[str, Any]], directory: Path) -> None:
+    resources = [f"objects/{name}" for name in _write_objects(objects, directory / "objects")]
+    header = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization"}
+    (directory / "kustomization.yaml").write_text(yaml.safe_dump({**header, "resources": resources}))
 
 
-def _lists(objects: Objects, folder: Path) -> None:
-    for cluster, of_cluster in objects.items():
-        _list(of_cluster, folder / cluster)
+def _write_kustomization_per_cluster(objects: Objects, directory: Path) -> None:
+    for cluster, cluster_objects in objects.items():
+        _write_kustomization(cluster_objects, directory / cluster)
 
 
-def _app(objects: Objects, folder: Path) -> None:
+def _write_cdk8s_app(objects: Objects, directory: Path) -> None:
     """Each object an `ApiObject` of one app."""
-    shutil.copytree(_APP, folder)
-    (folder / "node_modules").symlink_to(MODULES / "node_modules")
-    (folder / "objects.json").write_text(json.dumps(objects))
+    shutil.copytree(_APP, directory)
+    (directory / "node_modules").symlink_to(MODULES / "node_modules")
+    (directory / "objects.json").write_text(json.dumps(objects))
 
 
-def _write(objects: Sequence[dict[str, Any]], folder: Path, braces: str = "{{") -> list[str]:
+def _write_objects(objects: Sequence[dict[str, Any]], directory: Path, braces: str = "{{") -> list[str]:
     """A file for each; their names. `braces`: what a template doesn't take for its own, as alerts and
     ApplicationSets have braces of their own."""
-    folder.mkdir(parents=True)
-    files = {f"{number:05}.yaml": each for number, each in enumerate(objects)}
-    for name, each in files.items():
-        text: str = yaml.dump(each, Dumper=yaml.CSafeDumper, sort_keys=False)
-        (folder / name).write_text(text.replace("{{", braces))
+    directory.mkdir(parents=True)
+    files = {f"{number:05}.yaml": manifest for number, manifest in enumerate(objects)}
+    for name, manifest in files.items():
+        text: str = yaml.dump(manifest, Dumper=yaml.CSafeDumper, sort_keys=False)
+        (directory / name).write_text(text.replace("{{", braces))
     return list(files)
 
 
-class Rival(NamedTuple):
+class Alternative(NamedTuple):
     """`put` writes its input into a new folder."""
 
     name: str
     checks: str
-    put: Callable[[Objects, Path], None]
-    called: str
+    write_input: Callable[[Objects, Path], None]
+    command_template: str
 
-    def command(self, folder: Path) -> list[str]:
-        return words(self.called, tools=BINARIES, node=node_executable(), folder=folder)
+    def command(self, directory: Path) -> list[str]:
+        return build_argv(self.command_template, tools=BINARIES, node=node_executable(), folder=directory)
 
 
-RIVALS: Final = (
-    Rival("helm template", "nothing", _chart, "{tools}/helm template bench {folder}"),
-    Rival(
+ALTERNATIVES: Final = (
+    Alternative("helm template", "nothing", _write_chart, "{tools}/helm template bench {folder}"),
+    Alternative(
         "kubectl kustomize, one list",
         "identities that occur twice",
-        lambda objects, folder: _list(everything(objects), folder),
+        lambda objects, directory: _write_kustomization(all_objects(objects), directory),
         "{tools}/kubectl kustomize {folder}",
     ),
     # What takes long in one list need not be in one.
-    Rival(
+    Alternative(
         "kubectl kustomize, a list per region",
         "identities that occur twice in a region",
-        _lists,
+        _write_kustomization_per_cluster,
         'for list in {folder}/*; do\necho ---; {tools}/kubectl kustomize "$list"; done',
     ),
-    Rival(
+    Alternative(
         "cdk8s in TypeScript",
         "its constructs",
-        _app,
+        _write_cdk8s_app,
         "{node} {folder}/main.ts {folder}/objects.json {folder}/dist",
     ),
 )
@@ -123,10 +123,10 @@ def install_cdk8s() -> None:
     """The pinned packages, when the lock isn't what they were installed from. Raises CalledProcessError when
     npm can't."""
     MODULES.mkdir(parents=True, exist_ok=True)
-    mark, lock = MODULES / ".installed", (_APP / "package-lock.json").read_text()
-    if not mark.is_file() or mark.read_text() != lock:
+    stamp, lock = MODULES / ".installed", (_APP / "package-lock.json").read_text()
+    if not stamp.is_file() or stamp.read_text() != lock:
         for name in ("package.json", "package-lock.json"):
             shutil.copy(_APP / name, MODULES)
         options = ("ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline")
         subprocess.run([*npm_command(), *options], cwd=MODULES, check=True, stdout=subprocess.DEVNULL)
-        mark.write_text(lock)
+        stamp.write_text(lock)

@@ -21,9 +21,11 @@ def write_fleet(regions: int | None, target: Path) -> None:
     text = (CHECKOUT / "fleet" / "production.yaml").read_text()
     if regions is not None:
         fleet = yaml.safe_load(text)
-        own = fleet["regions"]
-        repeated = zip(range(regions), itertools.cycle(own))
-        fleet["regions"] = [_renamed(region, own, number // len(own)) for number, region in repeated]
+        originals = fleet["regions"]
+        repeated = zip(range(regions), itertools.cycle(originals))
+        fleet["regions"] = [
+            _renamed(region, originals, number // len(originals)) for number, region in repeated
+        ]
         names = {region["name"] for region in fleet["regions"]}
         for region in fleet["regions"]:
             # The last repetition may lack the region that copies of machines go to.
@@ -65,13 +67,13 @@ def command(root: Path) -> list[str]:
     return [sys.executable, "-m", "charts_py.cli", "synth", "--root", str(root)]
 
 
-def _empty(root: Path) -> None:
-    for folder in (root / "generated", root / "argocd"):
-        shutil.rmtree(folder, ignore_errors=True)
+def _remove_output(root: Path) -> None:
+    for directory in (root / "generated", root / "argocd"):
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 CASES: Final[Mapping[str, Callable[[Path], object]]] = {
-    "novacron synth, empty checkout": _empty,
+    "novacron synth, empty checkout": _remove_output,
     "novacron synth, nothing changed": lambda _: None,
     "novacron synth, one field of one region changed": lambda root: change_one_field(
         root / "fleet/production.yaml"
@@ -80,7 +82,7 @@ CASES: Final[Mapping[str, Callable[[Path], object]]] = {
 """What is done before each run and isn't measured. Each finds the tree that the one before it left."""
 
 APP_CASES: Final[Mapping[str, Callable[[Path], object]]] = {
-    "novacron synth with a user's app, empty checkout": _empty,
+    "novacron synth with a user's app, empty checkout": _remove_output,
     "novacron synth with a user's app, nothing changed": lambda _: None,
 }
 """The same for a checkout with the example app. New output of an app is built twice."""

@@ -8,14 +8,16 @@ from charts_py.fleet.read import read_fleet
 
 
 @pytest.mark.parametrize("regions", [None, 1, 7])
-def test_a_fleet_of_any_size_is_sound_and_has_as_many_regions(tmp_path: Path, regions: int | None) -> None:
+def test_scaled_fleet_is_valid_and_has_the_requested_number_of_regions(
+    tmp_path: Path, regions: int | None
+) -> None:
     write_fleet(regions, tmp_path / "production.yaml")
     (environment,) = read_fleet(tmp_path)
     assert len(environment.regions) == (regions or 3)
 
 
 @pytest.mark.slow
-def test_a_change_is_one_value_of_one_region_each_time(tmp_path: Path) -> None:
+def test_change_one_field_always_changes_exactly_one_value(tmp_path: Path) -> None:
     fleet = tmp_path / "production.yaml"
     write_fleet(4, fleet)
     for _ in range(60):

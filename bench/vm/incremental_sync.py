@@ -8,10 +8,10 @@ from statistics import median
 from typing import Final
 
 from bench.dwcp import wan_link
-from bench.measure import guarded, say
+from bench.measure import progress, record_errors
 from bench.table import markdown
 from bench.verdict import Section, Verdict
-from bench.vm.replicators import Copied, Host, Ours, Theirs
+from bench.vm.replicators import DwcpReplicator, Host, SyncResult, VirtnbdbackupReplicator
 from tests.harness.processes import Supervisor
 from tests.vm import guest
 
@@ -20,67 +20,72 @@ IDLE: Final = "idle"
 LOADS: Final = {IDLE: "", "a busy database": "pages=64"}
 """By name, what the guest is told."""
 
-REBUILT: Final = "idle, but QEMU was killed before"
-EVERY_S: Final = 10.0
-MOST_AGE_S: Final = 2.0
+AFTER_CRASH: Final = "idle, but QEMU was killed before"
+SYNC_INTERVAL_SECONDS: Final = 10.0
+MAX_LAG_SECONDS: Final = 2.0
 """Of a copy of an idle machine, on arrival."""
 
-_FIGURES: Final[Mapping[str, Callable[[Copied], float]]] = {
+_METRICS: Final[Mapping[str, Callable[[SyncResult], float]]] = {
     "bytes": lambda each: each.wire,
     "time": lambda each: each.seconds,
     "age": lambda each: each.age,
     "CPU": lambda each: each.cpu,
 }
 
-Found = Mapping[str, Mapping[str, Sequence[Copied]]]
+Results = Mapping[str, Mapping[str, Sequence[SyncResult]]]
 """By load and way; ours is the first."""
 
 
 def measure(supervisor: Supervisor, *, wan: str, runs: int) -> Iterator[Section]:
-    found: dict[str, dict[str, Sequence[Copied]]] = {}
+    results: dict[str, dict[str, Sequence[SyncResult]]] = {}
     problems: list[str] = []
-    made, number = guest.guest(), itertools.count()
-    with wan_link.opened(wan_link.IMAGE, wan) as opened:
-        for load, words in LOADS.items():
+    guest_image, number = guest.build_guest(), itertools.count()
+    with wan_link.open_link(wan_link.IMAGE, wan) as link:
+        for load, kernel_args in LOADS.items():
             # Each has a machine of its own: virtnbdbackup takes none that has checkpoints of others.
-            for way in (Ours, Theirs):
-                say(f"{load}: {way.name}")
-                with guarded(f"{load}: {way.name}", problems), supervisor.scope():
-                    host = Host(supervisor, made, opened, f"host-{next(number)}", load=words)
-                    copier = way(host)
-                    copier.whole()
-                    found.setdefault(load, {})[way.name] = copier.copies(runs, every=EVERY_S)
+            for tool in (DwcpReplicator, VirtnbdbackupReplicator):
+                progress(f"{load}: {tool.name}")
+                with record_errors(f"{load}: {tool.name}", problems), supervisor.scope():
+                    host = Host(supervisor, guest_image, link, f"host-{next(number)}", load=kernel_args)
+                    replicator = tool(host)
+                    replicator.full_sync()
+                    results.setdefault(load, {})[tool.name] = replicator.incremental_syncs(
+                        runs, every=SYNC_INTERVAL_SECONDS
+                    )
                     if load == IDLE:
-                        host.lose_changes()
-                        found.setdefault(REBUILT, {})[way.name] = [copier.whole()]
+                        host.crash_and_restart()
+                        results.setdefault(AFTER_CRASH, {})[tool.name] = [replicator.full_sync()]
     # Of what only one of them could do there is no row.
-    yield section({load: each for load, each in found.items() if len(each) > 1}, problems)
+    yield section({load: each for load, each in results.items() if len(each) > 1}, problems)
 
 
-def section(found: Found, problems: Sequence[str] = ()) -> Section:
+def section(results: Results, problems: Sequence[str] = ()) -> Section:
     rows = []
-    for load, ways in found.items():
-        for name, copies in ways.items():
-            wire, seconds, age, cpu = (median(map(figure, copies)) for figure in _FIGURES.values())
-            figures = (f"{wire / 1e6:.3g}", f"{seconds:.2f}", f"{age:.2f} s", f"{cpu:.2f}")
-            rows.append((load, name, str(len(copies)), *figures))
-    head = ("machine", "copied by", "copies", "MB on the line", "seconds", "age on arrival", "CPU seconds")
+    for load, by_tool in results.items():
+        for name, syncs in by_tool.items():
+            wire, seconds, age, cpu = (median(map(metric, syncs)) for metric in _METRICS.values())
+            cells = (f"{wire / 1e6:.3g}", f"{seconds:.2f}", f"{age:.2f} s", f"{cpu:.2f}")
+            rows.append((load, name, str(len(syncs)), *cells))
+    columns = ("machine", "copied by", "copies", "MB on the line", "seconds", "age on arrival", "CPU seconds")
     about = (
         "Medians. The age counts from the instant of the disks. CPU seconds are those of all programs at "
         "the host that copy, without the machine and its QEMU. dwcp encrypts what it sends. rsync speaks "
         "its own protocol here, which doesn't."
     )
     return Section(
-        title=TITLE, verdicts=[*_verdicts(found)], problems=problems, paragraphs=[about, markdown(head, rows)]
+        title=TITLE,
+        verdicts=[*_verdicts(results)],
+        problems=problems,
+        paragraphs=[about, markdown(columns, rows)],
     )
 
 
-def _verdicts(found: Found) -> Iterator[Verdict]:
-    for load, (ours, theirs) in ((load, ways.values()) for load, ways in found.items()):
+def _verdicts(results: Results) -> Iterator[Verdict]:
+    for load, (ours, theirs) in ((load, by_tool.values()) for load, by_tool in results.items()):
         if load == IDLE:
             age = median(each.age for each in ours)
-            goal = f"{IDLE}: a copy is at most {MOST_AGE_S:g} s old on arrival"
-            yield Verdict(goal, age <= MOST_AGE_S, f"{age:.2f} s")
-        for name, figure in _FIGURES.items():
-            share = median(map(figure, ours)) / median(map(figure, theirs))
+            goal = f"{IDLE}: a copy is at most {MAX_LAG_SECONDS:g} s old on arrival"
+            yield Verdict(goal, age <= MAX_LAG_SECONDS, f"{age:.2f} s")
+        for name, metric in _METRICS.items():
+            share = median(map(metric, ours)) / median(map(metric, theirs))
             yield Verdict(f"{load}: no more {name}", share <= 1, f"{share:.0%} of the other way's")

@@ -15,15 +15,15 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from bench.dwcp.sample_files import write_random
-from bench.measure import MeasureError, guarded, run_command, say
+from bench.measure import MeasureError, progress, record_errors, run_command
 from bench.table import markdown
 from bench.verdict import Section, Verdict
-from bench.vm.replicators import LIMIT_S, ON_VOLUME
-from dwcp_runtime.vms.recovery_points.store_layout import newest
+from bench.vm.replicators import ON_VOLUME, TIMEOUT_SECONDS
+from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point
 from tests import worker
 from tests.harness.processes import Process, Supervisor
 from tests.harness.toolchain import CHECKOUT
-from tests.vm.other_tool import Line
+from tests.vm.other_tool import QmpConnection
 
 TITLE: Final = "Cost of a recovery point of a 2 TiB disk"
 
@@ -89,21 +89,21 @@ class _Vm:
     """A QEMU process without an operating system, whose disks change only through its monitor."""
 
     def __init__(self, supervisor: Supervisor, name: str, data: Path, *, disks: int) -> None:
-        self.folder = supervisor.folder / name
-        self.folder.mkdir()
-        self.qmp, self._monitor = self.folder / "qmp", self.folder / "monitor"
+        self.directory = supervisor.directory / name
+        self.directory.mkdir()
+        self.qmp, self._monitor = self.directory / "qmp", self.directory / "monitor"
         command = "qemu-system-x86_64 -accel tcg -m 32 -nodefaults -no-user-config -display none"
         for socket in (self.qmp, self._monitor):
             command += f" -qmp unix:{socket},server=on,wait=off"
         for letter in "abcdef"[:disks]:
-            image = self.folder / f"vd{letter}.qcow2"
+            image = self.directory / f"vd{letter}.qcow2"
             run_command("qemu-img", "create", "-f", "qcow2", "-b", data, "-F", "raw", image, str(DISK_BYTES))
             command += f" -drive if=none,id=disk-{letter},format=qcow2,discard=unmap,file={image}"
             command += f" -device virtio-blk-pci,drive=disk-{letter},id=vd{letter}"
-        supervisor.ready(supervisor.start(name, shlex.split(command)), self._monitor.exists)
+        supervisor.wait_ready(supervisor.start(name, shlex.split(command)), self._monitor.exists)
 
     def write_randomly(self) -> None:
-        content = self.folder / "content"
+        content = self.directory / "content"
         slots = random.Random(1).sample(range(DATA_BYTES // WRITE_BYTES), WRITES)
         with closing(self._connect()) as monitor:
             for slot in slots:
@@ -115,19 +115,19 @@ class _Vm:
             _qemu_io(monitor, f"discard -q 0 {TRIM_BYTES}")
             _qemu_io(monitor, "flush")
 
-    def _connect(self) -> Line:
-        monitor = Line(self._monitor)
+    def _connect(self) -> QmpConnection:
+        monitor = QmpConnection(self._monitor)
         monitor.read()
-        monitor.do("qmp_capabilities")
+        monitor.execute("qmp_capabilities")
         return monitor
 
     def protect_command(self, store: _Store, *options: str) -> list[str]:
-        own = ["--qmp", str(self.qmp), "--state", str(self.folder / "state")]
-        return [*_DWCP, "protect", _VM, store.address, "--insecure", "--json", *own, *options]
+        vm_options = ["--qmp", str(self.qmp), "--state", str(self.directory / "state")]
+        return [*_DWCP, "protect", _VM, store.address, "--insecure", "--json", *vm_options, *options]
 
 
-def _qemu_io(monitor: Line, command: str) -> None:
-    if error := monitor.do("human-monitor-command", command_line=f'qemu-io disk-a "{command}"'):
+def _qemu_io(monitor: QmpConnection, command: str) -> None:
+    if error := monitor.execute("human-monitor-command", command_line=f'qemu-io disk-a "{command}"'):
         raise MeasureError(f"qemu-io {command}: {error}")
 
 
@@ -135,7 +135,7 @@ class _Store:
     """`dwcp receive` on a new loop-mounted volume, which is unmounted when the process exits."""
 
     def __init__(self, supervisor: Supervisor, name: str, file_system: str) -> None:
-        mount_point = supervisor.folder / f"{name}-store"
+        mount_point = supervisor.directory / f"{name}-store"
         mount_point.mkdir()
         self.volume = mount_point.with_suffix(".volume")
         with self.volume.open("wb") as file:
@@ -146,7 +146,7 @@ class _Store:
         command += [*_DWCP, "receive", str(mount_point), "--listen", self.address, "--insecure"]
         command += ["--keep-daily", "0"]
         self.process = supervisor.start(mount_point.name, command, environment=_ENVIRONMENT)
-        supervisor.ready(self.process, lambda: "listening on" in self.process.log.read_text())
+        supervisor.wait_ready(self.process, lambda: "listening on" in self.process.log.read_text())
         self.directory = Path(f"/proc/{self.process.handle.pid}/root{mount_point}")
 
     def totals(self) -> Cost:
@@ -168,13 +168,13 @@ class _Store:
 
 
 def measure(supervisor: Supervisor) -> Iterator[Section]:
-    data = supervisor.folder / "data.raw"
+    data = supervisor.directory / "data.raw"
     write_random(data, DATA_BYTES)
     costs: dict[tuple[str, str], Cost] = {}
     freed, memory = None, None
     problems: list[str] = []
     for file_system in _MKFS:
-        with guarded(file_system, problems), supervisor.scope():
+        with record_errors(file_system, problems), supervisor.scope():
             vm, store = (
                 _Vm(supervisor, file_system, data, disks=1),
                 _Store(supervisor, file_system, file_system),
@@ -189,12 +189,12 @@ def measure(supervisor: Supervisor) -> Iterator[Section]:
             for name, change in changes.items():
                 change()
                 costs[name, file_system] = _sync(supervisor, vm, store, keep=len(changes))
-                say(f"{file_system}, {name}: {costs[name, file_system]}")
+                progress(f"{file_system}, {name}: {costs[name, file_system]}")
             if file_system == "XFS":
                 freed = -_sync(supervisor, vm, store, keep=1).allocated
             _compare(vm, store)
-        (supervisor.folder / f"{file_system}-store.volume").unlink(missing_ok=True)
-    with guarded("memory", problems), supervisor.scope():
+        (supervisor.directory / f"{file_system}-store.volume").unlink(missing_ok=True)
+    with record_errors("memory", problems), supervisor.scope():
         vm, store = _Vm(supervisor, "memory", data, disks=MEMORY_DISKS), _Store(supervisor, "memory", "XFS")
         memory = _memory(supervisor, vm, store)
     yield section(costs, freed, memory, problems)
@@ -204,19 +204,19 @@ def _sync(supervisor: Supervisor, vm: _Vm, store: _Store, *, keep: int) -> Cost:
     before = store.totals()
     command = vm.protect_command(store, "--once", "--keep", str(keep))
     sender = supervisor.start("protect", command, environment=_ENVIRONMENT)
-    if sender.handle.wait(LIMIT_S):
-        raise MeasureError(sender.log_end())
+    if sender.handle.wait(TIMEOUT_SECONDS):
+        raise MeasureError(sender.log_tail())
     after = store.totals()
     return Cost(written=after.written - before.written, allocated=after.allocated - before.allocated)
 
 
 def _compare(vm: _Vm, store: _Store) -> None:
     """Fail unless the newest recovery point has the content of the VM's disk."""
-    point = newest(store.directory, _VM)
+    point = find_newest_point(store.directory, _VM)
     if point is None:
         raise MeasureError("the store has no recovery point")
     stored = point.disk(point.record.disks[0].name)
-    run_command("qemu-img", "compare", "-U", "-f", "qcow2", "-F", "raw", vm.folder / "vda.qcow2", stored)
+    run_command("qemu-img", "compare", "-U", "-f", "qcow2", "-F", "raw", vm.directory / "vda.qcow2", stored)
 
 
 def _memory(supervisor: Supervisor, vm: _Vm, store: _Store) -> MemoryUse:
@@ -224,9 +224,9 @@ def _memory(supervisor: Supervisor, vm: _Vm, store: _Store) -> MemoryUse:
     sender = supervisor.start("protect", command, environment=_ENVIRONMENT)
     peaks: list[int] = []
     while len(peaks) < MEMORY_POINTS:
-        supervisor.ready(sender, lambda: _completed(sender) > len(peaks), seconds=LIMIT_S)
+        supervisor.wait_ready(sender, lambda: _completed(sender) > len(peaks), seconds=TIMEOUT_SECONDS)
         peaks.append(_peak_memory(store.process))
-        say(f"recovery point {len(peaks)}: sender {_mb(_peak_memory(sender))}, store {_mb(peaks[-1])}")
+        progress(f"recovery point {len(peaks)}: sender {_mb(_peak_memory(sender))}, store {_mb(peaks[-1])}")
     return MemoryUse(sender=_peak_memory(sender), store=peaks)
 
 

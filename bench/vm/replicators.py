@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from bench.dwcp.sample_files import write_random
-from bench.dwcp.wan_link import Line
+from bench.dwcp.wan_link import Link
 from bench.dwcp.workspace import RECEIVER, SENDER, write_certificates
-from bench.measure import MeasureError, Started, measure, run_command
+from bench.measure import MeasuredProcess, MeasureError, measure, run_command
 from tests import worker
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import CHECKOUT
@@ -36,16 +36,16 @@ VM: Final = "web-1"
 
 ON_VOLUME: Final = 'mount -o loop "$1" "$2" && shift 2 && exec "$@"'
 
-LIMIT_S: Final = 600.0
-LOOK_S: Final = 0.005
-SETTLE_S: Final = 0.5
+TIMEOUT_SECONDS: Final = 600.0
+POLL_INTERVAL_SECONDS: Final = 0.005
+SETTLE_SECONDS: Final = 0.5
 """What a copy of ours has left to do at its host after it has arrived."""
 
 _DWCP: Final = (sys.executable, "-m", "dwcp_runtime.cli.dwcp")
-_HERE: Final = {"PYTHONPATH": str(CHECKOUT)}
+_ENVIRONMENT: Final = {"PYTHONPATH": str(CHECKOUT)}
 
 
-class Copied(NamedTuple):
+class SyncResult(NamedTuple):
     """What one more copy of a machine took. `seconds` is from the begin to the arrival, `age` from the
     instant of the copy to then, `cpu` the CPU seconds of all programs at the host that copy. `wire`: bytes on
     the line, both ways, with headers."""
@@ -59,18 +59,18 @@ class Copied(NamedTuple):
 class Host:
     """`load` is given to the guest with its kernel."""
 
-    def __init__(self, supervisor: Supervisor, guest: Guest, line: Line, name: str, *, load: str) -> None:
+    def __init__(self, supervisor: Supervisor, guest: Guest, link: Link, name: str, *, load: str) -> None:
         self.supervisor = supervisor
         self.guest = guest
-        self.line = line
-        self.folder = supervisor.folder / name
-        self.folder.mkdir()
+        self.link = link
+        self.directory = supervisor.directory / name
+        self.directory.mkdir()
         self._libvirt = Libvirt(supervisor, name)
-        self._console: Console = self._libvirt.start(guest, VM, [self._disk()], kernel_words=load)
-        self._console.counts_on(beyond=3)
+        self._console: Console = self._libvirt.start(guest, VM, [self._create_disk()], kernel_args=load)
+        self._console.wait_for_count(beyond=3)
 
-    def _disk(self) -> Path:
-        content, raw, disk = (self.folder / each for each in ("content", "disk.raw", "disk.qcow2"))
+    def _create_disk(self) -> Path:
+        content, raw, disk = (self.directory / each for each in ("content", "disk.raw", "disk.qcow2"))
         content.mkdir()
         write_random(content / "data", CONTENT_MIB << 20)
         with raw.open("wb") as file:
@@ -84,157 +84,184 @@ class Host:
     @property
     def prefix(self) -> Sequence[str]:
         """What goes before a command there. It becomes the command: no process stays around it."""
-        inside = [word for word in self._libvirt.inside if word != "--pid"]
-        return [*self.line.a.prefix, *inside]
+        inside = [arg for arg in self._libvirt.prefix if arg != "--pid"]
+        return [*self.link.a.prefix, *inside]
 
-    def there(self, place: Path) -> Sequence[str]:
+    def receiver_prefix(self, mount_point: Path) -> Sequence[str]:
         """What goes before a command at the other end, which finds an empty volume in a new folder. Its file
         system is that of a new region's store. The volume goes with the command."""
-        place.mkdir()
-        volume = place.with_suffix(".volume")
+        mount_point.mkdir()
+        volume = mount_point.with_suffix(".volume")
         with volume.open("wb") as file:
             file.truncate(VOLUME_MIB << 20)
         run_command("mkfs.xfs", "-q", volume)
-        mounted = ["unshare", "--mount", "sh", "-c", ON_VOLUME, "sh", str(volume), str(place)]
-        return [*self.line.b.prefix, *mounted]
+        mounted = ["unshare", "--mount", "sh", "-c", ON_VOLUME, "sh", str(volume), str(mount_point)]
+        return [*self.link.b.prefix, *mounted]
 
-    def carried(self) -> int:
+    def wire_bytes(self) -> int:
         """Bytes on its line so far."""
-        return self.line.carried() or 0
+        return self.link.wire_bytes() or 0
 
-    def virsh(self, *words: str) -> str:
-        return self._libvirt.virsh(*words)
+    def virsh(self, *args: str) -> str:
+        return self._libvirt.virsh(*args)
 
-    def lose_changes(self) -> None:
+    def crash_and_restart(self) -> None:
         """Kill the machine, and start it again: nobody knows what has changed."""
         script = f"kill -9 $(cat /run/libvirt/qemu/{VM}.pid)"
-        run_command(*self._libvirt.inside, "sh", "-c", script)
+        run_command(*self._libvirt.prefix, "sh", "-c", script)
         while "shut off" not in self.virsh("domstate", VM):
             continue
         self.virsh("start", VM)
-        self._console.counts_on(beyond=0)
+        self._console.wait_for_count(beyond=0)
 
 
-class Ours:
+class DwcpReplicator:
     """`dwcp protect` as a service, and the receiver at the other end. The state stays from run to run."""
 
     name: Final = "dwcp protect"
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._certificates = host.folder / "certificates"
+        self._certificates = host.directory / "certificates"
         write_certificates(self._certificates)
-        self._to = f"{host.line.b.address}:{worker.port()}"
-        received = host.folder / "received"
-        command = [*host.there(received), *_DWCP, "receive", str(received), "--listen", self._to]
+        self._destination = f"{host.link.b.address}:{worker.port()}"
+        received = host.directory / "received"
+        command = [
+            *host.receiver_prefix(received),
+            *_DWCP,
+            "receive",
+            str(received),
+            "--listen",
+            self._destination,
+        ]
         command += ["--tls", str(self._certificates / "receiver"), "--allow", SENDER]
-        process = host.supervisor.start(f"{host.folder.name}-receiver", command, environment=_HERE)
-        host.supervisor.ready(process, lambda: "listening on" in process.log.read_text())
+        process = host.supervisor.start(f"{host.directory.name}-receiver", command, environment=_ENVIRONMENT)
+        host.supervisor.wait_ready(process, lambda: "listening on" in process.log.read_text())
 
-    def whole(self) -> Copied:
+    def full_sync(self) -> SyncResult:
         """A first copy, or one after which nobody knows any more what has changed."""
-        return self._copies(1, every=1)[0]
+        return self._run_syncs(1, every=1)[0]
 
-    def copies(self, count: int, *, every: float) -> Sequence[Copied]:
+    def incremental_syncs(self, count: int, *, every: float) -> Sequence[SyncResult]:
         """So many more copies, without the first one of the process: it runs for months."""
-        return self._copies(count + 1, every=every)[1:]
+        return self._run_syncs(count + 1, every=every)[1:]
 
-    def _copies(self, count: int, *, every: float) -> Sequence[Copied]:
-        command = [*self._host.prefix, *_DWCP, "protect", VM, self._to, "--json", "--every", f"{every:g}"]
+    def _run_syncs(self, count: int, *, every: float) -> Sequence[SyncResult]:
+        command = [
+            *self._host.prefix,
+            *_DWCP,
+            "protect",
+            VM,
+            self._destination,
+            "--json",
+            "--every",
+            f"{every:g}",
+        ]
         command += ["--tls", str(self._certificates / "sender"), "--peer", RECEIVER]
-        command += ["--state", str(self._host.folder / "state")]
-        output = self._host.folder / "copies"
-        environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", **_HERE}
-        wire, cpu, found = self._host.carried(), 0.0, []
-        with Started(command, output=output, environment=environment) as protecting:
-            for told in _told(output, protecting, count):
-                time.sleep(SETTLE_S)
-                wire_now, cpu_now = self._host.carried(), protecting.cpu_s
-                found.append(Copied(wire_now - wire, told["seconds"], told["age"], cpu_now - cpu))
+        command += ["--state", str(self._host.directory / "state")]
+        output = self._host.directory / "copies"
+        environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", **_ENVIRONMENT}
+        wire, cpu, results = self._host.wire_bytes(), 0.0, []
+        with MeasuredProcess(command, output=output, environment=environment) as sender:
+            for result in _read_results(output, sender, count):
+                time.sleep(SETTLE_SECONDS)
+                wire_now, cpu_now = self._host.wire_bytes(), sender.cpu_s
+                results.append(SyncResult(wire_now - wire, result["seconds"], result["age"], cpu_now - cpu))
                 wire, cpu = wire_now, cpu_now
-            protecting.stop(grace_s=10)
-        return found
+            sender.stop(grace_s=10)
+        return results
 
 
-def _told(output: Path, protecting: Started, count: int) -> Iterator[dict[str, Any]]:
-    end = time.monotonic() + LIMIT_S
+def _read_results(output: Path, sender: MeasuredProcess, count: int) -> Iterator[dict[str, Any]]:
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     for number in range(count):
         while len(lines := output.read_text().splitlines()) <= number:
-            if not protecting.running or time.monotonic() > end:
-                raise MeasureError(protecting.errors())
-            time.sleep(LOOK_S)
-        told = json.loads(lines[number])
-        if told["error"] is not None:
-            raise MeasureError(told["error"])
-        yield told
+            if not sender.running or time.monotonic() > deadline:
+                raise MeasureError(sender.errors())
+            time.sleep(POLL_INTERVAL_SECONDS)
+        result = json.loads(lines[number])
+        if result["error"] is not None:
+            raise MeasureError(result["error"])
+        yield result
 
 
-class Theirs:
+class VirtnbdbackupReplicator:
     """`virtnbdbackup` to a folder of the host, and rsync from there."""
 
     name: Final = "virtnbdbackup, rsync"
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._spool, kept = host.folder / "spool", host.folder / "kept"
-        address, port = host.line.b.address, worker.port()
-        self._to = f"rsync://{address}:{port}/kept/"
-        settings = host.folder / "rsyncd.conf"
+        self._spool, received = host.directory / "spool", host.directory / "kept"
+        address, port = host.link.b.address, worker.port()
+        self._destination = f"rsync://{address}:{port}/kept/"
+        settings = host.directory / "rsyncd.conf"
         settings.write_text(
             f"address = {address}\nport = {port}\nuse chroot = no\nuid = root\ngid = root\n"
-            f"[kept]\npath = {kept}\nread only = no\n"
+            f"[kept]\npath = {received}\nread only = no\n"
         )
-        command = [*host.there(kept), "rsync", "--daemon", "--no-detach", "--config", str(settings)]
-        process = host.supervisor.start(f"{host.folder.name}-rsync", command)
-        ask = [*host.line.a.prefix, "rsync", self._to]
-        host.supervisor.ready(process, lambda: not subprocess.run(ask, capture_output=True).returncode)
+        command = [
+            *host.receiver_prefix(received),
+            "rsync",
+            "--daemon",
+            "--no-detach",
+            "--config",
+            str(settings),
+        ]
+        process = host.supervisor.start(f"{host.directory.name}-rsync", command)
+        probe = [*host.link.a.prefix, "rsync", self._destination]
+        host.supervisor.wait_ready(process, lambda: not subprocess.run(probe, capture_output=True).returncode)
 
-    def whole(self) -> Copied:
+    def full_sync(self) -> SyncResult:
         """A first copy, or one after which nobody knows any more what has changed. The receiver's old files
         serve rsync."""
         shutil.rmtree(self._spool, ignore_errors=True)
         for name in self._host.virsh("checkpoint-list", VM, "--name").split():
             if name.startswith("virtnbdbackup"):
                 self._host.virsh("checkpoint-delete", VM, name, "--metadata")
-        return self._copy("full")
+        return self._sync("full")
 
-    def copies(self, count: int, *, every: float) -> Sequence[Copied]:
-        found = []
+    def incremental_syncs(self, count: int, *, every: float) -> Sequence[SyncResult]:
+        results = []
         for _ in range(count):
-            begun = time.monotonic()
-            found.append(self._copy("inc"))
-            time.sleep(max(0.0, begun + every - time.monotonic()))
-        return found
+            started_at = time.monotonic()
+            results.append(self._sync("inc"))
+            time.sleep(max(0.0, started_at + every - time.monotonic()))
+        return results
 
-    def _copy(self, level: str) -> Copied:
+    def _sync(self, level: str) -> SyncResult:
         host = self._host
-        socket = host.folder / "nbd"
+        socket = host.directory / "nbd"
         socket.unlink(missing_ok=True)
         options = ("-n", "-z", "-f", str(socket))
         backup = ["virtnbdbackup", "-d", VM, "-l", level, "-o", str(self._spool), *options]
         # It keeps the kernel and the first files with each copy. Other machines have those on their disks.
-        given = [f"--exclude={path.name}.*" for path in (host.guest.kernel, host.guest.first_files)]
-        sync = ["rsync", "-a", "--delete", *given, f"{self._spool}/", self._to]
+        excludes = [f"--exclude={path.name}.*" for path in (host.guest.kernel, host.guest.initramfs)]
+        sync = ["rsync", "-a", "--delete", *excludes, f"{self._spool}/", self._destination]
         script = f"{shlex.join(backup)} && {shlex.join(sync)}"
-        wire, instant = host.carried(), _Instant(socket)
-        run = measure([*host.prefix, "sh", "-c", script], output=host.folder / "backup", limit_s=LIMIT_S)
-        return Copied(host.carried() - wire, run.wall_s, time.monotonic() - instant.found(), run.cpu_s)
+        wire, timer = host.wire_bytes(), _SnapshotTimer(socket)
+        run = measure(
+            [*host.prefix, "sh", "-c", script], output=host.directory / "backup", limit_s=TIMEOUT_SECONDS
+        )
+        return SyncResult(
+            host.wire_bytes() - wire, run.wall_s, time.monotonic() - timer.snapshot_time(), run.cpu_s
+        )
 
 
-class _Instant(threading.Thread):
+class _SnapshotTimer(threading.Thread):
     """When the socket is there by which the disks are read, they are as of then."""
 
     def __init__(self, socket: Path) -> None:
         super().__init__(daemon=True)
         self._socket = socket
-        self._end = time.monotonic() + LIMIT_S
+        self._deadline = time.monotonic() + TIMEOUT_SECONDS
         self.start()
 
     def run(self) -> None:
-        while not self._socket.exists() and time.monotonic() < self._end:
-            time.sleep(LOOK_S)
-        self._at = time.monotonic()
+        while not self._socket.exists() and time.monotonic() < self._deadline:
+            time.sleep(POLL_INTERVAL_SECONDS)
+        self._snapshot_time = time.monotonic()
 
-    def found(self) -> float:
+    def snapshot_time(self) -> float:
         self.join()
-        return self._at
+        return self._snapshot_time

@@ -8,7 +8,7 @@ def project(name: str) -> Manifest:
     return {"apiVersion": "argoproj.io/v1alpha1", "kind": "AppProject", "metadata": {"name": name}}
 
 
-def test_each_file_gets_its_objects_back_also_where_two_clusters_have_one_of_the_same_name() -> None:
+def test_files_keep_their_objects_when_two_clusters_use_the_same_object_name() -> None:
     files = {
         "novacron-core.yaml": [project("a"), project("b")],
         "lab/lab-1/novacron-core.yaml": [project("core")],

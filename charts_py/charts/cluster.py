@@ -6,7 +6,7 @@ import cdk8s
 
 from charts_py.charts.component import BuiltIn
 from charts_py.contract import names
-from charts_py.resources.additions import OWN
+from charts_py.resources.additions import USER_COMPONENT
 
 
 class Namespaces(BuiltIn):
@@ -115,4 +115,4 @@ class ImagePolicy(BuiltIn):
 class FleetManifests(BuiltIn):
     """The objects in `fleet/manifests/`. Use `object(kind, name)` to patch one."""
 
-    LAYER, NAME = "core", OWN
+    LAYER, NAME = "core", USER_COMPONENT

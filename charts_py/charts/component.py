@@ -12,7 +12,7 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.fleet.python_region import validate_region
 from charts_py.resources import region_layers
-from charts_py.resources.additions import left_out, with_additions
+from charts_py.resources.additions import is_omitted, with_additions
 
 
 class Component(Manifests):
@@ -43,23 +43,23 @@ class Component(Manifests):
         resources: Callable[[Region], list[Manifest]],
     ) -> None:
         validate_region(region)
-        kept: list[Manifest] = []
+        included: list[Manifest] = []
         self._omitted: list[Manifest] = []
         for manifest in with_additions(region, resources(region)):
-            is_omitted = (region.patches or region.existing) and left_out(region, self._name(id), manifest)
-            (self._omitted if is_omitted else kept).append(manifest)
-        super().__init__(scope, id, kept)
+            omit = (region.patches or region.existing) and is_omitted(region, self._name(id), manifest)
+            (self._omitted if omit else included).append(manifest)
+        super().__init__(scope, id, included)
         self.region = region
 
     def _name(self, id: str) -> str:
         return id
 
-    def _why_missing(self, kind: str) -> str:
+    def _missing_reason(self, kind: str) -> str:
         if omitted := [str(ObjectId.of(each)) for each in self._omitted if each["kind"] == kind]:
             return f"`existing` or `patches` in the fleet file omits {', '.join(omitted)}"
         if not self._entries:
             return f"the component is not enabled in {self.region.path}"
-        return f"in {self.region.path} {super()._why_missing(kind)}"
+        return f"in {self.region.path} {super()._missing_reason(kind)}"
 
 
 def omitted_objects(component: Component) -> list[Manifest]:
@@ -75,7 +75,7 @@ class BuiltIn(Component):
 
     def __init__(self, scope: constructs.Construct, id: str, *, region: Region) -> None:
         super().__init__(
-            scope, id, region=region, resources=region_layers.PARTS[self.LAYER][self.NAME].manifests
+            scope, id, region=region, resources=region_layers.LAYERS[self.LAYER][self.NAME].manifests
         )
 
     def _name(self, id: str) -> str:

@@ -43,12 +43,15 @@ class Connectable(BuiltIn):
                 that it needs.
         """
         if not self._entries:
-            raise MissingObjectError(f"cannot allow access to {self.node.path}: {self._why_missing('')}")
+            raise MissingObjectError(f"cannot allow access to {self.node.path}: {self._missing_reason('')}")
         target = cdk8s.ApiObject.of(workload)
         manifest = preview(target, target.kind)[0]
         identity, server = ObjectId.of(manifest), self._server()
         steps = _POD_TEMPLATES.get(identity.kind, ("spec", "template"))
-        pod_spec, pod_labels = _at(manifest, *steps, "spec"), _at(manifest, *steps, "metadata", "labels")
+        pod_spec, pod_labels = (
+            _nested_value(manifest, *steps, "spec"),
+            _nested_value(manifest, *steps, "metadata", "labels"),
+        )
         for value, problem in (
             (pod_spec, "has no pod template. Pass a workload, such as a Deployment or a CronJob"),
             (identity.namespace, "has no namespace. Set one on the workload or on its chart"),
@@ -57,7 +60,10 @@ class Connectable(BuiltIn):
             if not value:
                 raise ValueError(f"{identity} {problem}")
         if server.has_sidecar and pod_labels.get(INJECT) != "true":
-            if INJECT in pod_labels or _at(manifest, *steps, "metadata", "annotations", INJECT) == "false":
+            if (
+                INJECT in pod_labels
+                or _nested_value(manifest, *steps, "metadata", "annotations", INJECT) == "false"
+            ):
                 raise ValueError(f"{identity} disables {INJECT}, but {server.name} requires mesh mutual TLS")
             pointer = "/".join(["", *steps, "metadata", "labels", INJECT.replace("/", "~1")])
             target.add_json_patch(cdk8s.JsonPatch.add(pointer, "true"))
@@ -70,7 +76,7 @@ class Connectable(BuiltIn):
             egress = clients.restricts_egress(policies, identity.namespace, pod_labels)
         client = clients.Client(
             workload=identity,
-            selector=_at(manifest, "spec", "selector", "matchLabels")
+            selector=_nested_value(manifest, "spec", "selector", "matchLabels")
             or {key: value for key, value in pod_labels.items() if key != INJECT}
             or pod_labels,
             service_account=pod_spec.get("serviceAccountName") or "default",
@@ -81,7 +87,7 @@ class Connectable(BuiltIn):
         raise NotImplementedError
 
 
-def _at(value: Any, *steps: str) -> Any:
+def _nested_value(value: Any, *steps: str) -> Any:
     for step in steps:
         value = value.get(step) if isinstance(value, dict) else None
     return value

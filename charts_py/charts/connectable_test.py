@@ -11,7 +11,7 @@ INJECT = "sidecar.istio.io/inject"
 
 
 @pytest.fixture(scope="module")
-def everything() -> Region:
+def full_region() -> Region:
     """A region with the mesh, both databases and tracing."""
     return load_region("production/us-east-1", Path(__file__).parents[2])
 
@@ -27,8 +27,8 @@ def workload(app, namespace="shop", labels=None, kind="Deployment"):
 
 
 def specs(chart, kind):
-    found = (each for _, each in render(chart) if each["kind"] == kind)
-    return {f"{each['metadata']['namespace']}/{each['metadata']['name']}": each["spec"] for each in found}
+    objects = (each for _, each in render(chart) if each["kind"] == kind)
+    return {f"{each['metadata']['namespace']}/{each['metadata']['name']}": each["spec"] for each in objects}
 
 
 def test_ingress_is_opened_and_unrestricted_pods_get_no_egress_policy():
@@ -62,8 +62,8 @@ def test_egress_is_opened_under_a_default_deny_or_on_request(namespace, egress, 
     assert [port["port"] for rule in rules for port in rule["ports"]] == expected
 
 
-def test_mesh_client_gets_authorization_and_a_sidecar(everything):
-    app = RegionApp(everything)
+def test_mesh_client_gets_authorization_and_a_sidecar(full_region):
+    app = RegionApp(full_region)
     chart, web = workload(app, kind="CronJob")
     app.core.api.allow_from(web, egress=True)
     (rule,) = specs(chart, "AuthorizationPolicy")["novacron/novacron-api-from-web.cronjob.shop"]["rules"]
@@ -76,8 +76,8 @@ def test_mesh_client_gets_authorization_and_a_sidecar(everything):
     assert "15012" in str(specs(chart, "NetworkPolicy")["shop/web.cronjob-to-novacron-api"])
 
 
-def test_policies_of_every_component_select_existing_pods_and_ports(everything):
-    app = RegionApp(everything)
+def test_policies_of_every_component_select_existing_pods_and_ports(full_region):
+    app = RegionApp(full_region)
     chart, web = workload(app, "novacron")
     core = app.core
     for server in (

@@ -58,7 +58,9 @@ class Manifests(constructs.Construct, metaclass=jsii.JSIIMeta, jsii_type=f"{ASSE
         if len(self._entries) < len(entries):
             repeated = next(each for each in entries if sum(e.identity == each.identity for e in entries) > 1)
             raise ManifestError(f"{id}: {repeated.identity} is in the list twice")
-        texts = {entry.number: b",%b" % _for_node(text, entry.manifest) for text, entry in unsent.items()}
+        texts = {
+            entry.number: b",%b" % _encode_for_node(text, entry.manifest) for text, entry in unsent.items()
+        }
         message = b",".join(b"[%d%b]" % (entry.number, texts.get(entry.number, b"")) for entry in entries)
         kinds = (self.PRIMARY_KIND in (None, entry.identity.kind) for entry in entries)
         primary = next((index for index, matches in enumerate(kinds) if matches), -1)
@@ -81,18 +83,18 @@ class Manifests(constructs.Construct, metaclass=jsii.JSIIMeta, jsii_type=f"{ASSE
         Raises:
             MissingObjectError: No object matches, or several do. The message lists the candidates.
         """
-        found = self._find(kind, name, namespace)
-        if len(found) == 1:
-            return found[0][1]
-        wanted = f"{kind} {name}" if name else kind
-        if found:
-            candidates = ", ".join(str(identity) for identity, _ in found)
-            message = f"has more than one {wanted}: {candidates}. Specify the name and namespace"
+        matches = self._find(kind, name, namespace)
+        if len(matches) == 1:
+            return matches[0][1]
+        description = f"{kind} {name}" if name else kind
+        if matches:
+            candidates = ", ".join(str(identity) for identity, _ in matches)
+            message = f"has more than one {description}: {candidates}. Specify the name and namespace"
         else:
-            message = f"has no {wanted}: {self._why_missing(kind)}"
+            message = f"has no {description}: {self._missing_reason(kind)}"
         raise MissingObjectError(f"{self.node.path} {message}")
 
-    def _why_missing(self, kind: str) -> str:
+    def _missing_reason(self, kind: str) -> str:
         return f"it has {', '.join(str(each.identity) for each in self._entries.values()) or 'no objects'}"
 
     def _find(
@@ -131,8 +133,8 @@ _DIGITS_TO_ZERO: Final = bytes.maketrans(b"123456789", b"000000000")
 def _entry(manifest: Manifest, id: str, index: int, unsent: dict[bytes, _Entry]) -> _Entry:
     try:
         text = msgspec.json.encode(manifest)
-        if (known := _BY_JSON.get(text) or unsent.get(text)) is not None:
-            return known
+        if (cached := _BY_JSON.get(text) or unsent.get(text)) is not None:
+            return cached
         copy = msgspec.json.decode(text)
         if copy != manifest:
             json.dumps(manifest, allow_nan=False)  # msgspec silently converts NaN, sets and bytes
@@ -148,7 +150,7 @@ def _entry(manifest: Manifest, id: str, index: int, unsent: dict[bytes, _Entry])
     return unsent[text]
 
 
-def _for_node(text: bytes, manifest: Manifest) -> bytes:
+def _encode_for_node(text: bytes, manifest: Manifest) -> bytes:
     shape = text.translate(_DIGITS_TO_ZERO)
     has_large_number = b"0" * 16 in shape or b"0e0" in shape or b"0e+0" in shape
     return msgspec.json.encode(escape_numbers(manifest)) if has_large_number else text
@@ -170,15 +172,15 @@ class Synthesized(NamedTuple):
 
 def synthesize(scope: cdk8s.App | cdk8s.Chart) -> list[Synthesized]:
     """Validate and synthesize a chart, or all charts of an app. Raises RenderError."""
-    return _rows("synthesize", scope)
+    return _fetch_objects("synthesize", scope)
 
 
 def preview(scope: constructs.IConstruct, kind: str) -> list[Manifest]:
     """Return the objects of one kind below `scope` in their current state, without running validations."""
-    return [each.manifest for each in _rows("preview", scope, kind)]
+    return [each.manifest for each in _fetch_objects("preview", scope, kind)]
 
 
-def _rows(method: str, *arguments: Any) -> list[Synthesized]:
+def _fetch_objects(method: str, *arguments: Any) -> list[Synthesized]:
     try:
         text = jsii.sinvoke(Manifests, method, list(arguments))
     except RuntimeError as error:
@@ -189,17 +191,19 @@ def _rows(method: str, *arguments: Any) -> list[Synthesized]:
         if original is not None and (result is None or result == original):
             rows.append(Synthesized(path, original, original))
         else:
-            rows.append(Synthesized(path, _in_order_of(original, result), original))
+            rows.append(Synthesized(path, _restore_order(original, result), original))
     return rows
 
 
-def _in_order_of(original: Any, result: Any) -> Any:
+def _restore_order(original: Any, result: Any) -> Any:
     """Restore the key order and floats of `original`: cdk8s sorts keys, and JavaScript writes 1.0 as 1."""
     if isinstance(original, dict) and isinstance(result, dict):
-        kept = {key: _in_order_of(value, result[key]) for key, value in original.items() if key in result}
-        return kept | {key: value for key, value in result.items() if key not in original}
+        ordered = {
+            key: _restore_order(value, result[key]) for key, value in original.items() if key in result
+        }
+        return ordered | {key: value for key, value in result.items() if key not in original}
     if isinstance(original, list) and isinstance(result, list):
-        return [*map(_in_order_of, original, result), *result[len(original) :]]
+        return [*map(_restore_order, original, result), *result[len(original) :]]
     return original if isinstance(original, float) and original == result else result
 
 

@@ -34,7 +34,7 @@ def keys(value: Any) -> Any:
     return [keys(item) for item in value] if isinstance(value, list) else None
 
 
-def test_each_object_knows_the_component_that_made_it() -> None:
+def test_render_reports_the_component_of_each_object() -> None:
     chart = cdk8s.Chart(cdk8s.App(), "chart")
     Manifests(chart, "api", [config_map("a")])
     Manifests(constructs.Construct(chart, "mesh"), "inner", [config_map("b")])
@@ -44,7 +44,7 @@ def test_each_object_knows_the_component_that_made_it() -> None:
     ]
 
 
-def test_lists_that_are_rendered_in_another_order_than_they_were_made_are_kept_apart() -> None:
+def test_render_follows_tree_order_instead_of_creation_order() -> None:
     chart = cdk8s.Chart(cdk8s.App(), "chart")
     first = constructs.Construct(chart, "first")
     Manifests(chart, "second", [config_map("b")])
@@ -52,37 +52,40 @@ def test_lists_that_are_rendered_in_another_order_than_they_were_made_are_kept_a
     assert [m["metadata"]["name"] for _, m in render(chart)] == ["a", "b"]
 
 
-def test_each_object_is_a_cdk8s_api_object_that_others_can_find() -> None:
+def test_each_manifest_becomes_an_api_object_in_the_construct_tree() -> None:
     chart = cdk8s.Chart(cdk8s.App(), "chart")
     Manifests(chart, "api", [config_map("a"), config_map("b")])
-    found = [child.name for child in chart.node.find_all() if isinstance(child, cdk8s.ApiObject)]
-    assert found == ["a", "b"]
+    names = [child.name for child in chart.node.find_all() if isinstance(child, cdk8s.ApiObject)]
+    assert names == ["a", "b"]
 
 
-def test_metadata_and_data_keep_the_order_in_which_people_write_them() -> None:
-    given = config_map(data={"z": "1", "a": "2"})
-    given["metadata"] |= {"labels": {"z": "1", "a": "2"}, "annotations": {"y": "1", "b": "2"}}
-    assert keys(rendered(given)) == keys([given])
+def test_render_preserves_key_order_of_metadata_and_data() -> None:
+    original = config_map(data={"z": "1", "a": "2"})
+    original["metadata"] |= {"labels": {"z": "1", "a": "2"}, "annotations": {"y": "1", "b": "2"}}
+    assert keys(rendered(original)) == keys([original])
 
 
-def test_keys_that_look_like_integers_keep_their_place() -> None:
-    given = config_map(
+def test_render_preserves_order_of_integer_like_keys() -> None:
+    original = config_map(
         data={"http": "a", "8080": "b", "80": 'c","7":', "0": {"10": 1, "9": [{"b": 1, "1": 2}]}}
     )
-    assert keys(rendered(given)) == keys([given])
+    assert keys(rendered(original)) == keys([original])
 
 
 @pytest.mark.parametrize("key", ["\n", "\v", '"', "é", "%5C"])
-def test_a_key_is_not_taken_for_an_earlier_one_that_is_spelt_like_its_beginning(key: str) -> None:
-    given = [config_map("first", data={"a": "1", "\\": "2"}), config_map("second", data={"a": "1", key: "3"})]
-    assert rendered(*given) == given
+def test_special_key_is_not_confused_with_an_earlier_backslash_key(key: str) -> None:
+    original = [
+        config_map("first", data={"a": "1", "\\": "2"}),
+        config_map("second", data={"a": "1", key: "3"}),
+    ]
+    assert rendered(*original) == original
 
 
 @pytest.mark.parametrize("key", ["constructor", "__proto__", "toJSON", "resolve", "hasOwnProperty", "length"])
-def test_a_key_of_the_tree_may_be_called_as_what_every_object_of_javascript_has(key: str) -> None:
-    given = config_map(data={key: "1"})
-    given["metadata"]["labels"] = {key: "1"}
-    assert rendered(given) == [given]
+def test_keys_named_like_javascript_object_properties_are_preserved(key: str) -> None:
+    original = config_map(data={key: "1"})
+    original["metadata"]["labels"] = {key: "1"}
+    assert rendered(original) == [original]
 
 
 json_values = st.recursive(
@@ -96,14 +99,14 @@ json_values = st.recursive(
 @pytest.mark.slow
 @settings(max_examples=10, deadline=None)
 @given(st.lists(st.dictionaries(st.text(max_size=6), json_values, max_size=5), min_size=6, max_size=12))
-def test_any_json_comes_out_as_it_went_in(datas: list[dict[str, Any]]) -> None:
-    given = [config_map(f"settings-{number}", data=data) for number, data in enumerate(datas)]
-    result = rendered(*given)
-    assert result == given
-    assert keys(result) == keys(given)
+def test_arbitrary_json_round_trips_unchanged(datas: list[dict[str, Any]]) -> None:
+    originals = [config_map(f"settings-{number}", data=data) for number, data in enumerate(datas)]
+    result = rendered(*originals)
+    assert result == originals
+    assert keys(result) == keys(originals)
 
 
-def test_a_chart_namespace_is_not_stamped_on_cluster_scoped_kinds() -> None:
+def test_chart_namespace_is_not_applied_to_cluster_scoped_objects() -> None:
     chart = cdk8s.Chart(cdk8s.App(), "chart", namespace="elsewhere")
     role: Manifest = {
         "apiVersion": "rbac.authorization.k8s.io/v1",
@@ -154,12 +157,12 @@ def test_dependencies_reorder_objects_without_mixing_them_up() -> None:
 
 def test_failed_validation_is_a_render_error() -> None:
     @jsii.implements(constructs.IValidation)
-    class Refusal:
+    class FailingValidation:
         def validate(self) -> list[str]:
             return ["needs an owner"]
 
     chart = cdk8s.Chart(cdk8s.App(), "chart")
-    Manifests(chart, "part", [config_map()]).node.add_validation(Refusal())
+    Manifests(chart, "part", [config_map()]).node.add_validation(FailingValidation())
     with pytest.raises(RenderError, match=r"\[chart/part\] needs an owner"):
         render(chart)
 
@@ -175,8 +178,8 @@ def test_failed_patch_does_not_print_the_object() -> None:
 
 def test_per_resource_output_refuses_to_overwrite_an_object(tmp_path: Path) -> None:
     app = cdk8s.App(outdir=str(tmp_path), yaml_output_type=cdk8s.YamlOutputType.FILE_PER_RESOURCE)
-    elsewhere = config_map() | {"metadata": {"name": "settings", "namespace": "other"}}
-    Manifests(cdk8s.Chart(app, "chart"), "part", [config_map(), elsewhere])
+    in_other_namespace = config_map() | {"metadata": {"name": "settings", "namespace": "other"}}
+    Manifests(cdk8s.Chart(app, "chart"), "part", [config_map(), in_other_namespace])
     with pytest.raises(
         RuntimeError, match=r"several objects would be written to the file ConfigMap\.settings"
     ):
@@ -190,23 +193,23 @@ def test_ambiguous_or_missing_object_lists_the_candidates() -> None:
             part.object(kind)
 
 
-def test_two_objects_of_one_identity_are_refused_before_cdk8s_sees_them() -> None:
+def test_duplicate_objects_are_rejected_before_they_reach_cdk8s() -> None:
     with pytest.raises(ManifestError, match="part: ConfigMap novacron/settings is in the list twice"):
         rendered(config_map(), config_map())
 
 
-def test_objects_that_differ_by_group_only_are_two_objects() -> None:
-    one = {**config_map(), "kind": "Cluster", "apiVersion": "a.io/v1"}
-    other = {**one, "apiVersion": "b.io/v1"}
-    assert rendered(one, other) == [one, other]
+def test_objects_that_differ_only_in_api_group_are_distinct() -> None:
+    first = {**config_map(), "kind": "Cluster", "apiVersion": "a.io/v1"}
+    second = {**first, "apiVersion": "b.io/v1"}
+    assert rendered(first, second) == [first, second]
 
 
-def test_a_manifest_without_a_name_is_refused_so_that_cdk8s_never_invents_one() -> None:
+def test_manifest_without_a_name_is_rejected() -> None:
     with pytest.raises(ManifestError, match=r"part\[0\] is not a valid manifest"):
         rendered({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}})
 
 
 @pytest.mark.parametrize("value", [float("nan"), {1, 2}, object()])
-def test_what_is_no_json_is_refused(value: Any) -> None:
+def test_value_that_is_not_json_compatible_is_rejected(value: Any) -> None:
     with pytest.raises(ManifestError, match="JSON-compatible"):
         rendered(config_map(data=value))

@@ -23,11 +23,11 @@ print(render(chart))
 
 
 def run(environment: dict[str, str], *, prefetch: bool = False) -> subprocess.CompletedProcess[str]:
-    kept = {key: os.environ[key] for key in ("PATH", "PYTHONPATH", "SYSTEMROOT") if key in os.environ}
+    inherited = {key: os.environ[key] for key in ("PATH", "PYTHONPATH", "SYSTEMROOT") if key in os.environ}
     root = str(Path(__file__).parents[2])
     return subprocess.run(
         [sys.executable, "-c", RENDER.format(prefetch=prefetch)],
-        env={**kept, **environment},
+        env={**inherited, **environment},
         cwd=root,
         capture_output=True,
         text=True,
@@ -38,9 +38,7 @@ def run(environment: dict[str, str], *, prefetch: bool = False) -> subprocess.Co
 
 @pytest.mark.slow
 @pytest.mark.parametrize("prefetch", [True, False])
-def test_cdk8s_runs_without_any_node_in_path_and_says_nothing_whatever_home_is(
-    tmp_path: Path, *, prefetch: bool
-) -> None:
+def test_cdk8s_runs_silently_without_node_in_path_or_a_usable_home(tmp_path: Path, *, prefetch: bool) -> None:
     home = tmp_path / "home"
     if prefetch:
         home.touch()
@@ -52,9 +50,7 @@ def test_cdk8s_runs_without_any_node_in_path_and_says_nothing_whatever_home_is(
     assert result.stdout == "[('x', {'apiVersion': 'v1', 'kind': 'ConfigMap', 'metadata': {'name': 'a'}})]\n"
 
 
-def test_a_cache_that_others_may_write_to_is_not_used(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_world_writable_cache_is_disabled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     cache = tmp_path / "novacron" / "jsii"
     cache.mkdir(parents=True)
     cache.chmod(0o777)
@@ -65,7 +61,7 @@ def test_a_cache_that_others_may_write_to_is_not_used(
     assert os.environ.pop("JSII_RUNTIME_PACKAGE_CACHE") == "disabled"
 
 
-def test_what_the_user_set_stays(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_configure_keeps_user_settings(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("JSII_NODE", sys.executable)
     monkeypatch.setenv("JSII_RUNTIME_PACKAGE_CACHE_ROOT", "/mine")
     node.configure()
@@ -75,7 +71,7 @@ def test_what_the_user_set_stays(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
-def test_a_node_that_is_not_there_is_named_with_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_node_error_names_the_path_and_a_remedy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("JSII_NODE", "/nowhere/node")
     with pytest.raises(
         node.NodeMissingError, match=r"not found at /nowhere/node \(set by JSII_NODE\): unset"
@@ -84,16 +80,16 @@ def test_a_node_that_is_not_there_is_named_with_what_to_do(monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize("program", ["/bin/false", "/bin/echo", __file__])
-def test_what_is_no_node_is_told_from_one(program: str) -> None:
+def test_version_rejects_a_program_that_is_not_node(program: str) -> None:
     with pytest.raises(node.NodeMissingError, match=f"^{program} "):
         node.version(Path(program))
 
 
-def test_a_node_says_its_version() -> None:
+def test_version_returns_the_node_version() -> None:
     assert node.version(node.node_executable()).startswith("v2")
 
 
-def test_npm_of_the_wheel_runs() -> None:
+def test_npm_from_the_wheel_runs() -> None:
     result = subprocess.run(
         [*node.npm_command(), "--version"], capture_output=True, text=True, timeout=60, check=True
     )

@@ -49,26 +49,26 @@ def recording(current_line: Callable[[], Line]) -> Iterator[list[Call]]:
     targets: list[Any] = []
     pending: list[Call] = []
 
-    def note(target: Any, call: Call) -> None:
+    def record(target: Any, call: Call) -> None:
         targets.append(target)
         pending.append(call)
 
     def recorded_create(klass: type, instance: Any, arguments: Any = None) -> Any:
         reference = create(klass, instance, arguments)
         if isinstance(instance, constructs.Construct):
-            note(instance, Call("created", "", "", current_line()))
+            record(instance, Call("created", "", "", current_line()))
         return reference
 
     def recorded_invoke(target: Any, method: str, arguments: Sequence[Any] = ()) -> Any:
         result = invoke(target, method, list(arguments or ()))
         if method == "addJsonPatch" and isinstance(target, cdk8s.ApiObject):
             for patch in arguments:
-                note(target, Call("patched", "", pointer_of(patch), current_line()))
+                record(target, Call("patched", "", pointer_of(patch), current_line()))
         elif method in _METADATA_FIELDS and isinstance(target, cdk8s.ApiObjectMetadataDefinition):
             key = str(arguments[0]).replace("~", "~0").replace("/", "~1") if arguments else ""
-            note(target, Call("patched", "", _METADATA_FIELDS[method].format(key), current_line()))
+            record(target, Call("patched", "", _METADATA_FIELDS[method].format(key), current_line()))
         elif method == "tryRemoveChild" and isinstance(target, constructs.Node):
-            note(target, Call("removed", arguments[0], "", current_line()))
+            record(target, Call("removed", arguments[0], "", current_line()))
         return result
 
     calls: list[Call] = []

@@ -17,7 +17,7 @@ from charts_py.charts.manifests import Manifests, render
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
-from charts_py.resources.region_layers import PARTS
+from charts_py.resources.region_layers import LAYERS
 
 
 def _create(construct: constructs.Construct, *arguments: object, **props: object) -> None:
@@ -25,8 +25,8 @@ def _create(construct: constructs.Construct, *arguments: object, **props: object
 
     cdk8s's Python constructors first check argument types with typeguard, which is slow to import.
     """
-    given = {name: value for name, value in props.items() if value is not None}
-    jsii.create(type(construct), construct, [*arguments, given])
+    set_props = {name: value for name, value in props.items() if value is not None}
+    jsii.create(type(construct), construct, [*arguments, set_props])
 
 
 def empty_app() -> cdk8s.App:
@@ -70,13 +70,13 @@ class RegionChart(cdk8s.Chart):
         self.region = region
         components: dict[str, Component] = {}
         declared = _declared_components(type(self))
-        for name, part in PARTS[self.PART].items():
+        for name, component in LAYERS[self.PART].items():
             if name in declared:
                 attribute, construct = declared[name]
                 components[name] = construct(self, name, region=region)
                 setattr(self, attribute, components[name])
             else:
-                components[name] = Component(self, name, region=region, resources=part.manifests)
+                components[name] = Component(self, name, region=region, resources=component.manifests)
         self.components = components
 
 

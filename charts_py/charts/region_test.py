@@ -42,10 +42,12 @@ def properties(construct: BuiltIn) -> dict[str, str]:
 def test_app_holds_the_same_objects_that_the_operator_applies(apps: list[RegionApp]) -> None:
     for app in apps:
         expected = {
-            part: [(component, manifest) for component, held in components.items() for manifest in held]
-            for part, components in region_layers.manifests(app.region).items()
+            layer: [
+                (component, manifest) for component, objects in components.items() for manifest in objects
+            ]
+            for layer, components in region_layers.manifests(app.region).items()
         }
-        assert {chart.PART: found for chart in app.layers if (found := render(chart))} == expected
+        assert {chart.PART: rendered for chart in app.layers if (rendered := render(chart))} == expected
 
 
 @pytest.mark.parametrize("construct", CONSTRUCTS, ids=lambda each: each.__name__)
@@ -59,7 +61,7 @@ def test_construct_works_alone_in_any_chart(construct: type[BuiltIn], apps: list
 
 
 def test_every_handle_finds_its_objects_in_some_region(apps: list[RegionApp]) -> None:
-    found: dict[str, bool] = {}
+    handle_exists: dict[str, bool] = {}
     for component in (each for app in apps for chart in app.layers for each in chart.components.values()):
         for name, returns in properties(component).items():
             try:
@@ -68,8 +70,8 @@ def test_every_handle_finds_its_objects_in_some_region(apps: list[RegionApp]) ->
                 exists = False
             if "ApiObject" in returns:
                 key = f"{type(component).__name__}.{name}"
-                found[key] = found.get(key, False) or exists
-    assert {key for key, exists in found.items() if not exists} <= {
+                handle_exists[key] = handle_exists.get(key, False) or exists
+    assert {key for key, exists in handle_exists.items() if not exists} <= {
         "ImagePolicy.policies",
         "Nodes.node_pools",
     }

@@ -57,14 +57,14 @@ def _escaping(create: Callable[..., cdk8s.JsonPatch]) -> Callable[..., cdk8s.Jso
     def escaped(*args: Any, **kwargs: Any) -> cdk8s.JsonPatch:
         if len(args) > len(names):
             return create(*args, **kwargs)  # raises the TypeError
-        given = dict(zip(names, args, strict=False)) | kwargs
+        arguments = dict(zip(names, args, strict=False)) | kwargs
         patch = create(
             **{
                 name: _escape(item) if name == "value" else _escape_pointer(item)
-                for name, item in given.items()
+                for name, item in arguments.items()
             }
         )
-        vars(patch)["_pointer"] = given["path"]
+        vars(patch)["_pointer"] = arguments["path"]
         return patch
 
     return escaped
@@ -75,10 +75,10 @@ def _in_chart_namespace(initialize: Callable[..., None]) -> Callable[..., None]:
 
     @functools.wraps(initialize)
     def initialized(
-        self: cdk8s.Helm, scope: Any, id: str, *, namespace: str | None = None, **more: Any
+        self: cdk8s.Helm, scope: Any, id: str, *, namespace: str | None = None, **options: Any
     ) -> None:
         namespace = namespace or cdk8s.Chart.of(scope).namespace or "default"
-        initialize(self, scope, id, namespace=namespace, **more)
+        initialize(self, scope, id, namespace=namespace, **options)
 
     return initialized
 

@@ -60,13 +60,13 @@ class Api(Connectable):
     def _server(self) -> Server:
         return server_of(self.region, [flows.API], ports.API_HTTP)
 
-    def _why_missing(self, kind: str) -> str:
+    def _missing_reason(self, kind: str) -> str:
         if self.region.federation is not None and kind in ("Deployment", "HorizontalPodAutoscaler"):
             return (
                 f"{self.region.path} is federated, so Karmada provides the API. Use app.federation.api in "
                 "the first region of the federation, and check `region.federation is None` here"
             )
-        return super()._why_missing(kind)
+        return super()._missing_reason(kind)
 
 
 class FederatedApi(BuiltIn):

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any, Final
 
-ROOT: Final[dict[str, Any]] = {
+ROOT_OPTION: Final[dict[str, Any]] = {
     "type": Path,
     "default": Path(),
     "metavar": "DIR",

@@ -9,13 +9,13 @@ from typing import Final
 
 from charts_py.commands import exit_codes
 from charts_py.resources.access import audit_policy
-from charts_py.synth.streams import answer
+from charts_py.synth.streams import print_output
 from charts_py.tree.canonical import to_yaml
 
 HELP = "print an audit policy for the Kubernetes API servers of your clusters"
 EXAMPLE = "novacron audit-policy --output audit-policy.yaml"
 
-_HEAD: Final = "Pass this file to kube-apiserver --audit-policy-file. kubectl cannot apply it."
+_HEADER: Final = "Pass this file to kube-apiserver --audit-policy-file. kubectl cannot apply it."
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -27,9 +27,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     policy = audit_policy.policy()
-    text = json.dumps(policy, indent=2) if arguments.json else to_yaml(policy, _HEAD).decode().rstrip("\n")
+    text = json.dumps(policy, indent=2) if arguments.json else to_yaml(policy, _HEADER).decode().rstrip("\n")
     if arguments.output is None:
-        answer(text)
+        print_output(text)
     else:
         arguments.output.write_text(f"{text}\n", encoding="utf-8")
     return exit_codes.OK

@@ -11,17 +11,17 @@ from typing import TYPE_CHECKING, Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import MissingToolError
-from charts_py.contract.repository import ARGOCD, GENERATED, folder_of_part
-from charts_py.fleet.changes import ABSENT, Changed, WrittenFile, changed, read_written
+from charts_py.contract.repository import ARGOCD, GENERATED, containing_layer_directory
+from charts_py.fleet.changes import ABSENT, RawFleetFile, SettingChange, diff_settings, read_raw_fleet_file
 from charts_py.fleet.positions import Node
-from charts_py.fleet.problem import show_path
+from charts_py.fleet.problem import format_path
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.review.change import Change, changes
 from charts_py.review.documents import is_manifest_file
-from charts_py.review.git_tree import file_at, read
+from charts_py.review.git_tree import file_at, read_file
 from charts_py.review.model import Verdict
 from charts_py.review.redact import redacted
-from charts_py.review.review import is_own
+from charts_py.review.review import is_user_manifest
 from charts_py.tree.app_sources import FILE_NAME, AppSource, overlaps, parse_sources
 from charts_py.tree.finding import Cause
 
@@ -31,33 +31,35 @@ if TYPE_CHECKING:
 UPGRADE: Final = "NovaCron upgrade"
 UNKNOWN: Final = f"{UPGRADE} or a manual edit of the generated files"
 
-_NOVACRON: Final = ("requirements.txt", "charts_py/")
+_NOVACRON_PATHS: Final = ("requirements.txt", "charts_py/")
 """The pinned version in a fleet's repository, and the generator itself in NovaCron's own repository."""
-_FEW_VERDICTS: Final = 10
+_MAX_VERDICTS_WITHOUT_REPLAY: Final = 10
 """Up to this many, a single edit is taken as their cause without the time that a replay takes."""
-_MAX_REPLAYED: Final = 100
+_MAX_REPLAYED_EDITS: Final = 100
 """With more edits in one file, every shared edit and every edit of the region is named."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Fleet:
+class _FleetVersions:
     """Both versions of one fleet file."""
 
     name: str
     old: Node | None
-    new: WrittenFile | None
+    new: RawFleetFile | None
 
     @cached_property
-    def edits(self) -> list[Changed]:
+    def edits(self) -> list[SettingChange]:
         """Waivers generate nothing, and an `x-` anchor is found again where it is used."""
-        found = changed(self.old.value, self.new.root) if self.old and self.new else ()
-        return [edit for edit in found if edit.path and not str(edit.path[0]).startswith(("waivers", "x-"))]
+        all_edits = diff_settings(self.old.value, self.new.root) if self.old and self.new else ()
+        return [
+            edit for edit in all_edits if edit.path and not str(edit.path[0]).startswith(("waivers", "x-"))
+        ]
 
-    def cause(self, edit: Changed) -> Cause:
+    def cause(self, edit: SettingChange) -> Cause:
         if edit.new is not ABSENT:
             # Regions that share a value through a YAML anchor have different paths to the same line.
             edit = next(each for each in self.edits if each.mark == edit.mark and each.new is not ABSENT)
-        path = show_path(edit.path) + (" (removed)" if edit.new is ABSENT else "")
+        path = format_path(edit.path) + (" (removed)" if edit.new is ABSENT else "")
         return Cause(file=self.name, line=edit.mark.line, column=edit.mark.column, path=path)
 
 
@@ -68,47 +70,49 @@ class Sources:
         """paths: every file below `root` that differs from the commit `base`."""
         self._root = root
         self._paths = paths
-        self._before = cache(lambda path: file_at(root, base, path))
-        self._upgraded = any(path.startswith(_NOVACRON) for path in paths)
+        self._read_at_base = cache(lambda path: file_at(root, base, path))
+        self._upgraded = any(path.startswith(_NOVACRON_PATHS) for path in paths)
         self._fleet = cache(self._read_fleet)
         self._replay = cache(self._start_replay)
         self._app = cache(self._read_app)
 
-    def written(self, environment: str) -> WrittenFile | None:
+    def fleet_file(self, environment: str) -> RawFleetFile | None:
         """The fleet file of an environment as it is now."""
         return self._fleet(environment).new
 
     def with_causes(self, verdicts: Sequence[Verdict]) -> list[Verdict]:
         is_simple = (
-            len(verdicts) <= _FEW_VERDICTS and not self._upgraded and all(each.built_in for each in verdicts)
+            len(verdicts) <= _MAX_VERDICTS_WITHOUT_REPLAY
+            and not self._upgraded
+            and all(each.built_in for each in verdicts)
         )
-        found = [
-            replace(verdict, causes=_unique(self._of_region(verdict, is_simple=is_simple)))
+        traced = [
+            replace(verdict, causes=_unique(self._region_causes(verdict, is_simple=is_simple)))
             for verdict in verdicts
         ]
         return [
-            replace(each, causes=_unique(self._of_argocd(each, found, is_simple=is_simple)))
+            replace(each, causes=_unique(self._argocd_causes(each, traced, is_simple=is_simple)))
             if each.clusters[0] == ARGOCD
             else each
-            for each in found
+            for each in traced
         ]
 
-    def _of_region(self, verdict: Verdict, *, is_simple: bool) -> Iterator[Cause | str]:
+    def _region_causes(self, verdict: Verdict, *, is_simple: bool) -> Iterator[Cause | str]:
         for cluster, file in zip(verdict.clusters, verdict.files, strict=True):
             if cluster == ARGOCD:
                 continue
             environment, _, region = cluster.partition("/")
             fleet = self._fleet(environment)
-            app = list(self._of_app(verdict, cluster))
-            lines = [*(cause for _, cause in app), *self._of_manifests(verdict, file, environment, region)]
-            edits = self._of_fleet(verdict, fleet, region, is_simple=is_simple and not app)
+            app = list(self._app_causes(verdict, cluster))
+            lines = [*(cause for _, cause in app), *self._manifest_causes(verdict, file, environment, region)]
+            edits = self._fleet_causes(verdict, fleet, region, is_simple=is_simple and not app)
             yield from (*lines, *edits)
             if not (lines or edits) or (
-                verdict.built_in and not is_simple and self._differs(verdict, cluster, app)
+                verdict.built_in and not is_simple and self._generator_changed(verdict, cluster, app)
             ):
                 yield UPGRADE if self._upgraded else UNKNOWN
 
-    def _of_argocd(
+    def _argocd_causes(
         self, verdict: Verdict, others: Sequence[Verdict], *, is_simple: bool
     ) -> list[Cause | str]:
         """Argo CD's objects are generated from all fleet files, and from the kinds of the user's objects."""
@@ -118,90 +122,95 @@ class Sources:
             if path.rpartition("/")[0] == "fleet" and path.endswith(".yaml")
         ]
         # A file that belongs to one environment has that name in its path.
-        steps = {step for file in verdict.files for step in file.removesuffix(".yaml").split("/")}
-        known = {path.stem for path in (self._root / "fleet").glob("*.yaml")} | set(names)
-        found: list[Cause | str] = []
-        for name in (name for name in names if name in steps or not steps & known):
-            found += self._of_fleet(
+        segments = {step for file in verdict.files for step in file.removesuffix(".yaml").split("/")}
+        environments = {path.stem for path in (self._root / "fleet").glob("*.yaml")} | set(names)
+        causes: list[Cause | str] = []
+        for name in (name for name in names if name in segments or not segments & environments):
+            causes += self._fleet_causes(
                 verdict, self._fleet(name), ARGOCD, is_simple=is_simple and len(names) == 1
             )
-        words = {
+        changed_tokens = {
             word for line in verdict.diff if line.sign in "+-" for word in line.text.replace("/", " ").split()
         }
         for other in others:
-            layer = (folder_of_part(other.files[0]) or "").rpartition("/")[2]
+            layer = (containing_layer_directory(other.files[0]) or "").rpartition("/")[2]
             is_listed = (
-                verdict.object.kind == "AppProject" and {other.object.kind, other.object.namespace} & words
+                verdict.object.kind == "AppProject"
+                and {other.object.kind, other.object.namespace} & changed_tokens
             )
             is_new_layer = (
-                layer == "app" and steps & {"app", "novacron-app"} and verdict.object.kind != "AppProject"
+                layer == "app" and segments & {"app", "novacron-app"} and verdict.object.kind != "AppProject"
             )
             if not other.built_in and not other.changes and (is_listed or is_new_layer):
-                found += other.causes
-        return found or [UPGRADE if self._upgraded else UNKNOWN]
+                causes += other.causes
+        return causes or [UPGRADE if self._upgraded else UNKNOWN]
 
-    def _of_fleet(
-        self, verdict: Verdict, fleet: _Fleet, region: str, *, is_simple: bool
+    def _fleet_causes(
+        self, verdict: Verdict, fleet: _FleetVersions, region: str, *, is_simple: bool
     ) -> list[Cause | str]:
         if fleet.old is None or fleet.new is None:
             if fleet.old is None and fleet.new is None:
                 return []
             return [f"{fleet.name} ({'removed or unreadable' if fleet.new is None else 'added'})"]
         edits = fleet.edits
-        whole = [edit for edit in edits if edit.keys == ("regions", region)]
-        if whole and not verdict.changes:
-            edits = whole  # the object comes or goes with its region
+        region_edits = [edit for edit in edits if edit.stable_path == ("regions", region)]
+        if region_edits and not verdict.changes:
+            edits = region_edits  # the object comes or goes with its region
         elif edits and not (is_simple and len(edits) == 1):
-            replay = self._replay(Path(fleet.name).stem) if len(edits) <= _MAX_REPLAYED else None
-            found = replay.contributors(edits, region, verdict.object) if replay else None
-            if found is None:
-                found = [edit for edit in edits if edit.region in (None, region)] or list(edits)
+            replay = self._replay(Path(fleet.name).stem) if len(edits) <= _MAX_REPLAYED_EDITS else None
+            contributors = replay.contributors(edits, region, verdict.object) if replay else None
+            if contributors is None:
+                contributors = [edit for edit in edits if edit.region in (None, region)] or list(edits)
             if not verdict.built_in:  # the user's app can copy a fleet value into its objects
-                found += [
+                contributors += [
                     edit for edit in edits if edit.region in (None, region) and _is_copied(edit, verdict)
                 ]
-            edits = found
+            edits = contributors
         return [fleet.cause(edit) for edit in edits]
 
-    def _differs(self, verdict: Verdict, cluster: str, app: Sequence[tuple[str, Cause]]) -> bool:
+    def _generator_changed(self, verdict: Verdict, cluster: str, app: Sequence[tuple[str, Cause]]) -> bool:
         """Whether this NovaCron version generates a changed field differently from the old fleet file."""
         environment, _, region = cluster.partition("/")
         fleet = self._fleet(environment)
-        if not (verdict.changes and fleet.edits and len(fleet.edits) <= _MAX_REPLAYED):
+        if not (verdict.changes and fleet.edits and len(fleet.edits) <= _MAX_REPLAYED_EDITS):
             return False
         replay = self._replay(environment)
-        generated = ((replay.before(region) if replay else None) or {}).get(verdict.object)
+        generated = ((replay.old_objects(region) if replay else None) or {}).get(verdict.object)
         if generated is None or verdict.old is None:
             return False
         drift = changes(verdict.old, redacted(generated, None)[0])
-        own = [
-            each for each in verdict.changes if not any(overlaps(field, _indexed(each)) for field, _ in app)
+        unpatched = [
+            each
+            for each in verdict.changes
+            if not any(overlaps(field, _indexed_path(each)) for field, _ in app)
         ]
-        return any(overlaps(one.path, other.path) for one in drift for other in own)
+        return any(overlaps(drifted.path, change.path) for drifted in drift for change in unpatched)
 
-    def _of_app(self, verdict: Verdict, cluster: str) -> Iterator[tuple[str, Cause]]:
+    def _app_causes(self, verdict: Verdict, cluster: str) -> Iterator[tuple[str, Cause]]:
         """The app lines, each with the field that it decides. The source map is read; the app is not run."""
         old, new = ([each for each in side if each.object == verdict.object] for side in self._app(cluster))
-        found: list[tuple[AppSource, bool]] = []
-        for field in [_indexed(change) for change in verdict.changes] or [""]:
+        matches: list[tuple[AppSource, bool]] = []
+        for field in [_indexed_path(change) for change in verdict.changes] or [""]:
             patches = [
                 [each for each in side if each.field and (not field or overlaps(each.field, field))]
                 for side in (new, old)
             ]
-            whole = [[each for each in side if not each.field] for side in (new, old)]
+            object_sources = [[each for each in side if not each.field] for side in (new, old)]
             if not field:
                 # An added object consists of its patches too; a removed one only needs its origin.
-                patches = [whole[0] + patches[0] if verdict.new else [], []]
-            for sources, is_old in zip((*patches, *whole), (False, True, False, True), strict=True):
+                patches = [object_sources[0] + patches[0] if verdict.new else [], []]
+            for sources, is_old in zip((*patches, *object_sources), (False, True, False, True), strict=True):
                 if sources:
-                    found += ((each, is_old) for each in sources)
+                    matches += ((each, is_old) for each in sources)
                     break
-        for source, is_old in found:
+        for source, is_old in matches:
             path = f"{source.field} (removed)".strip() if is_old else source.field
             yield source.field, replace(source.cause, file=(self._root / source.file).as_posix(), path=path)
 
-    def _of_manifests(self, verdict: Verdict, file: str, environment: str, region: str) -> list[Cause | str]:
-        if not is_own(file):
+    def _manifest_causes(
+        self, verdict: Verdict, file: str, environment: str, region: str
+    ) -> list[Cause | str]:
+        if not is_user_manifest(file):
             return []
         from charts_py.fleet.kustomize import FILE_NAMES
 
@@ -212,46 +221,46 @@ class Sources:
             return list(self._edited_lines([origin], verdict))
         # The object is removed or comes from a kustomization, so any edited file may define it.
         lines = self._edited_lines(filter(is_manifest_file, edited), verdict)
-        found: list[Cause | str] = [each for each in lines if verdict.new or each.path == "removed"]
+        causes: list[Cause | str] = [each for each in lines if verdict.new or each.path == "removed"]
         inputs = [
             path
             for path in edited
             if (path.startswith(f"{Path(origin).parent}/") if origin else Path(path).name in FILE_NAMES)
         ]
         # Kustomize does not say which input changed an object, unless the input names the object.
-        unnamed = [path for path in inputs if Path(path).name in FILE_NAMES] if found else inputs
-        return [*found, *(os.path.normpath(self._root / path) for path in unnamed)]
+        unnamed = [path for path in inputs if Path(path).name in FILE_NAMES] if causes else inputs
+        return [*causes, *(os.path.normpath(self._root / path) for path in unnamed)]
 
     def _edited_lines(self, paths: Iterable[str], verdict: Verdict) -> Iterator[Cause]:
         from charts_py.review.manifest_lines import edited_lines
 
         for path in paths:
-            old, new = self._before(path) if verdict.old else None, read(self._root / path)
+            old, new = self._read_at_base(path) if verdict.old else None, read_file(self._root / path)
             yield from edited_lines(os.path.normpath(self._root / path), old, new, verdict.object)
 
     def _origin(self, environment: str, region: str, identity: ObjectId) -> str | None:
         """The file that defines one of the user's objects, from the root and with links resolved."""
         try:
-            place = self._places(environment, region).get(identity)
+            location = self._manifest_locations(environment, region).get(identity)
         except MissingToolError:
             return None
-        return os.path.relpath(Path(place[0]).resolve(), self._root.resolve()) if place else None
+        return os.path.relpath(Path(location[0]).resolve(), self._root.resolve()) if location else None
 
     def _other_scopes(self, environment: str, region: str) -> list[str]:
         """The manifest directories that belong to other environments or regions."""
-        file = self.written(environment)
+        file = self.fleet_file(environment)
         environments = {path.stem for path in (self._root / "fleet").glob("*.yaml")} - {environment}
         regions = {f"{environment}/{name}" for name in (file.regions if file else ()) if name != region}
         return [f"fleet/manifests/{name}/" for name in (*environments, *regions)]
 
-    def _read_fleet(self, environment: str) -> _Fleet:
+    def _read_fleet(self, environment: str) -> _FleetVersions:
         path = f"fleet/{environment}.yaml"
-        new = read_written(self._root / path)
+        new = read_raw_fleet_file(self._root / path)
         if path not in self._paths:
-            return _Fleet(name=(self._root / path).as_posix(), old=new.root if new else None, new=new)
-        before = self._before(path)
+            return _FleetVersions(name=(self._root / path).as_posix(), old=new.root if new else None, new=new)
+        before = self._read_at_base(path)
         old = None if before is None else read_yaml(before, path).root
-        return _Fleet(name=(self._root / path).as_posix(), old=old, new=new)
+        return _FleetVersions(name=(self._root / path).as_posix(), old=old, new=new)
 
     def _start_replay(self, environment: str) -> Replay | None:
         # Imported here because the generator takes longer to load than the review of a small change.
@@ -262,22 +271,22 @@ class Sources:
 
     def _read_app(self, cluster: str) -> tuple[list[AppSource], list[AppSource]]:
         path = f"{GENERATED}/{cluster}/{FILE_NAME}"
-        new = read(self._root / path)
-        return parse_sources(self._before(path) if path in self._paths else new), parse_sources(new)
+        new = read_file(self._root / path)
+        return parse_sources(self._read_at_base(path) if path in self._paths else new), parse_sources(new)
 
     @cached_property
-    def _places(self) -> Callable[[str, str], Mapping[ObjectId, tuple[str, int]]]:
-        from charts_py.fleet.custom_manifests import places
+    def _manifest_locations(self) -> Callable[[str, str], Mapping[ObjectId, tuple[str, int]]]:
+        from charts_py.fleet.custom_manifests import origin_lookup
 
-        return cache(places(self._root / "fleet"))
+        return cache(origin_lookup(self._root / "fleet"))
 
 
-def _indexed(change: Change) -> str:
+def _indexed_path(change: Change) -> str:
     """The path of a change as the app's source map writes it, with list entries by index."""
     return "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in change.steps)[1:]
 
 
-def _is_copied(edit: Changed, verdict: Verdict) -> bool:
+def _is_copied(edit: SettingChange, verdict: Verdict) -> bool:
     """Whether a change of the object has the old and the new value of a fleet edit."""
     for change in verdict.changes:
         if (edit.old, edit.new) == (change.old, change.new) or (

@@ -18,19 +18,19 @@ from charts_py.contract.repository import ARGOCD
 from charts_py.contract.schema.load import load
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet import merge
-from charts_py.fleet.changes import Changed, transplanted
-from charts_py.fleet.check import FleetSource, with_wanted_types
-from charts_py.fleet.custom_manifests import with_own_manifests
-from charts_py.fleet.fleet_schema import written_shape
-from charts_py.fleet.positions import Node, Path
-from charts_py.fleet.problem import Source
+from charts_py.fleet.changes import SettingChange, transplant_setting
+from charts_py.fleet.check import FleetSource, coerce_types
+from charts_py.fleet.custom_manifests import attach_custom_manifests
+from charts_py.fleet.fleet_schema import fleet_file_schema
+from charts_py.fleet.positions import KeyPath, Node
+from charts_py.fleet.problem import SourceFile
 from charts_py.resources import region_layers
-from charts_py.resources.additions import left_out
+from charts_py.resources.additions import is_omitted
 from charts_py.resources.argocd import argocd
 
 Objects = Mapping[ObjectId, Manifest]
 
-_INVALID: Final = (
+_GENERATOR_ERRORS: Final = (
     ArithmeticError,
     AssertionError,
     AttributeError,
@@ -45,62 +45,68 @@ _INVALID: Final = (
 class Replay:
     """The versions of one environment between its old and its new fleet file."""
 
-    def __init__(self, fleet: FilePath, old: Node, new: Node) -> None:
-        self._fleet = fleet
-        self._old, self._new = (with_wanted_types(side, written_shape()).value for side in (old, new))
+    def __init__(self, fleet_dir: FilePath, old: Node, new: Node) -> None:
+        self._fleet_dir = fleet_dir
+        self._old, self._new = (coerce_types(side, fleet_file_schema()).value for side in (old, new))
         self._settings: dict[str, FleetSettings] = {}
         self._root = new
-        self._environments: dict[tuple[Path, bool], Environment | None] = {}
+        self._environments: dict[tuple[KeyPath, bool], Environment | None] = {}
         self._regions: dict[str, list[tuple[Region, dict[str, Objects]]]] = {}
-        self._objects: dict[tuple[Path, bool, str], Objects | None] = {}
+        self._objects: dict[tuple[KeyPath, bool, str], Objects | None] = {}
 
-    def before(self, region: str) -> Objects | None:
+    def old_objects(self, region: str) -> Objects | None:
         """What this version of NovaCron generates from the old file; None if the file is not valid."""
-        return self._version((), True, region)
+        return self._variant_objects((), True, region)
 
-    def contributors(self, edits: list[Changed], region: str, identity: ObjectId) -> list[Changed] | None:
+    def contributors(
+        self, edits: list[SettingChange], region: str, identity: ObjectId
+    ) -> list[SettingChange] | None:
         """The edits that affect an object of a region, or of `argocd`. None if the new file is not valid."""
-        if self._version((), False, region) is None:
+        if self._variant_objects((), False, region) is None:
             return None
-        needed = [edit for edit in edits if self._matters(edit.keys, False, region, identity)]
+        needed = [edit for edit in edits if self._affects(edit.stable_path, False, region, identity)]
         # If two edits have the same result, undoing one of them changes nothing. Then apply each alone.
-        return needed or [edit for edit in edits if self._matters(edit.keys, True, region, identity)]
+        return needed or [edit for edit in edits if self._affects(edit.stable_path, True, region, identity)]
 
-    def _matters(self, keys: Path, from_old: bool, region: str, identity: ObjectId) -> bool:
-        base = self._version((), from_old, region)
+    def _affects(self, keys: KeyPath, from_old: bool, region: str, identity: ObjectId) -> bool:
+        base = self._variant_objects((), from_old, region)
         # A setting may be invalid without its siblings. Then the enclosing mapping stands in for it.
         for length in range(len(keys), 0, -1):
-            if base is not None and (other := self._version(keys[:length], from_old, region)) is not None:
+            if (
+                base is not None
+                and (other := self._variant_objects(keys[:length], from_old, region)) is not None
+            ):
                 return other.get(identity) != base.get(identity)
         return False
 
-    def _version(self, keys: Path, from_old: bool, region: str) -> Objects | None:
+    def _variant_objects(self, keys: KeyPath, from_old: bool, region: str) -> Objects | None:
         """The objects for the old or the new file, with the value at `keys` taken from the other file."""
         if (keys, from_old, region) not in self._objects:
             try:
                 environment = self._environment(keys, from_old)
-                found = None if environment is None else self._generate(environment, region)
-            except _INVALID:
-                found = None
-            self._objects[keys, from_old, region] = found
+                objects = None if environment is None else self._generate(environment, region)
+            except _GENERATOR_ERRORS:
+                objects = None
+            self._objects[keys, from_old, region] = objects
         return self._objects[keys, from_old, region]
 
-    def _environment(self, keys: Path, from_old: bool) -> Environment | None:
+    def _environment(self, keys: KeyPath, from_old: bool) -> Environment | None:
         if (keys, from_old) not in self._environments:
             self._environments[keys, from_old] = None  # stays if the data is not valid
             data, other = (self._old, self._new) if from_old else (self._new, self._old)
-            environment = self._load(transplanted(data, other, keys) if keys else data)
+            environment = self._load(transplant_setting(data, other, keys) if keys else data)
             regions = tuple(
-                replace(each, manifests=self._own.get(each.name, ())) for each in environment.regions
+                replace(each, manifests=self._user_manifests.get(each.name, ()))
+                for each in environment.regions
             )
             self._environments[keys, from_old] = replace(environment, regions=regions)
         return self._environments[keys, from_old]
 
     @cached_property
-    def _own(self) -> dict[str, tuple[Mapping[str, Any], ...]]:
+    def _user_manifests(self) -> dict[str, tuple[Mapping[str, Any], ...]]:
         """The user's manifests of each region, as they are now. Fleet defaults and patches apply to them."""
-        source = FleetSource(source=Source(file=""), root=self._root, environment=self._load(self._new))
-        (source,), _ = with_own_manifests(self._fleet, [source])
+        source = FleetSource(source=SourceFile(file=""), root=self._root, environment=self._load(self._new))
+        (source,), _ = attach_custom_manifests(self._fleet_dir, [source])
         return {region.name: region.manifests for region in source.environment.regions}
 
     def _load(self, data: Mapping[str, Any]) -> Environment:
@@ -110,35 +116,42 @@ class Replay:
             if (key := repr((defaults, entry))) not in self._settings:
                 self._settings[key] = load(FleetSettings, merge.merged_settings(defaults, entry))
             settings.append(self._settings[key])
-        return merge.environment(data, settings)
+        return merge.build_environment(data, settings)
 
     def _generate(self, environment: Environment, name: str) -> Objects:
         if name != ARGOCD:
             layers = (self._layers(region) for region in environment.regions if region.name == name)
-            return {key: each for found in layers for held in found.values() for key, each in held.items()}
-        holds = {
-            (environment.name, region.name, layer): list(held)
+            return {
+                key: each
+                for by_layer in layers
+                for objects in by_layer.values()
+                for key, each in objects.items()
+            }
+        layer_objects = {
+            (environment.name, region.name, layer): list(objects)
             for region in environment.regions
-            for layer, held in self._layers(region).items()
+            for layer, objects in self._layers(region).items()
         }
         return {
-            ObjectId.of(each): each for held in argocd.files([environment], holds).values() for each in held
+            ObjectId.of(each): each
+            for objects in argocd.files([environment], layer_objects).values()
+            for each in objects
         }
 
     def _layers(self, region: Region) -> dict[str, Objects]:
         """Most edits leave most regions as they are, so each distinct region is generated once."""
-        known = self._regions.setdefault(region.name, [])
-        for other, layers in known:
+        cached = self._regions.setdefault(region.name, [])
+        for other, layers in cached:
             if other == region:
                 return layers
         layers = {
             layer: {
-                ObjectId.of(each): each
-                for component, held in components.items()
-                for each in held
-                if not left_out(region, component, each)
+                ObjectId.of(manifest): manifest
+                for component, manifests in components.items()
+                for manifest in manifests
+                if not is_omitted(region, component, manifest)
             }
             for layer, components in region_layers.manifests(region).items()
         }
-        known.append((region, layers))
+        cached.append((region, layers))
         return layers

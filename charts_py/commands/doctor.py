@@ -21,10 +21,10 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import TOOLS
 from charts_py.fleet.read import read_fleet
-from charts_py.resources.prerequisites.network_policy_probe import NAMESPACE, OPTION, TrialResult
-from charts_py.resources.prerequisites.network_policy_probe import judged as policies_judged
-from charts_py.resources.prerequisites.prerequisites import judged, paths
-from charts_py.synth.streams import answer
+from charts_py.resources.prerequisites.network_policy_probe import NAMESPACE, OPTION, ProbeResult
+from charts_py.resources.prerequisites.network_policy_probe import to_prerequisite as policies_judged
+from charts_py.resources.prerequisites.prerequisites import check_prerequisites, required_paths
+from charts_py.synth.streams import print_output
 from charts_py.tree.schemas import bundled
 
 HELP = "check the prerequisites on this computer or in a region's cluster, and show how to fix them"
@@ -35,7 +35,7 @@ _RUNTIME_PACKAGE = f"{PRODUCT}-runtime"
 _NODE_MAJORS = (22, 24)
 """The Node releases that jsii supports without a warning."""
 
-_OF_TESTS = (
+_TEST_TOOLS = (
     ("kubeconform", "only needed by `make check`, which builds it"),
     ("go", "only needed by the tests; `make env` installs it"),
     ("kubectl", "only needed by the end-to-end tests; `make tools` builds it"),
@@ -43,7 +43,7 @@ _OF_TESTS = (
 )
 """What is missed in a checkout only."""
 
-_VERSION = {"kubeconform": "-v", "promtool": "--version"}
+_VERSION_FLAGS = {"kubeconform": "-v", "promtool": "--version"}
 """How programs are asked for it that know no `version`."""
 
 
@@ -82,16 +82,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     if arguments.cluster is not None:
-        return _ask_cluster(arguments)
+        return _check_cluster(arguments)
     if arguments.context is not None:
         raise UserError("--context requires --cluster REGION")
     if arguments.try_policies:
         raise UserError(f"{OPTION} requires --cluster REGION")
-    checks = list(_checks(Path.cwd()))
+    checks = list(_local_checks(Path.cwd()))
     if arguments.json:
-        answer(json.dumps([asdict(check) for check in checks], indent=2))
+        print_output(json.dumps([asdict(check) for check in checks], indent=2))
     else:
-        answer(_table([(_status(each), each.name, each.found, each.advice) for each in checks]))
+        print_output(_format_table([(_status(each), each.name, each.found, each.advice) for each in checks]))
     broken = any(check.needed and not check.ok for check in checks)
     return exit_codes.MISSING_TOOL if broken else exit_codes.OK
 
@@ -102,7 +102,7 @@ def _status(check: Check) -> str:
     return "ok" if check.ok else "MISSING" if check.needed else "absent"
 
 
-def _checks(folder: Path) -> Iterator[Check]:
+def _local_checks(directory: Path) -> Iterator[Check]:
     yield Check(
         name="python",
         found=platform.python_version(),
@@ -126,20 +126,20 @@ def _checks(folder: Path) -> Iterator[Check]:
             advice=f"{PRODUCT} has the same files, so upgrading or removing either package breaks the other; "
             f"run `pip uninstall {PRODUCT} {_RUNTIME_PACKAGE}`, then install only {PRODUCT}",
         )
-    yield _node()
-    yield _program("git", "--version", advice="install git")
-    for tool, advice in () if bundled.INSTALLED else _OF_TESTS:
-        yield _program(tool, _VERSION.get(tool, "version"), needed=False, advice=advice)
+    yield _check_node()
+    yield _check_program("git", "--version", advice="install git")
+    for tool, advice in () if bundled.INSTALLED else _TEST_TOOLS:
+        yield _check_program(tool, _VERSION_FLAGS.get(tool, "version"), needed=False, advice=advice)
     yield Check(
         name="fleet",
-        found=str(folder / "fleet") if (folder / "fleet").is_dir() else "missing",
-        ok=(folder / "fleet").is_dir(),
+        found=str(directory / "fleet") if (directory / "fleet").is_dir() else "missing",
+        ok=(directory / "fleet").is_dir(),
         advice="change to the directory that contains fleet/, or create one with `novacron init`",
     )
     yield Check(
         name="writable",
-        found=str(folder),
-        ok=os.access(folder, os.W_OK),
+        found=str(directory),
+        ok=os.access(directory, os.W_OK),
         advice="give your user write access to the repository",
     )
 
@@ -151,24 +151,24 @@ def _package_version(package: str) -> str | None:
         return None
 
 
-def _node() -> Check:
+def _check_node() -> Check:
     from charts_py.charts import node
 
     try:
-        found = node.node_executable()
-        version = node.version(found)
+        executable = node.node_executable()
+        version = node.version(executable)
     except node.NodeMissingError as missing:
         return Check(name="node", found="missing", ok=False, advice=str(missing))
     major = int(version[1:].split(".")[0])
     return Check(
         name="node",
-        found=f"{version} ({found})",
+        found=f"{version} ({executable})",
         ok=major in _NODE_MAJORS,
         advice=f"unset JSII_NODE, or set it to Node.js {' or '.join(map(str, _NODE_MAJORS))}",
     )
 
 
-def _program(name: str, argument: str, *, needed: bool = True, advice: str) -> Check:
+def _check_program(name: str, argument: str, *, needed: bool = True, advice: str) -> Check:
     built = Path.cwd() / TOOLS / name
     path = str(built) if built.exists() else shutil.which(name)
     arguments = [argument, "--client"] if name == "kubectl" else [argument]
@@ -178,59 +178,59 @@ def _program(name: str, argument: str, *, needed: bool = True, advice: str) -> C
 
 def _first_line(command: list[str]) -> str | None:
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
     except (OSError, subprocess.TimeoutExpired):
         return None
-    lines = done.stdout.splitlines()
-    return lines[0].strip() if done.returncode == 0 and lines else None
+    lines = result.stdout.splitlines()
+    return lines[0].strip() if result.returncode == 0 and lines else None
 
 
-def _table(rows: Sequence[tuple[str, str, str, str]]) -> str:
+def _format_table(rows: Sequence[tuple[str, str, str, str]]) -> str:
     """Of each: how it is, its name, what was found, and what to do where it isn't well."""
     width = max(len(name) for _, name, _, _ in rows)
     return "\n".join(
-        f"{mark:8}{name:{width}}  {found}" + ("" if mark == "ok" else f"  -> {advice}")
-        for mark, name, found, advice in rows
+        f"{status:8}{name:{width}}  {value}" + ("" if status == "ok" else f"  -> {advice}")
+        for status, name, value, advice in rows
     )
 
 
-def _ask_cluster(arguments: argparse.Namespace) -> int:
+def _check_cluster(arguments: argparse.Namespace) -> int:
     """Prints what the cluster has and lacks. DIFFERENT if something is missing."""
-    region = chosen_region(Path.cwd(), arguments.cluster, option="--cluster: ")
+    region = select_region(Path.cwd(), arguments.cluster, option="--cluster: ")
     kubectl = Kubectl(Path.cwd(), arguments.context)
-    found = list(judged(region, kubectl.answers(paths(region))))
-    found.append(
-        network_policy_probe.held(region, kubectl)
+    results = list(check_prerequisites(region, kubectl.get_many(required_paths(region))))
+    results.append(
+        network_policy_probe.run_probe(region, kubectl)
         if arguments.try_policies
-        else policies_judged(TrialResult.UNTRIED)
+        else policies_judged(ProbeResult.NOT_TESTED)
     )
     if arguments.json:
-        answer(json.dumps([asdict(each) for each in found], indent=2))
+        print_output(json.dumps([asdict(each) for each in results], indent=2))
     else:
-        marks = [("ok" if each.ok else "MISSING" if each.known else "unknown") for each in found]
+        statuses = [("ok" if each.ok else "MISSING" if each.known else "unknown") for each in results]
         rows = [
-            (mark, each.name, each.found, f"{each.owner}: {each.advice}")
-            for mark, each in zip(marks, found, strict=True)
+            (status, each.name, each.found, f"{each.owner}: {each.advice}")
+            for status, each in zip(statuses, results, strict=True)
         ]
-        answer(f"{region.path} (context {kubectl.context})\n{_table(rows)}")
-    return exit_codes.DIFFERENT if any(each.known and not each.ok for each in found) else exit_codes.OK
+        print_output(f"{region.path} (context {kubectl.context})\n{_format_table(rows)}")
+    return exit_codes.CHECK_FAILED if any(each.known and not each.ok for each in results) else exit_codes.OK
 
 
-def chosen_region(root: Path, wanted: str, *, option: str = "") -> Region:
+def select_region(root: Path, name: str, *, option: str = "") -> Region:
     """wanted: `REGION` or `ENVIRONMENT/REGION`, empty where the fleet has one region only. option: by which
     people say it."""
     regions = [region for each in read_fleet(root / "fleet") for region in each.regions]
-    matching = [each for each in regions if wanted in ("", each.name, each.path)]
+    matching = [each for each in regions if name in ("", each.name, each.path)]
     if len(matching) == 1:
         return matching[0]
-    known = ", ".join(each.path for each in regions)
+    available = ", ".join(each.path for each in regions)
     problem = (
-        f"region {wanted} does not exist"
+        f"region {name} does not exist"
         if not matching
-        else f"region {wanted} exists in several environments"
-        if wanted
+        else f"region {name} exists in several environments"
+        if name
         else "the fleet has several regions"
     )
     raise UserError(
-        f"{option}{problem}; specify {option.replace(':', '')}ENVIRONMENT/REGION, one of: {known}"
+        f"{option}{problem}; specify {option.replace(':', '')}ENVIRONMENT/REGION, one of: {available}"
     )

@@ -5,11 +5,11 @@ from __future__ import annotations
 import argparse
 import json
 
-from charts_py.commands import ROOT, exit_codes
+from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.contract.repository import APP
 from charts_py.fleet.explain import explain, render_rows
 from charts_py.fleet.read import read_sources
-from charts_py.synth.streams import answer
+from charts_py.synth.streams import print_output
 
 HELP = "show the effective value of a setting and the file and line that set it"
 EXAMPLE = "novacron explain production.regions.us-east-1.api.minReplicas"
@@ -20,7 +20,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "path", metavar="PATH", nargs="+", help="environment, region and setting, separated by dots or spaces"
     )
     parser.add_argument("--json", action="store_true", help="print the values as JSON")
-    parser.add_argument("--root", **ROOT)
+    parser.add_argument("--root", **ROOT_OPTION)
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -29,5 +29,7 @@ def run(arguments: argparse.Namespace) -> int:
         from charts_py.synth.app_overrides import with_app_overrides
 
         rows = tuple(with_app_overrides(rows, arguments.root))
-    answer(json.dumps([row.to_json() for row in rows], indent=2) if arguments.json else render_rows(rows))
+    print_output(
+        json.dumps([row.to_json() for row in rows], indent=2) if arguments.json else render_rows(rows)
+    )
     return exit_codes.OK

@@ -8,26 +8,26 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from charts_py.commands import ROOT, exit_codes
+from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.commands.kubectl import Kubectl
 from charts_py.contract import names
 from charts_py.contract.access.certificates import agent_name
-from charts_py.contract.processes.host_enrollment import Invitation
+from charts_py.contract.processes.host_enrollment import EnrollmentBundle
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
-from charts_py.fleet.find_region import FOLDER
+from charts_py.fleet.find_region import FLEET_DIR
 from charts_py.fleet.read import SUFFIX, read_fleet
-from charts_py.resources.prerequisites.prerequisites import Refused
-from charts_py.synth.streams import answer
+from charts_py.resources.prerequisites.prerequisites import AccessDenied
+from charts_py.synth.streams import print_output
 
 HELP = "print an enrollment bundle (certificate and endpoint) for a hypervisor host"
 EXAMPLE = "novacron host kvm-1.example | ssh root@kvm-1.example dwcp join"
 
 
-class NotYetError(UserError):
+class HostNotReadyError(UserError):
     """The cluster lacks something that comes by itself, or with the tree."""
 
-    exit_code = exit_codes.DIFFERENT
+    exit_code = exit_codes.CHECK_FAILED
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -47,7 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="NAME",
         help="kubeconfig context (default: the current context)",
     )
-    parser.add_argument("--root", **ROOT)
+    parser.add_argument("--root", **ROOT_OPTION)
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -57,56 +57,62 @@ def run(arguments: argparse.Namespace) -> int:
             "the bundle contains a private key, so it is not printed to a terminal. Pipe it to the host: "
             f"novacron host {host} | ssh root@{host} dwcp join"
         )
-    regions = [each for fleet in read_fleet(arguments.root / FOLDER) for each in fleet.regions]
-    region = chosen(regions, host, arguments.region, arguments.environment)
+    regions = [each for fleet in read_fleet(arguments.root / FLEET_DIR) for each in fleet.regions]
+    region = region_for_host(regions, host, arguments.region, arguments.environment)
     receiver = region.network.dwcp_endpoint
     if receiver is None:
         raise UserError(
-            f"{region.path} has no endpoint that hosts can connect to. Set one in {_file(region)}:\n  - "
+            f"{region.path} has no endpoint that hosts can connect to. Set one in {_fleet_file(region)}:\n  - "
             f"name: {region.name}\n    network: {{dwcpEndpoint: 'HOST:8888'}}"
         )
-    answer(
-        Invitation(
+    print_output(
+        EnrollmentBundle(
             host=host,
             receiver=receiver,
             region=agent_name(region.environment, region.name),
-            files=_files(Kubectl(arguments.root, arguments.context), region, host),
-        ).written()
+            files=_read_tls_files(Kubectl(arguments.root, arguments.context), region, host),
+        ).serialize()
     )
     return exit_codes.OK
 
 
-def chosen(regions: Sequence[Region], host: str, name: str | None, environment: str | None) -> Region:
+def region_for_host(
+    regions: Sequence[Region], host: str, name: str | None, environment: str | None
+) -> Region:
     """The region that lets the host in. Raises UserError, which says what to add or to give."""
-    asked = [
+    candidates = [
         each for each in regions if name in (None, each.name) and environment in (None, each.environment)
     ]
-    if not asked:
-        known = ", ".join(each.path for each in regions)
-        raise UserError(f"no region matches --environment and --region; available regions: {known}")
-    found = [each for each in asked if host in [one.name for one in each.store.hosts]]
-    if len(found) == 1:
-        return found[0]
-    if found:
-        known = ", ".join(each.path for each in found)
+    if not candidates:
+        paths = ", ".join(each.path for each in regions)
+        raise UserError(f"no region matches --environment and --region; available regions: {paths}")
+    matches = [each for each in candidates if host in [one.name for one in each.store.hosts]]
+    if len(matches) == 1:
+        return matches[0]
+    if matches:
+        paths = ", ".join(each.path for each in matches)
         raise UserError(
-            f"{host} is listed in several regions ({known}); select one with --region and --environment"
+            f"{host} is listed in several regions ({paths}); select one with --region and --environment"
         )
-    where, name = (_file(asked[0]), asked[0].name) if len(asked) == 1 else ("a region's fleet file", "REGION")
+    file, name = (
+        (_fleet_file(candidates[0]), candidates[0].name)
+        if len(candidates) == 1
+        else ("a region's fleet file", "REGION")
+    )
     raise UserError(
-        f"no region lists the host {host}. Add it to {where}, run novacron synth, and deploy the "
+        f"no region lists the host {host}. Add it to {file}, run novacron synth, and deploy the "
         f"change:\n  - name: {name}\n    store:\n      hosts:\n        - name: {host}"
     )
 
 
-def _file(region: Region) -> str:
-    return f"{FOLDER}/{region.environment}{SUFFIX}"
+def _fleet_file(region: Region) -> str:
+    return f"{FLEET_DIR}/{region.environment}{SUFFIX}"
 
 
-def _files(kubectl: Kubectl, region: Region, host: str) -> Mapping[str, str]:
-    objects = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions/{region.name}"
-    own = _got(kubectl, objects, "its NovaCronRegion")
-    spec = (own or {}).get("spec", {})
+def _read_tls_files(kubectl: Kubectl, region: Region, host: str) -> Mapping[str, str]:
+    region_path = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions/{region.name}"
+    region_object = _get_object(kubectl, region_path, "its NovaCronRegion")
+    spec = (region_object or {}).get("spec", {})
     if spec.get("cluster") != region.environment:
         raise UserError(
             f"context {kubectl.context} does not point to the cluster of {region.path}. Select the right "
@@ -114,8 +120,10 @@ def _files(kubectl: Kubectl, region: Region, host: str) -> Mapping[str, str]:
         )
     by_operator = region.security.certificates != "cert-manager"
     secret = names.DWCP_HOSTS if by_operator else names.host_secret(host)
-    found = _got(kubectl, f"/api/v1/namespaces/{names.NAMESPACE}/secrets/{secret}", f"the Secret {secret}")
-    data = (found or {}).get("data") or {}
+    secret_object = _get_object(
+        kubectl, f"/api/v1/namespaces/{names.NAMESPACE}/secrets/{secret}", f"the Secret {secret}"
+    )
+    data = (secret_object or {}).get("data") or {}
     keys = [names.host_file(host, file) if by_operator else file for file in names.TLS_FILES]
     if all(data.get(key) for key in keys):
         return {
@@ -123,26 +131,26 @@ def _files(kubectl: Kubectl, region: Region, host: str) -> Mapping[str, str]:
             for file, key in zip(names.TLS_FILES, keys, strict=True)
         }
     if host not in [each["name"] for each in spec.get("store", {}).get("hosts", [])]:
-        raise NotYetError(
+        raise HostNotReadyError(
             f"the cluster of {region.path} does not list the host {host} yet. Deploy the regenerated "
             "manifests first"
         )
-    look = (
+    diagnostic_command = (
         f"kubectl get novacronregion {region.name} -n {names.NAMESPACE}"
         if by_operator
         else f"kubectl describe certificate {secret} -n {names.NAMESPACE}"
     )
-    raise NotYetError(
-        f"{host} has no certificate yet. It is normally issued within a minute; otherwise `{look}` shows "
+    raise HostNotReadyError(
+        f"{host} has no certificate yet. It is normally issued within a minute; otherwise `{diagnostic_command}` shows "
         "the reason"
     )
 
 
-def _got(kubectl: Kubectl, path: str, what: str) -> Mapping[str, Any] | None:
-    found = kubectl.get(path)
-    if isinstance(found, Refused):
+def _get_object(kubectl: Kubectl, path: str, description: str) -> Mapping[str, Any] | None:
+    response = kubectl.get(path)
+    if isinstance(response, AccessDenied):
         raise UserError(
-            f"context {kubectl.context} is not permitted to read {what}. You must be a cluster "
+            f"context {kubectl.context} is not permitted to read {description}. You must be a cluster "
             "administrator or a member of a group in `access.breakGlass`"
         )
-    return found if isinstance(found, dict) else None
+    return response if isinstance(response, dict) else None

@@ -14,20 +14,20 @@ from importlib import metadata
 from pathlib import Path
 from typing import Final
 
-from charts_py.commands import ROOT, exit_codes, release
+from charts_py.commands import ROOT_OPTION, exit_codes, release
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.repository import STATE
 from charts_py.contract.schema.patterns import IMAGE_REGISTRY
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.images import IMAGES, Images
 from charts_py.fleet.read import read_sources
-from charts_py.synth.streams import remark
+from charts_py.synth.streams import print_diagnostic
 from charts_py.tree.schemas import bundled
 
 HELP = "build and test the container images, and optionally push them to your registry"
 EXAMPLE = "novacron images --publish registry.example.com/team"
 
-_PACKAGE: Final = Path(__file__).parents[1]
+_PACKAGE_DIR: Final = Path(__file__).parents[1]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -37,7 +37,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="push the images to this registry with skopeo, and write their version, registry and digests "
         "into the fleet files",
     )
-    release.add_environment(parser)
+    release.add_environment_option(parser)
     parser.add_argument(
         "--arch",
         choices=("amd64", "arm64"),
@@ -54,14 +54,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         help="apt sources file for Debian (default: this computer's mirrors)",
     )
-    parser.add_argument("--root", **ROOT)
+    parser.add_argument("--root", **ROOT_OPTION)
 
 
 def run(arguments: argparse.Namespace) -> int:
     if arguments.publish is not None:
         _check_publishing(arguments)
-    built = (arguments.root / STATE / "images").resolve()
-    options = ["--into", str(built)]
+    output_dir = (arguments.root / STATE / "images").resolve()
+    options = ["--into", str(output_dir)]
     if arguments.arch:
         options += ["--arch", arguments.arch]
     if arguments.sources:
@@ -70,10 +70,12 @@ def run(arguments: argparse.Namespace) -> int:
         options.append("--newest")
     with _checkout() as checkout:
         _check_packages(checkout)
-        done = subprocess.run([sys.executable, "-m", "images", "build", *options], cwd=checkout, check=False)
-    if done.returncode or arguments.publish is None:
-        return done.returncode
-    return _publish(built, arguments)
+        result = subprocess.run(
+            [sys.executable, "-m", "images", "build", *options], cwd=checkout, check=False
+        )
+    if result.returncode or arguments.publish is None:
+        return result.returncode
+    return _publish(output_dir, arguments)
 
 
 def _check_publishing(arguments: argparse.Namespace) -> None:
@@ -82,7 +84,7 @@ def _check_publishing(arguments: argparse.Namespace) -> None:
         raise UserError(
             f"invalid value {arguments.publish} for --publish: expected HOST[:PORT][/PATH] in lowercase"
         )
-    release.chosen(read_sources(arguments.root / "fleet"), arguments.environment)
+    release.select_files(read_sources(arguments.root / "fleet"), arguments.environment)
     if shutil.which("skopeo") is None:
         raise MissingToolError(
             "skopeo is required to push images; on Debian and Ubuntu, run: apt-get install skopeo"
@@ -93,22 +95,22 @@ def _check_publishing(arguments: argparse.Namespace) -> None:
 def _checkout() -> Iterator[Path]:
     """The builder with all that it builds of: a checkout, or what was installed, laid out as one."""
     if not bundled.INSTALLED:
-        yield _PACKAGE.parent
+        yield _PACKAGE_DIR.parent
         return
     with tempfile.TemporaryDirectory(prefix="novacron-checkout-") as name:
-        folder = Path(name)
+        directory = Path(name)
         ignored = shutil.ignore_patterns("bundled", "__pycache__")
         for package in ("charts_py", "dwcp_runtime"):
-            shutil.copytree(_PACKAGE.parent / package, folder / package, ignore=ignored)
-        shutil.copytree(_PACKAGE / "bundled" / "checkout", folder, dirs_exist_ok=True)
-        (folder / "schemas").mkdir()
-        yield folder
+            shutil.copytree(_PACKAGE_DIR.parent / package, directory / package, ignore=ignored)
+        shutil.copytree(_PACKAGE_DIR / "bundled" / "checkout", directory, dirs_exist_ok=True)
+        (directory / "schemas").mkdir()
+        yield directory
 
 
 def _check_packages(checkout: Path) -> None:
     groups = tomllib.loads((checkout / "pyproject.toml").read_text())["dependency-groups"]
-    wanted: Sequence[str] = groups["images"]
-    if missing := [each for each in wanted if not _is_installed(each.partition("==")[0])]:
+    required: Sequence[str] = groups["images"]
+    if missing := [each for each in required if not _is_installed(each.partition("==")[0])]:
         raise MissingToolError(
             f"building images requires more Python packages; run: pip install {' '.join(missing)}"
         )
@@ -121,25 +123,25 @@ def _is_installed(package: str) -> bool:
         return False
 
 
-def _publish(built: Path, arguments: argparse.Namespace) -> int:
-    words = (built / "release.txt").read_text().split()
-    files = release.chosen(read_sources(arguments.root / "fleet"), arguments.environment)
+def _publish(output_dir: Path, arguments: argparse.Namespace) -> int:
+    release_args = (output_dir / "release.txt").read_text().split()
+    files = release.select_files(read_sources(arguments.root / "fleet"), arguments.environment)
     for flat in {bool((file.root.value.get("images") or {}).get("flat")) for file in files}:
         images = Images(registry=arguments.publish, flat=flat)
         for image in IMAGES:
-            name = images.reference(image, words[0])
-            remark(f"images: pushing {name}")
+            name = images.reference(image, release_args[0])
+            print_diagnostic(f"images: pushing {name}")
             command = ("skopeo", "copy", "--quiet", "--preserve-digests")
-            done = subprocess.run(
-                [*command, f"oci-archive:{built / image}.tar", f"docker://{name}"], check=False
+            result = subprocess.run(
+                [*command, f"oci-archive:{output_dir / image}.tar", f"docker://{name}"], check=False
             )
-            if done.returncode:
+            if result.returncode:
                 raise UserError(
                     f"could not push {name}, so no fleet file was changed. To log in, run: skopeo login "
                     f"{arguments.publish.partition('/')[0]}"
                 )
     parser = argparse.ArgumentParser()
     release.add_arguments(parser)
-    chosen = [word for name in arguments.environment or () for word in ("--environment", name)]
-    places = ("--registry", arguments.publish, "--root", str(arguments.root))
-    return release.run(parser.parse_args([*words, *chosen, *places])) or exit_codes.OK
+    environment_args = [word for name in arguments.environment or () for word in ("--environment", name)]
+    location_args = ("--registry", arguments.publish, "--root", str(arguments.root))
+    return release.run(parser.parse_args([*release_args, *environment_args, *location_args])) or exit_codes.OK

@@ -19,12 +19,12 @@ from charts_py.contract.repository import APP, EDITOR_SCHEMA
 from charts_py.contract.schema.patterns import REGION_NAME
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.fleet_schema import fleet_schema_text
-from charts_py.starter.files import REQUIREMENTS, WORKFLOW, app_files, starting_files
-from charts_py.starter.from_cluster import fleet_text
-from charts_py.starter.requirement import installed
+from charts_py.starter.files import REQUIREMENTS, WORKFLOW, app_files, starter_files
+from charts_py.starter.from_cluster import render_fleet_file
+from charts_py.starter.requirement import installed_requirement
 from charts_py.synth.cache import write_cache_file
-from charts_py.synth.git_paths import git_folder, git_top
-from charts_py.synth.streams import answer
+from charts_py.synth.git_paths import find_git_root, path_in_git_repository
+from charts_py.synth.streams import print_output
 
 HELP = "create a fleet repository with one region and a pull-request workflow"
 EXAMPLE = "novacron init platform --environment production --region eu-west-1"
@@ -68,10 +68,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Writes what is missing, and changes nothing that is there."""
-    taken: Manifest | None = None
+    cluster: Manifest | None = None
     federations: list[Manifest] = []
     if arguments.from_cluster is not None:
-        taken, federations = _running(arguments.folder, arguments.context, arguments.from_cluster)
+        cluster, federations = _read_cluster_resource(
+            arguments.folder, arguments.context, arguments.from_cluster
+        )
         arguments.environment = arguments.from_cluster
     for option in ("environment", "region"):
         if not matches(REGION_NAME, name := getattr(arguments, option)):
@@ -81,62 +83,68 @@ def run(arguments: argparse.Namespace) -> int:
             )
     root: Path = arguments.folder
     root.mkdir(parents=True, exist_ok=True)
-    version, requirement = installed()
-    files = starting_files(
+    version, requirement = installed_requirement()
+    files = starter_files(
         environment=arguments.environment,
         region=arguments.region,
         version=version,
-        folder=git_folder(root),
+        folder=path_in_git_repository(root),
         requirement=requirement.text,
     )
-    if taken is not None:
-        files[f"fleet/{arguments.environment}.yaml"] = fleet_text(taken, federations)
+    if cluster is not None:
+        files[f"fleet/{arguments.environment}.yaml"] = render_fleet_file(cluster, federations)
     created: list[Path] = []
-    kept = sorted((root / "fleet").glob("*.yaml"))
+    existing = sorted((root / "fleet").glob("*.yaml"))
     # GitHub only looks for workflows at the top of a repository.
-    top = Path(os.path.relpath(git_top(root) or root))
+    git_root = Path(os.path.relpath(find_git_root(root) or root))
     for name, text in files.items():
-        if kept and name.startswith("fleet/"):
+        if existing and name.startswith("fleet/"):
             continue  # a fleet that is there gets no environment more
-        path = (top if name == WORKFLOW else root) / name
-        (created if _create(path, text) else kept).append(path)
+        path = (git_root if name == WORKFLOW else root) / name
+        (created if _create_file(path, text) else existing).append(path)
     if arguments.app and (root / APP).exists():
-        kept.append(root / APP)  # The example's test would fail against another app.
+        existing.append(root / APP)  # The example's test would fail against another app.
     elif arguments.app:
         for name, text in app_files().items():
-            (created if _create(root / name, text) else kept).append(root / name)
+            (created if _create_file(root / name, text) else existing).append(root / name)
     write_cache_file(root / EDITOR_SCHEMA, fleet_schema_text().encode())
     # A requirements file that already names NovaCron needs neither a line nor advice.
-    needs_requirement = root / REQUIREMENTS in created or not _names_novacron(root / REQUIREMENTS)
+    needs_requirement = root / REQUIREMENTS in created or not _requires_novacron(root / REQUIREMENTS)
     notes = ["\n".join(requirement.advice)] if requirement.advice and needs_requirement else []
     if not needs_requirement:
         files[REQUIREMENTS] = ""
     if arguments.json:
-        paths = {"created": [*map(str, created)], "kept": [*map(str, kept)]}
-        answer(json.dumps({**paths, "notes": notes}, indent=2))
+        paths = {"created": [*map(str, created)], "kept": [*map(str, existing)]}
+        print_output(json.dumps({**paths, "notes": notes}, indent=2))
     else:
-        answer(_text(root, created, kept, files, notes))
+        print_output(_format_text(root, created, existing, files, notes))
     return exit_codes.OK
 
 
-def _running(folder: Path, context: str | None, name: str) -> tuple[Manifest, list[Manifest]]:
+def _read_cluster_resource(
+    directory: Path, context: str | None, name: str
+) -> tuple[Manifest, list[Manifest]]:
     """The NovaCronCluster of that name, and the DWCPFederations beside it. UserError if there is none."""
-    kubectl = Kubectl(folder, context)
-    inside = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}"
-    path = f"{inside}/novacronclusters"
-    found = kubectl.get(f"{path}/{name}")
-    if isinstance(found, Mapping):
-        federations = kubectl.get(f"{inside}/dwcpfederations")
-        return dict(found), federations["items"] if isinstance(federations, Mapping) else []
-    listed = kubectl.get(path)
-    there = [each["metadata"]["name"] for each in listed["items"]] if isinstance(listed, Mapping) else []
+    kubectl = Kubectl(directory, context)
+    namespace_path = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}"
+    path = f"{namespace_path}/novacronclusters"
+    cluster = kubectl.get(f"{path}/{name}")
+    if isinstance(cluster, Mapping):
+        federations = kubectl.get(f"{namespace_path}/dwcpfederations")
+        return dict(cluster), federations["items"] if isinstance(federations, Mapping) else []
+    cluster_list = kubectl.get(path)
+    available = (
+        [each["metadata"]["name"] for each in cluster_list["items"]]
+        if isinstance(cluster_list, Mapping)
+        else []
+    )
     raise UserError(
         f"--from-cluster {name}: context {kubectl.context} has no NovaCronCluster with that name in "
-        f"namespace {names.NAMESPACE}. Available: {', '.join(there) or 'none that you can read'}"
+        f"namespace {names.NAMESPACE}. Available: {', '.join(available) or 'none that you can read'}"
     )
 
 
-def _create(path: Path, text: str) -> bool:
+def _create_file(path: Path, text: str) -> bool:
     """Write a new file. False where there is one."""
     path.parent.mkdir(parents=True, exist_ok=True)
     try:
@@ -147,27 +155,29 @@ def _create(path: Path, text: str) -> bool:
     return True
 
 
-def _text(root: Path, created: list[Path], kept: list[Path], files: dict[str, str], notes: list[str]) -> str:
+def _format_text(
+    root: Path, created: list[Path], existing: list[Path], files: dict[str, str], notes: list[str]
+) -> str:
     lines = [f"created  {path}" for path in created]
-    lines += [f"kept     {path}{_lacks(path, files)}" for path in kept]
+    lines += [f"kept     {path}{_missing_lines_hint(path, files)}" for path in existing]
     lines += [f"\n{note}" for note in notes]
     steps = [] if root == Path() else [f"cd {shlex.quote(str(root))}"]
     steps += ["novacron synth", "git add . && git commit"]
-    if git_top(root) is None:
+    if find_git_root(root) is None:
         steps.insert(-1, "git init")
     return "\n".join([*lines, "", "Review the fleet file, then run:", *(f"  {step}" for step in steps)])
 
 
-def _names_novacron(requirements: Path) -> bool:
+def _requires_novacron(requirements: Path) -> bool:
     text = requirements.read_text("utf-8-sig", errors="replace")
     return re.search(rf"^\s*{names.PRODUCT}(?![\w.-])", text, re.MULTILINE | re.IGNORECASE) is not None
 
 
-def _lacks(path: Path, files: dict[str, str]) -> str:
+def _missing_lines_hint(path: Path, files: dict[str, str]) -> str:
     """What a list that was there already lacks: of Git, or of packages, which CI installs."""
     if path.name not in (".gitignore", ".gitattributes", ".prettierignore", REQUIREMENTS):
         return ""
-    there = path.read_text("utf-8", errors="replace").splitlines()
-    wanted = [line for line in files[path.name].splitlines() if not line.startswith("#")]
-    missing = [line for line in wanted if line not in there]
+    existing = path.read_text("utf-8", errors="replace").splitlines()
+    required = [line for line in files[path.name].splitlines() if not line.startswith("#")]
+    missing = [line for line in required if line not in existing]
     return f"; add these lines to it: {', '.join(missing)}" if missing else ""

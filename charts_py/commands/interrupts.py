@@ -10,54 +10,54 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import Final
 
-from charts_py.synth.streams import remark
+from charts_py.synth.streams import print_diagnostic
 
 MESSAGE: Final = "novacron: interrupted; run the command again to finish the job"
 
-_TIDY_UP_SECONDS = 8.0
+_CLEANUP_TIMEOUT_SECONDS = 8.0
 """How long a run that was told to end may take to remove its temporary files, before it is ended at once.
 Node alone may take 5 s on a busy machine, and container engines kill after 10."""
 
 
 class Interrupted(KeyboardInterrupt):
-    def __init__(self, number: int) -> None:
+    def __init__(self, signum: int) -> None:
         super().__init__()
-        self.code = 128 + number  # as shells count: the exit code of a process that a signal ended
+        self.code = 128 + signum  # as shells count: the exit code of a process that a signal ended
 
 
 @contextlib.contextmanager
-def orderly() -> Iterator[None]:
+def graceful_shutdown() -> Iterator[None]:
     """In the block, both signals raise Interrupted, so that `with` and `finally` remove temporary files.
 
     Python can lose that exception, for example while it releases an import lock, and may then wait for ever.
-    So a thread ends the process after `_TIDY_UP_SECONDS`, and a second signal ends it at once. That is as
+    So a thread ends the process after `_CLEANUP_TIMEOUT_SECONDS`, and a second signal ends it at once. That is as
     safe as `kill -9`: see `tree.writer`.
     """
     if threading.current_thread() is not threading.main_thread():
         yield
         return
     done = threading.Event()
-    came: list[int] = []
+    received: list[int] = []
 
-    def interrupt(number: int, frame: FrameType | None) -> None:
-        if came:
-            os._exit(128 + number)
-        came.append(number)
-        threading.Thread(target=watch, args=(number,), daemon=True).start()
-        raise Interrupted(number)
+    def interrupt(signum: int, frame: FrameType | None) -> None:
+        if received:
+            os._exit(128 + signum)
+        received.append(signum)
+        threading.Thread(target=watchdog, args=(signum,), daemon=True).start()
+        raise Interrupted(signum)
 
-    def watch(number: int) -> None:
-        if not done.wait(_TIDY_UP_SECONDS):
-            remark(MESSAGE)
-            os._exit(128 + number)
+    def watchdog(signum: int) -> None:
+        if not done.wait(_CLEANUP_TIMEOUT_SECONDS):
+            print_diagnostic(MESSAGE)
+            os._exit(128 + signum)
 
-    before = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)}
-    for number, handler in before.items():
+    previous_handlers = {signum: signal.getsignal(signum) for signum in (signal.SIGINT, signal.SIGTERM)}
+    for signum, handler in previous_handlers.items():
         if handler != signal.SIG_IGN:
-            signal.signal(number, interrupt)
+            signal.signal(signum, interrupt)
     try:
         yield
     finally:
         done.set()
-        for number, handler in before.items():
-            signal.signal(number, handler)
+        for signum, handler in previous_handlers.items():
+            signal.signal(signum, handler)

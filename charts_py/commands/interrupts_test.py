@@ -10,7 +10,7 @@ from charts_py.commands import interrupts
 
 ROOT = Path(__file__).parents[2]
 
-DEAF = """
+HANGING_SCRIPT = """
 import os, signal, threading
 from charts_py.commands import interrupts
 interrupts._TIDY_UP_SECONDS = {patience}
@@ -23,10 +23,10 @@ with interrupts.orderly():
 """
 
 
-def deaf(patience: float, then: str) -> subprocess.CompletedProcess[str]:
+def run_hanging_process(timeout: float, then: str) -> subprocess.CompletedProcess[str]:
     """A process that drops the exception of its first signal and waits forever."""
     return subprocess.run(
-        [sys.executable, "-c", DEAF.format(patience=patience, then=then)],
+        [sys.executable, "-c", HANGING_SCRIPT.format(patience=timeout, then=then)],
         cwd=ROOT,
         capture_output=True,
         text=True,
@@ -35,36 +35,36 @@ def deaf(patience: float, then: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_a_run_that_misses_its_signal_ends_all_the_same():
-    done = deaf(0.01, "pass")
+def test_process_that_swallows_the_interrupt_exits_after_the_cleanup_timeout():
+    result = run_hanging_process(0.01, "pass")
 
-    assert (done.returncode, done.stderr) == (143, f"{interrupts.MESSAGE}\n")
+    assert (result.returncode, result.stderr) == (143, f"{interrupts.MESSAGE}\n")
 
 
-def test_a_second_signal_ends_a_run_at_once():
-    assert deaf(1e6, "os.kill(os.getpid(), signal.SIGINT)").returncode == 130
+def test_second_signal_exits_immediately():
+    assert run_hanging_process(1e6, "os.kill(os.getpid(), signal.SIGINT)").returncode == 130
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_a_signal_is_an_interrupt_with_the_shells_exit_code(number):
-    with pytest.raises(KeyboardInterrupt) as raised, interrupts.orderly():
+def test_signal_raises_keyboard_interrupt_with_shell_exit_code(number):
+    with pytest.raises(KeyboardInterrupt) as raised, interrupts.graceful_shutdown():
         os.kill(os.getpid(), number)
 
     assert raised.value.code == 128 + number
 
 
-def test_the_handlers_of_the_caller_are_back_afterwards():
+def test_previous_signal_handlers_are_restored():
     before = signal.getsignal(signal.SIGTERM)
-    with interrupts.orderly():
+    with interrupts.graceful_shutdown():
         assert signal.getsignal(signal.SIGTERM) != before
 
     assert signal.getsignal(signal.SIGTERM) == before
 
 
-def test_a_signal_that_the_caller_ignores_stays_ignored():
+def test_ignored_signal_stays_ignored():
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
-        with interrupts.orderly():
+        with interrupts.graceful_shutdown():
             assert signal.getsignal(signal.SIGINT) == signal.SIG_IGN
     finally:
         signal.signal(signal.SIGINT, before)

@@ -19,21 +19,26 @@ from typing import Any, Final, Protocol
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.repository import TOOLS
-from charts_py.resources.prerequisites.prerequisites import SILENT, VERSION, Answer, Refused
+from charts_py.resources.prerequisites.prerequisites import (
+    UNAVAILABLE_API,
+    VERSION_PATH,
+    AccessDenied,
+    LookupResult,
+)
 
-AT_ONCE: Final = 8
+MAX_CONCURRENT_REQUESTS: Final = 8
 """Requests that run side by side."""
 
-SECONDS: Final = 20
+REQUEST_TIMEOUT_SECONDS: Final = 20
 """For one request. A login that asks people something takes longer, and is to be done before."""
 
 
-class NotDoneError(Exception):
+class RequestFailedError(Exception):
     """The API server didn't do what it was asked to; the text is its own."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Said:
+class ApiResponse:
     """An answer of the API server."""
 
     status: int
@@ -47,46 +52,46 @@ class Said:
     @property
     def generation(self) -> int | None:
         """Of the object in it: it counts the changes of what is wanted."""
-        found: int | None = self.body.get("metadata", {}).get("generation")
-        return found
+        generation: int | None = self.body.get("metadata", {}).get("generation")
+        return generation
 
 
-class Ask(Protocol):
-    def __call__(self, method: str, path: str, applied: Manifest | None = None) -> Said: ...
+class RequestSender(Protocol):
+    def __call__(self, method: str, path: str, applied: Manifest | None = None) -> ApiResponse: ...
 
 
-class _Connection(http.client.HTTPConnection):
+class _UnixConnection(http.client.HTTPConnection):
     """By a socket in the file system."""
 
-    def __init__(self, place: str) -> None:
-        super().__init__("localhost", timeout=3 * SECONDS)
-        self._place = place
+    def __init__(self, socket_path: str) -> None:
+        super().__init__("localhost", timeout=3 * REQUEST_TIMEOUT_SECONDS)
+        self._socket_path = socket_path
 
     def connect(self) -> None:
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(self.timeout)
-        self.sock.connect(self._place)
+        self.sock.connect(self._socket_path)
 
 
-def _ask(place: str, method: str, path: str, applied: Manifest | None = None) -> Said:
+def _send_request(socket_path: str, method: str, path: str, applied: Manifest | None = None) -> ApiResponse:
     """applied: what is sent as a server-side apply, which takes JSON for YAML."""
-    connection = _Connection(place)
+    connection = _UnixConnection(socket_path)
     try:
         body = None if applied is None else json.dumps(applied)
         headers = {} if body is None else {"Content-Type": "application/apply-patch+yaml"}
         connection.request(method, path, body, headers)
-        found = connection.getresponse()
-        text = found.read().decode(errors="replace")
+        response = connection.getresponse()
+        text = response.read().decode(errors="replace")
     except (OSError, http.client.HTTPException) as error:
         raise UserError(f"lost the connection to the API server: {error}; try again") from error
     finally:
         connection.close()
     try:
-        said = json.loads(text)
+        parsed = json.loads(text)
     except ValueError:
-        said = {"message": text.strip()}
-    warnings = (each.split('"', 1)[-1].rstrip('"') for each in found.headers.get_all("Warning") or ())
-    return Said(status=found.status, body=said, warnings=tuple(warnings))
+        parsed = {"message": text.strip()}
+    warnings = (each.split('"', 1)[-1].rstrip('"') for each in response.headers.get_all("Warning") or ())
+    return ApiResponse(status=response.status, body=parsed, warnings=tuple(warnings))
 
 
 class Kubectl:
@@ -99,83 +104,96 @@ class Kubectl:
                 "https://kubernetes.io/docs/tasks/tools/"
             )
         self._program = program
-        self.context = context or self._current()
+        self.context = context or self._current_context()
 
-    def answers(self, wanted: Sequence[str]) -> dict[str, Answer]:
-        version = self.get(VERSION)
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            others = [path for path in wanted if path != VERSION]
-            return {VERSION: version, **dict(zip(others, pool.map(self.get, others), strict=True))}
+    def get_many(self, paths: Sequence[str]) -> dict[str, LookupResult]:
+        version = self.get(VERSION_PATH)
+        with ThreadPoolExecutor(MAX_CONCURRENT_REQUESTS) as pool:
+            others = [path for path in paths if path != VERSION_PATH]
+            return {VERSION_PATH: version, **dict(zip(others, pool.map(self.get, others), strict=True))}
 
-    def _current(self) -> str:
-        done = self._run("config", "current-context")
-        if done.returncode != 0:
+    def _current_context(self) -> str:
+        result = self._run("config", "current-context")
+        if result.returncode != 0:
             raise UserError(
                 "no cluster is selected: the kubeconfig is missing or has no current context. Set "
                 "KUBECONFIG, or pass --context; `kubectl config get-contexts` lists the contexts"
             )
-        return done.stdout.strip()
+        return result.stdout.strip()
 
-    def get(self, path: str) -> Answer:
+    def get(self, path: str) -> LookupResult:
         """What the API server says to one path. Raises UserError if it can't be reached."""
-        done = self._asked("get", "--raw", path)
-        if done.returncode == 0:
-            found: dict[str, object] = json.loads(done.stdout)
-            return found
-        problem = _problem(done)
+        result = self._run_in_context("get", "--raw", path)
+        if result.returncode == 0:
+            body: dict[str, object] = json.loads(result.stdout)
+            return body
+        problem = _error_message(result)
         if "(NotFound)" in problem:
             return None
-        if "(ServiceUnavailable)" in problem and path != VERSION:
-            return SILENT
+        if "(ServiceUnavailable)" in problem and path != VERSION_PATH:
+            return UNAVAILABLE_API
         if "(Forbidden)" in problem:
-            return Refused(reason="permission denied")
+            return AccessDenied(reason="permission denied")
         raise UserError(
             f"cannot query the cluster of context {self.context}: {problem}. Run `kubectl --context "
             f"{self.context} version`, and log in if it prompts you"
         )
 
-    def create(self, path: str, made: Manifest) -> None:
+    def create(self, path: str, manifest: Manifest) -> None:
         """Make an object; path is that of its list. Raises NotDoneError."""
-        done = self._asked("create", "--raw", path, "-f", "-", given=json.dumps(made))
-        if done.returncode != 0:
-            raise NotDoneError(_problem(done))
+        result = self._run_in_context("create", "--raw", path, "-f", "-", stdin=json.dumps(manifest))
+        if result.returncode != 0:
+            raise RequestFailedError(_error_message(result))
 
     def delete(self, path: str) -> None:
-        done = self._asked("delete", "--raw", path)
-        if done.returncode != 0:
-            raise NotDoneError(_problem(done))
+        result = self._run_in_context("delete", "--raw", path)
+        if result.returncode != 0:
+            raise RequestFailedError(_error_message(result))
 
     @contextmanager
-    def proxy(self) -> Iterator[Ask]:
+    def proxy(self) -> Iterator[RequestSender]:
         """One login for many requests, by a socket that nobody else on this machine can open."""
-        with tempfile.TemporaryDirectory(prefix="novacron-") as folder:
-            place = f"{folder}/api"
-            command = [self._program, "--context", self.context, "proxy", f"--unix-socket={place}"]
+        with tempfile.TemporaryDirectory(prefix="novacron-") as directory:
+            socket_path = f"{directory}/api"
+            command = [self._program, "--context", self.context, "proxy", f"--unix-socket={socket_path}"]
             process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
             assert process.stdout is not None and process.stderr is not None
             try:
                 if not process.stdout.readline():  # which says that it serves
                     raise UserError(f"kubectl proxy exited immediately: {process.stderr.read().strip()}")
-                yield partial(_ask, place)
+                yield partial(_send_request, socket_path)
             finally:
                 process.terminate()
                 process.communicate()
 
-    def _asked(self, *words: str, given: str = "") -> subprocess.CompletedProcess[str]:
-        return self._run("--context", self.context, f"--request-timeout={SECONDS}s", *words, given=given)
+    def _run_in_context(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        return self._run(
+            "--context", self.context, f"--request-timeout={REQUEST_TIMEOUT_SECONDS}s", *args, stdin=stdin
+        )
 
-    def _run(self, *words: str, given: str = "") -> subprocess.CompletedProcess[str]:
-        command = [self._program, *words]
+    def _run(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        command = [self._program, *args]
         try:
             return subprocess.run(
-                command, capture_output=True, text=True, input=given, timeout=3 * SECONDS, check=False
+                command,
+                capture_output=True,
+                text=True,
+                input=stdin,
+                timeout=3 * REQUEST_TIMEOUT_SECONDS,
+                check=False,
             )
         except subprocess.TimeoutExpired:
-            return subprocess.CompletedProcess(command, 1, "", f"no response within {3 * SECONDS} s")
+            return subprocess.CompletedProcess(
+                command, 1, "", f"no response within {3 * REQUEST_TIMEOUT_SECONDS} s"
+            )
         except OSError as error:
             raise MissingToolError(f"cannot run {self._program}: {error.strerror}; reinstall it") from error
 
 
-def _problem(done: subprocess.CompletedProcess[str]) -> str:
+def _error_message(result: subprocess.CompletedProcess[str]) -> str:
     """kubectl's last line, which says what went wrong."""
-    return done.stderr.strip().splitlines()[-1] if done.stderr.strip() else "kubectl printed no error message"
+    return (
+        result.stderr.strip().splitlines()[-1]
+        if result.stderr.strip()
+        else "kubectl printed no error message"
+    )

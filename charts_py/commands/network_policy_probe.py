@@ -6,112 +6,116 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from charts_py.commands.kubectl import Kubectl, NotDoneError
+from charts_py.commands.kubectl import Kubectl, RequestFailedError
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources.prerequisites import network_policy_probe
 from charts_py.resources.prerequisites.network_policy_probe import (
-    GUEST,
-    HOST,
+    CLIENT,
     NAMESPACE,
-    TrialResult,
+    SERVER,
+    ProbeResult,
     has_settled,
     is_ready,
-    judged,
-    waits_for,
+    to_prerequisite,
+    waiting_reason,
 )
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
-from charts_py.synth.streams import remark
+from charts_py.synth.streams import print_diagnostic
 
-START_SECONDS: Final = 120.0
+POD_START_TIMEOUT_SECONDS: Final = 120.0
 """For a pod to be Ready. Its node may have to pull the image."""
 
-POLICY_SECONDS: Final = 30.0
+POLICY_TIMEOUT_SECONDS: Final = 30.0
 """For a policy to hold, or to hold no longer."""
 
-_REMOVE: Final = f"kubectl delete namespace {NAMESPACE}"
+_CLEANUP_COMMAND: Final = f"kubectl delete namespace {NAMESPACE}"
 _NAMESPACES: Final = "/api/v1/namespaces"
 _PODS: Final = f"{_NAMESPACES}/{NAMESPACE}/pods"
 _POLICIES: Final = f"/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/networkpolicies"
 
 
-def held(region: Region, kubectl: Kubectl) -> Prerequisite:
+def run_probe(region: Region, kubectl: Kubectl) -> Prerequisite:
     """The line of the report. Takes up to five minutes, and about half of one where all is well."""
     try:
         kubectl.create(_NAMESPACES, network_policy_probe.namespace())
-    except NotDoneError as error:
+    except RequestFailedError as error:
         if "(AlreadyExists)" in str(error):
-            why = (
+            reason = (
                 f"not tested: namespace {NAMESPACE} already exists, from a test that is running or was killed"
             )
-            return judged(TrialResult.UNTRIED, why=why, advice=f"run `{_REMOVE}`, and try again")
-        return judged(TrialResult.UNTRIED, why=f"not tested: {error}")
-    remark(f"testing network policy enforcement with two pods in namespace {NAMESPACE}")
+            return to_prerequisite(
+                ProbeResult.NOT_TESTED, problem=reason, advice=f"run `{_CLEANUP_COMMAND}`, and try again"
+            )
+        return to_prerequisite(ProbeResult.NOT_TESTED, problem=f"not tested: {error}")
+    print_diagnostic(f"testing network policy enforcement with two pods in namespace {NAMESPACE}")
     try:
-        return judged(_outcome(region, kubectl))
-    except NotDoneError as error:
-        return judged(TrialResult.UNTRIED, why=f"not tested: {error}")
+        return to_prerequisite(_test_enforcement(region, kubectl))
+    except RequestFailedError as error:
+        return to_prerequisite(ProbeResult.NOT_TESTED, problem=f"not tested: {error}")
     finally:
-        _remove(kubectl)
+        _delete_namespace(kubectl)
 
 
-def _remove(kubectl: Kubectl) -> None:
+def _delete_namespace(kubectl: Kubectl) -> None:
     try:
         kubectl.delete(f"{_NAMESPACES}/{NAMESPACE}")
-    except NotDoneError as error:
-        remark(f"could not delete the test namespace ({error}); run `{_REMOVE}`")
+    except RequestFailedError as error:
+        print_diagnostic(f"could not delete the test namespace ({error}); run `{_CLEANUP_COMMAND}`")
 
 
-def _outcome(region: Region, kubectl: Kubectl) -> TrialResult:
-    _create_pod(kubectl, network_policy_probe.host(region))
-    host = _started(kubectl, HOST)
-    _create_pod(kubectl, network_policy_probe.guest(region, host["status"]["podIP"]))
-    guest = _pod_when(kubectl, GUEST, has_settled, START_SECONDS)
+def _test_enforcement(region: Region, kubectl: Kubectl) -> ProbeResult:
+    _create_pod(kubectl, network_policy_probe.server_pod(region))
+    host = _wait_until_ready(kubectl, SERVER)
+    _create_pod(kubectl, network_policy_probe.client_pod(region, host["status"]["podIP"]))
+    guest = _wait_for_pod(kubectl, CLIENT, has_settled, POD_START_TIMEOUT_SECONDS)
     if not is_ready(guest):
-        if why := waits_for(guest):
-            raise NotDoneError(f"pod {GUEST} is not running: {why}")
-        return TrialResult.APART
-    kubectl.create(_POLICIES, network_policy_probe.policy())
-    if is_ready(_pod_when(kubectl, GUEST, lambda pod: not is_ready(pod), POLICY_SECONDS)):
-        return TrialResult.IGNORED
+        if reason := waiting_reason(guest):
+            raise RequestFailedError(f"pod {CLIENT} is not running: {reason}")
+        return ProbeResult.NO_CONNECTIVITY
+    kubectl.create(_POLICIES, network_policy_probe.deny_policy())
+    if is_ready(_wait_for_pod(kubectl, CLIENT, lambda pod: not is_ready(pod), POLICY_TIMEOUT_SECONDS)):
+        return ProbeResult.IGNORED
     # The host may also have ended, or the network. Without the policy all must be as before.
-    kubectl.delete(f"{_POLICIES}/{HOST}")
-    if not is_ready(_pod_when(kubectl, GUEST, is_ready, POLICY_SECONDS)):
-        return TrialResult.APART
-    return TrialResult.ENFORCED
+    kubectl.delete(f"{_POLICIES}/{SERVER}")
+    if not is_ready(_wait_for_pod(kubectl, CLIENT, is_ready, POLICY_TIMEOUT_SECONDS)):
+        return ProbeResult.NO_CONNECTIVITY
+    return ProbeResult.ENFORCED
 
 
 def _create_pod(kubectl: Kubectl, pod: Manifest) -> None:
     """A namespace gets the account of its pods a moment after it is made."""
-    end = time.monotonic() + POLICY_SECONDS
+    deadline = time.monotonic() + POLICY_TIMEOUT_SECONDS
     while True:
         try:
             return kubectl.create(_PODS, pod)
-        except NotDoneError as error:
-            if "serviceaccount" not in str(error) or time.monotonic() > end:
+        except RequestFailedError as error:
+            if "serviceaccount" not in str(error) or time.monotonic() > deadline:
                 raise
         time.sleep(0.5)
 
 
-def _started(kubectl: Kubectl, name: str) -> Mapping[str, Any]:
-    pod = _pod_when(kubectl, name, has_settled, START_SECONDS)
+def _wait_until_ready(kubectl: Kubectl, name: str) -> Mapping[str, Any]:
+    pod = _wait_for_pod(kubectl, name, has_settled, POD_START_TIMEOUT_SECONDS)
     if not is_ready(pod):
-        raise NotDoneError(f"pod {name} is not running: {waits_for(pod) or 'it did not become ready'}")
+        raise RequestFailedError(
+            f"pod {name} is not running: {waiting_reason(pod) or 'it did not become ready'}"
+        )
     return pod
 
 
-def _pod(kubectl: Kubectl, name: str) -> Mapping[str, Any]:
-    found = kubectl.get(f"{_PODS}/{name}")
-    if not isinstance(found, Mapping):
-        raise NotDoneError(f"pod {name} was deleted during the test")
-    return found
+def _get_pod(kubectl: Kubectl, name: str) -> Mapping[str, Any]:
+    pod = kubectl.get(f"{_PODS}/{name}")
+    if not isinstance(pod, Mapping):
+        raise RequestFailedError(f"pod {name} was deleted during the test")
+    return pod
 
 
-def _pod_when(
-    kubectl: Kubectl, name: str, is_good: Callable[[Mapping[str, Any]], bool], seconds: float
+def _wait_for_pod(
+    kubectl: Kubectl, name: str, condition: Callable[[Mapping[str, Any]], bool], timeout: float
 ) -> Mapping[str, Any]:
     """The pod as it was found last: good, or after all these seconds still not."""
-    end = time.monotonic() + seconds
-    while not is_good(pod := _pod(kubectl, name)) and time.monotonic() < end:
+    deadline = time.monotonic() + timeout
+    while not condition(pod := _get_pod(kubectl, name)) and time.monotonic() < deadline:
         time.sleep(0.5)
     return pod

@@ -10,17 +10,17 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Final, get_args
 
-from charts_py.commands import ROOT, exit_codes
+from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Copies
 from charts_py.fleet import find_region
-from charts_py.fleet.find_region import FoundRegion
+from charts_py.fleet.find_region import LocatedRegion
 from charts_py.fleet.read import read_fleet
 from charts_py.resources.backup import restore, restore_in_place
 from charts_py.resources.backup.restore_in_place import Loss
-from charts_py.synth.streams import answer
+from charts_py.synth.streams import print_output
 from charts_py.tree.canonical import to_yaml
 
 HELP = "plan the restore of a region from its Velero backup"
@@ -29,20 +29,20 @@ EXAMPLE = (
     "novacron restore plan us-east-1 --environment production --into eu-west-1 --output restore.yaml"
 )
 
-_WORDS: Final = {"BackupStorageLocation": "location"}
+_KIND_LABELS: Final = {"BackupStorageLocation": "location"}
 
-_FILE: Final = "restore.yaml"
+_DEFAULT_FILE_NAME: Final = "restore.yaml"
 """What the commands call the file if nobody says where it is written."""
 
 RUNBOOK: Final = "docs/runbooks/restore-consensus.md"
-PAGE: Final = "docs/guides/backup-and-restore.md"
+GUIDE: Final = "docs/guides/backup-and-restore.md"
 
 
 @dataclass(frozen=True, kw_only=True)
 class _Plan:
     manifests: Sequence[Manifest]
     steps: Sequence[restore.Step]
-    about: Sequence[str]
+    introduction: Sequence[str]
     """What a reader must know first."""
 
 
@@ -91,55 +91,57 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     command.add_argument("--output", type=Path, metavar="FILE", help="write the manifests to this file")
     command.add_argument("--json", action="store_true", help="print the plan as JSON")
-    command.add_argument("--root", **ROOT)
+    command.add_argument("--root", **ROOT_OPTION)
 
 
 def run(arguments: argparse.Namespace) -> int:
-    found = _find(arguments)
-    copies = restore.copies_of(found.region)
-    if copies is None:
+    source = _find_source_region(arguments)
+    backups = restore.preferred_backups(source.region)
+    if backups is None:
         raise UserError(
-            f"{found.region.path} has no backups: backup.enabled is false in {found.source}. Use --fleet "
+            f"{source.region.path} has no backups: backup.enabled is false in {source.source}. Use --fleet "
             "FILE to pass a fleet file in which it was true"
         )
     _check_after(arguments)
-    file = str(arguments.output or _FILE)
-    target = None if arguments.after else _target(arguments, found.region)
+    file = str(arguments.output or _DEFAULT_FILE_NAME)
+    target = None if arguments.after else _target_region(arguments, source.region)
     if arguments.after:
-        plan = _own_plan(found, arguments.after, arguments.backup, shlex.quote(file))
+        plan = _plan_in_place(source, arguments.after, arguments.backup, shlex.quote(file))
     else:
-        plan = _plan_elsewhere(found, copies, target, shlex.quote(file))
+        plan = _plan_other_cluster(source, backups, target, shlex.quote(file))
     header = _header(plan)
     content = b"---\n".join(
-        to_yaml(each, f"The {_WORDS.get(each['kind'], 'restore')}.") for each in plan.manifests
+        to_yaml(each, f"The {_KIND_LABELS.get(each['kind'], 'restore')}.") for each in plan.manifests
     )
     text = "".join(f"# {line}".rstrip() + "\n" for line in header) + content.decode()
     if arguments.output is not None:
         arguments.output.write_text(text, encoding="utf-8")
     if arguments.json:
-        answer(json.dumps(_data(found, target, plan), indent=2))
+        print_output(json.dumps(_to_json(source, target, plan), indent=2))
     else:
-        answer("\n".join([*header, "", f"Wrote {file}"]) if arguments.output else text.rstrip("\n"))
+        print_output("\n".join([*header, "", f"Wrote {file}"]) if arguments.output else text.rstrip("\n"))
     return exit_codes.OK
 
 
-def _find(arguments: argparse.Namespace) -> FoundRegion:
+def _find_source_region(arguments: argparse.Namespace) -> LocatedRegion:
     name, environment = arguments.region, arguments.environment
     if arguments.fleet is not None:
         return find_region.in_file(arguments.fleet, name, environment)
-    found = find_region.in_fleet(arguments.root, name, environment)
-    return found or find_region.in_history(arguments.root, name, environment)
+    source = find_region.in_fleet(arguments.root, name, environment)
+    return source or find_region.in_history(arguments.root, name, environment)
 
 
-def _target(arguments: argparse.Namespace, source: Region) -> Region | None:
+def _target_region(arguments: argparse.Namespace, source: Region) -> Region | None:
     if arguments.into is None:
         return None
-    environments = read_fleet(arguments.root / find_region.FOLDER)
-    same = [each for each in environments if each.name == source.environment]
-    target = find_region.one(same or environments, arguments.into, None)
+    environments = read_fleet(arguments.root / find_region.FLEET_DIR)
+    same_environment = [each for each in environments if each.name == source.environment]
+    target = find_region.select_region(same_environment or environments, arguments.into, None)
     if target is None:
-        known = ", ".join(region.path for each in same or environments for region in each.regions)
-        raise UserError(f"--into {arguments.into}: the fleet has no such region; allowed: {known}")
+        available = ", ".join(
+            region.path for each in same_environment or environments for region in each.regions
+        )
+        raise UserError(f"--into {arguments.into}: the fleet has no such region; allowed: {available}")
     if target.path == source.path:
         raise UserError(
             f"--into {arguments.into} is the region itself, which can already access its backups; see "
@@ -170,53 +172,55 @@ def _check_after(arguments: argparse.Namespace) -> None:
         )
 
 
-def _own_plan(found: FoundRegion, loss: Loss, backup: str | None, file: str) -> _Plan:
-    region = found.region
-    about = [
+def _plan_in_place(source: LocatedRegion, loss: Loss, backup: str | None, file: str) -> _Plan:
+    region = source.region
+    introduction = [
         f"Restores {region.path} after the loss of its {loss}, from {backup or 'its newest hourly backup'}.",
-        f"Settings: {found.source}.",
+        f"Settings: {source.source}.",
     ]
     if loss == "cluster":
-        about.append(f"First install Velero and the region's manifests in the new cluster; see {PAGE}.")
+        introduction.append(
+            f"First install Velero and the region's manifests in the new cluster; see {GUIDE}."
+        )
     return _Plan(
         manifests=restore_in_place.manifests(region, loss, backup),
         steps=restore_in_place.steps(region, loss, file),
-        about=about,
+        introduction=introduction,
     )
 
 
-def _plan_elsewhere(found: FoundRegion, copies: Copies, target: Region | None, file: str) -> _Plan:
+def _plan_other_cluster(source: LocatedRegion, backups: Copies, target: Region | None, file: str) -> _Plan:
     cluster = "another cluster that runs Velero" if target is None else f"the cluster of {target.path}"
-    about = [
-        f"Restores the newest consensus snapshot of {found.region.path} in {cluster}.",
-        f"Settings: {found.source}. Bucket: {copies.bucket.name}.",
+    introduction = [
+        f"Restores the newest consensus snapshot of {source.region.path} in {cluster}.",
+        f"Settings: {source.source}. Bucket: {backups.bucket.name}.",
     ]
-    if target is not None and target.provider != copies.provider:
-        about.append(
-            f"Velero in that cluster also needs the plugin and credentials for {copies.provider} object "
+    if target is not None and target.provider != backups.provider:
+        introduction.append(
+            f"Velero in that cluster also needs the plugin and credentials for {backups.provider} object "
             "storage."
         )
     return _Plan(
-        manifests=restore.manifests(found.region.environment, copies),
-        steps=restore.steps(copies, file),
-        about=about,
+        manifests=restore.manifests(source.region.environment, backups),
+        steps=restore.steps(backups, file),
+        introduction=introduction,
     )
 
 
 def _header(plan: _Plan) -> list[str]:
-    lines = [*plan.about, ""]
+    lines = [*plan.introduction, ""]
     for number, step in enumerate(plan.steps, 1):
         lines += [f"{number}. {step.why}:", f"   {step.command}"]
     return [*lines, "", f"Continue with step 2 of {RUNBOOK}."]
 
 
-def _data(found: FoundRegion, target: Region | None, plan: _Plan) -> dict[str, Any]:
+def _to_json(source: LocatedRegion, target: Region | None, plan: _Plan) -> dict[str, Any]:
     return {
-        "environment": found.region.environment,
-        "region": found.region.name,
+        "environment": source.region.environment,
+        "region": source.region.name,
         "into": target.path if target is not None else None,
-        "source": found.source,
-        "commit": found.commit,
+        "source": source.source,
+        "commit": source.commit,
         "manifests": list(plan.manifests),
         "steps": [asdict(step) for step in plan.steps],
     }

@@ -7,7 +7,7 @@ import json
 
 from charts_py.commands import exit_codes
 from charts_py.contract.risks import RISK_DOCS
-from charts_py.synth.streams import answer
+from charts_py.synth.streams import print_output
 from charts_py.tree.checks.registry import RULE_DOCS
 from charts_py.tree.checks.severity import default_level
 
@@ -21,7 +21,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     if arguments.json:
-        answer(json.dumps({**RULE_DOCS, **RISK_DOCS}, indent=2))
+        print_output(json.dumps({**RULE_DOCS, **RISK_DOCS}, indent=2))
     else:
         width = max(map(len, (*RULE_DOCS, *RISK_DOCS)))
         lines = ["Rules, with the default severity for your own objects (see `checks` in the fleet file):"]
@@ -30,5 +30,5 @@ def run(arguments: argparse.Namespace) -> int:
         ]
         lines += ["", "Risks that novacron diff reports:"]
         lines += [f"{rule:{width}}  {doc}" for rule, doc in RISK_DOCS.items()]
-        answer("\n".join(lines))
+        print_output("\n".join(lines))
     return exit_codes.OK

@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 
 from charts_py.commands import exit_codes
-from charts_py.synth.streams import answer, remark
+from charts_py.synth.streams import print_diagnostic, print_output
 from charts_py.tree.schemas import bundled
 from charts_py.tree.schemas.releases import LOCK_FILE
 from charts_py.tree.schemas.update import update
@@ -48,15 +48,25 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    folder = arguments.schemas
+    directory = arguments.schemas
     changes = update(
-        folder, lock=bundled.SCHEMAS, mirror=arguments.mirror, check=arguments.check, progress=remark
+        directory,
+        lock=bundled.SCHEMAS,
+        mirror=arguments.mirror,
+        check=arguments.check,
+        progress=print_diagnostic,
     )
     if not changes:
-        answer(f"{folder}: all {changes.total} schemas match {LOCK_FILE}")
+        print_output(f"{directory}: all {changes.total} schemas match {LOCK_FILE}")
         return exit_codes.OK
-    answer("\n".join(f"{sign} {folder / name}" for part, sign in _SIGNS for name in getattr(changes, part)))
+    print_output(
+        "\n".join(
+            f"{sign} {directory / name}"
+            for change_type, sign in _SIGNS
+            for name in getattr(changes, change_type)
+        )
+    )
     if arguments.check:
-        remark(f"{folder} does not match {LOCK_FILE}; run: novacron schemas update")
-        return exit_codes.DIFFERENT
+        print_diagnostic(f"{directory} does not match {LOCK_FILE}; run: novacron schemas update")
+        return exit_codes.CHECK_FAILED
     return exit_codes.OK

@@ -10,42 +10,42 @@ from charts_py.tree.schemas.update_test import Upstreams
 
 @pytest.fixture
 def upstreams(tmp_path):
-    made = Upstreams(tmp_path)
-    made.release(crd_with_spec({"type": "string"}), kinds=["Widget"])
-    return made
+    fake = Upstreams(tmp_path)
+    fake.release(crd_with_spec({"type": "string"}), kinds=["Widget"])
+    return fake
 
 
-def command(upstreams, *options):
-    folders = ("--schemas", str(upstreams.schemas), "--mirror", str(upstreams.mirror))
-    return main(["schemas", "update", *folders, *options])
+def run_update(upstreams, *options):
+    directory_args = ("--schemas", str(upstreams.schemas), "--mirror", str(upstreams.mirror))
+    return main(["schemas", "update", *directory_args, *options])
 
 
-def test_update_says_what_it_wrote_and_check_then_agrees(upstreams, capsys):
-    assert command(upstreams) == 0
+def test_update_lists_written_files_and_check_then_passes(upstreams, capsys):
+    assert run_update(upstreams) == 0
     assert capsys.readouterr().out.startswith("+ ")
-    assert command(upstreams, "--check") == 0
+    assert run_update(upstreams, "--check") == 0
 
 
-def test_check_exits_1_with_the_list_and_the_command_that_helps(upstreams, capsys):
-    assert command(upstreams, "--check") == 1
-    said = capsys.readouterr()
-    assert "widget_v1.json" in said.out
-    assert "novacron schemas update" in said.err
+def test_check_exits_1_and_lists_outdated_schemas_and_the_update_command(upstreams, capsys):
+    assert run_update(upstreams, "--check") == 1
+    output = capsys.readouterr()
+    assert "widget_v1.json" in output.out
+    assert "novacron schemas update" in output.err
 
 
-def test_an_error_is_one_line_and_exits_2(upstreams, capsys):
+def test_missing_release_file_exits_2_with_one_line_error(upstreams, capsys):
     (upstreams.mirror / "widgets-1.0.yaml").unlink()
-    assert command(upstreams) == 2
-    said = capsys.readouterr().err.splitlines()
-    assert said[-1].startswith("widgets: cannot read")
+    assert run_update(upstreams) == 2
+    output = capsys.readouterr().err.splitlines()
+    assert output[-1].startswith("widgets: cannot read")
 
 
-def test_a_repository_without_schemas_begins_with_the_list_of_the_package(upstreams, tmp_path, monkeypatch):
+def test_update_without_schemas_directory_starts_from_the_bundled_lock_file(upstreams, tmp_path, monkeypatch):
     monkeypatch.setattr(bundled, "SCHEMAS", upstreams.schemas)
-    own = tmp_path / "own" / "schemas"
-    words = ["schemas", "update", "--schemas", str(own), "--mirror", str(upstreams.mirror)]
-    assert main([*words, "--check"]) == 1
-    assert not own.exists()
-    assert main(words) == 0
-    assert (own / "lock.yaml").read_bytes() == (upstreams.schemas / "lock.yaml").read_bytes()
-    assert main([*words, "--check"]) == 0
+    schemas_dir = tmp_path / "own" / "schemas"
+    args = ["schemas", "update", "--schemas", str(schemas_dir), "--mirror", str(upstreams.mirror)]
+    assert main([*args, "--check"]) == 1
+    assert not schemas_dir.exists()
+    assert main(args) == 0
+    assert (schemas_dir / "lock.yaml").read_bytes() == (upstreams.schemas / "lock.yaml").read_bytes()
+    assert main([*args, "--check"]) == 0

@@ -25,7 +25,7 @@ def root(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_each_region_tells_where_its_secrets_are(root: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_output_shows_the_secret_store_of_each_region(root: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["secrets", "--root", str(root)]) == 0
     near, far = capsys.readouterr().out.split("\n\n")
     assert near.startswith("lab/near: AWS Secrets Manager in eu-west-1")
@@ -33,29 +33,27 @@ def test_each_region_tells_where_its_secrets_are(root: Path, capsys: pytest.Capt
     assert far.startswith("lab/far: create these Secrets")
 
 
-def test_a_region_is_named_with_or_without_its_environment(
+def test_region_can_be_selected_with_or_without_its_environment(
     root: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    told = []
+    outputs = []
     for name in ("far", "lab/far"):
         assert main(["secrets", name, "--json", "--root", str(root)]) == 0
-        told.append(json.loads(capsys.readouterr().out))
-    assert told[0] == told[1]
-    assert {(each["namespace"], each["name"]) for each in told[0]} == {
+        outputs.append(json.loads(capsys.readouterr().out))
+    assert outputs[0] == outputs[1]
+    assert {(each["namespace"], each["name"]) for each in outputs[0]} == {
         ("novacron", "registry"),
         ("novacron-system", "registry"),
         ("novacron", "novacron-api-tokens"),
     }
 
 
-def test_a_region_that_is_not_there_is_named_with_those_that_are(
-    root: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_unknown_region_error_lists_available_regions(root: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["secrets", "away", "--root", str(root)]) == 2
     assert "region away does not exist; available regions: lab/near, lab/far" in capsys.readouterr().err
 
 
-def test_two_places_at_once_are_refused(root: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_two_secret_stores_in_one_region_are_rejected(root: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = root / "fleet" / "lab.yaml"
     file.write_text(FLEET.replace("secrets: null", "secrets: {store: passwords}"))
     assert main(["secrets", "--root", str(root)]) == 2

@@ -20,7 +20,7 @@ class SecretContent:
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
-class External:
+class ExternalObject:
     """An object that somebody else installs in the cluster before NovaCron comes."""
 
     group: str
@@ -40,13 +40,13 @@ class External:
     that."""
 
     @classmethod
-    def of(
-        cls, kind: str, name: str, owner: str, *, labels: Mapping[str, str] | None = None, **more: Any
-    ) -> External:
+    def create(
+        cls, kind: str, name: str, owner: str, *, labels: Mapping[str, str] | None = None, **fields: Any
+    ) -> ExternalObject:
         """kind: as `Deployment.apps`. more: the other fields."""
         kind, _, group = kind.partition(".")
-        where = {"group": group, "kind": kind, "namespace": "", **more}
-        return cls(name=name, owner=owner, labels=tuple((labels or {}).items()), **where)
+        defaults = {"group": group, "kind": kind, "namespace": "", **fields}
+        return cls(name=name, owner=owner, labels=tuple((labels or {}).items()), **defaults)
 
     @classmethod
     def secret(
@@ -56,10 +56,10 @@ class External:
         *keys: str,
         namespace: str = names.NAMESPACE,
         type: str = SecretContent.type,
-    ) -> External:
+    ) -> ExternalObject:
         """A Secret that people fill. keys: empty where they choose them."""
         content = SecretContent(keys=keys, type=type)
-        return cls.of("Secret", name, owner, namespace=namespace, content=content)
+        return cls.create("Secret", name, owner, namespace=namespace, content=content)
 
     @property
     def identity(self) -> ObjectId:

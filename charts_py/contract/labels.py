@@ -23,7 +23,7 @@ OWNER: Final = "novacron.io/owner"
 HUB: Final = "novacron.io/hub"
 """On the same: the cluster of that NovaCronCluster, by the UID of its namespace `kube-system`."""
 
-OF_REGION: Final = "novacron.io/of-region"
+DELIVERED_REGION: Final = "novacron.io/of-region"
 """On the same: the region. `REGION` would make a Secret lead to a cluster."""
 
 HAND_OVER: Final = "novacron.io/hand-over-to"
@@ -36,7 +36,7 @@ PAUSED: Final = "novacron.io/paused"
 ARGOCD_SECRET: Final = "argocd.argoproj.io/secret-type"
 """On a Secret of Argo CD: what it is, as `cluster`."""
 
-MAKE_TOKEN: Final = "novacron.io/make-token"
+CREATE_TOKEN: Final = "novacron.io/make-token"
 """On the agents' DaemonSet: the Secret with the store's token. The operator makes it where there is none."""
 
 ISSUE_FOR_HOSTS: Final = "novacron.io/issue-for-hosts"
@@ -81,7 +81,7 @@ def selector(app: str) -> dict[str, str]:
     return {APP: app}
 
 
-def pods_of(app: str) -> dict[str, dict[str, str]]:
+def match_labels(app: str) -> dict[str, dict[str, str]]:
     """The same in the form that most kinds want."""
     return {"matchLabels": selector(app)}
 

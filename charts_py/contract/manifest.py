@@ -12,7 +12,7 @@ Manifest = dict[str, Any]
 """One Kubernetes object as JSON-compatible data. Keys are written in the dictionary's order."""
 
 
-_SPELLING: Final = re.compile(r"([^\s./]+)(?:\.(\S+))? (?:([^\s/]+)/)?(\S+)")
+_OBJECT_ID_PATTERN: Final = re.compile(r"([^\s./]+)(?:\.(\S+))? (?:([^\s/]+)/)?(\S+)")
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
@@ -46,10 +46,10 @@ class ObjectId:
     @classmethod
     def read(cls, text: str) -> ObjectId | None:
         """Parse the format that `str()` returns. Returns None for any other text."""
-        found = _SPELLING.fullmatch(text)
-        if found is None:
+        match = _OBJECT_ID_PATTERN.fullmatch(text)
+        if match is None:
             return None
-        kind, group, namespace, name = found.groups()
+        kind, group, namespace, name = match.groups()
         return cls(group=group or "", kind=kind, namespace=namespace or "", name=name)
 
     def __str__(self) -> str:

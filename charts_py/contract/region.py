@@ -50,15 +50,15 @@ def _azure_rule(key: str) -> Rule:
     )
 
 
-_WITH_S3: Final = [provider for provider, cloud in CLOUDS.items() if cloud.store is S3]
+_S3_PROVIDERS: Final = [provider for provider, cloud in CLOUDS.items() if cloud.object_store is S3]
 
 
 def _endpoint_rule(key: str) -> Rule:
     """Only S3 is spoken by others, too."""
     return Rule(
         path=("backup", key, "endpoint"),
-        message=f"backup.{key}.endpoint applies only to S3, so it requires provider {' or '.join(_WITH_S3)}",
-        cel=f"!has(self.provider) || self.provider in {_WITH_S3} || !has(self.backup) "
+        message=f"backup.{key}.endpoint applies only to S3, so it requires provider {' or '.join(_S3_PROVIDERS)}",
+        cel=f"!has(self.provider) || self.provider in {_S3_PROVIDERS} || !has(self.backup) "
         f"|| !has(self.backup.{key}) || !has(self.backup.{key}.endpoint)",
     )
 

@@ -27,12 +27,12 @@ EDITOR_SCHEMA: Final = f"{STATE}/fleet.schema.json"
 """What editors complete and check fleet files with. Each run that reads them renews it."""
 
 
-def part_folder(environment: str, region: str, part: str) -> str:
+def layer_directory(environment: str, region: str, layer: str) -> str:
     """The folder of one part of a region's tree, which one Application of Argo CD delivers."""
-    return f"{GENERATED}/{environment}/{region}/{part}"
+    return f"{GENERATED}/{environment}/{region}/{layer}"
 
 
-def folder_of_part(path: str) -> str | None:
-    """The `part_folder` that a file lies in; None for a file that is in none."""
-    parts = path.split("/")
-    return "/".join(parts[:4]) if parts[0] == GENERATED and len(parts) > 4 else None
+def containing_layer_directory(path: str) -> str | None:
+    """The `layer_directory` that a file lies in; None for a file that is in none."""
+    segments = path.split("/")
+    return "/".join(segments[:4]) if segments[0] == GENERATED and len(segments) > 4 else None

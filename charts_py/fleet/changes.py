@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path as FilePath
 from typing import Any, Final
 
-from charts_py.fleet.positions import Mark, Node, Path
+from charts_py.fleet.positions import KeyPath, Mark, Node
 from charts_py.fleet.yaml_reader import read_yaml
 
 ABSENT: Final = object()
@@ -20,10 +20,10 @@ _REGIONS: Final = ("regions",)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Changed:
+class SettingChange:
     """A setting that was added, removed or given another value."""
 
-    path: Path
+    path: KeyPath
     """Its path in the new file. A removed region is identified by its name."""
     mark: Mark
     """Its position in the new file; for a removed setting, the position of its parent."""
@@ -33,66 +33,67 @@ class Changed:
     """The name of the region whose entry contains it, or is it."""
 
     @property
-    def keys(self) -> Path:
+    def stable_path(self) -> KeyPath:
         """Its path in either version of the file: the region is identified by its name."""
         return self.path if self.region is None else (*_REGIONS, self.region, *self.path[2:])
 
 
-def changed(old: Any, new: Node) -> tuple[Changed, ...]:
+def diff_settings(old: Any, new: Node) -> tuple[SettingChange, ...]:
     """The innermost settings that differ. old: the earlier file as plain data."""
-    return tuple(_changed(old, new, (), None))
+    return tuple(_diff(old, new, (), None))
 
 
-def _changed(old: Any, new: Node, path: Path, region: str | None) -> Iterator[Changed]:
+def _diff(old: Any, new: Node, path: KeyPath, region: str | None) -> Iterator[SettingChange]:
     if old == new.value:
         return
     if path == _REGIONS and isinstance(old, list) and isinstance(new.value, list):
-        yield from _changed_regions(old, new)
+        yield from _diff_regions(old, new)
     elif (old is ABSENT or isinstance(old, Mapping)) and isinstance(new.value, Mapping) and new.entries:
         before: Mapping[Any, Any] = old if isinstance(old, Mapping) else {}
         for key, entry in new.entries.items():
-            yield from _changed(before.get(key, ABSENT), entry.node, (*path, key), region)
+            yield from _diff(before.get(key, ABSENT), entry.node, (*path, key), region)
         for key in (key for key in before if key not in new.entries):
-            yield Changed(path=(*path, key), mark=new.mark, old=before[key], region=region)
+            yield SettingChange(path=(*path, key), mark=new.mark, old=before[key], region=region)
     else:
-        yield Changed(path=path, mark=new.mark, old=old, new=new.value, region=region)
+        yield SettingChange(path=path, mark=new.mark, old=old, new=new.value, region=region)
 
 
-def _changed_regions(old: list[Any], new: Node) -> Iterator[Changed]:
+def _diff_regions(old: list[Any], new: Node) -> Iterator[SettingChange]:
     """An added or removed region is one change. So is a new order, which is the order of the rollout."""
-    before, after = ({_name(each): each for each in side} for side in (old, new.value))
+    before, after = ({_region_name(each): each for each in side} for side in (old, new.value))
     for position, entry in new.entries.items():
-        name, path = _name(entry.node.value), (*_REGIONS, position)
+        name, path = _region_name(entry.node.value), (*_REGIONS, position)
         if name in before:
-            yield from _changed(before[name], entry.node, path, name)
+            yield from _diff(before[name], entry.node, path, name)
         else:
-            yield Changed(path=path, mark=entry.node.mark, new=entry.node.value, region=name)
+            yield SettingChange(path=path, mark=entry.node.mark, new=entry.node.value, region=name)
     for name in (name for name in before if name not in after):
-        yield Changed(path=(*_REGIONS, name), mark=new.mark, old=before[name], region=name)
+        yield SettingChange(path=(*_REGIONS, name), mark=new.mark, old=before[name], region=name)
     if [name for name in before if name in after] != [name for name in after if name in before]:
-        yield Changed(path=_REGIONS, mark=new.mark, old=list(before), new=list(after))
+        yield SettingChange(path=_REGIONS, mark=new.mark, old=list(before), new=list(after))
 
 
-def transplanted(target: Mapping[str, Any], source: Mapping[str, Any], keys: Path) -> dict[str, Any]:
+def transplant_setting(target: Mapping[str, Any], source: Mapping[str, Any], keys: KeyPath) -> dict[str, Any]:
     """A copy of the file `target` that has the value of the file `source` at `Changed.keys`."""
-    into, of = (
-        {**side, "regions": {_name(each): each for each in side["regions"]}} for side in (target, source)
+    keyed_target, keyed_source = (
+        {**side, "regions": {_region_name(each): each for each in side["regions"]}}
+        for side in (target, source)
     )
     if keys == _REGIONS:
-        order = {name: position for position, name in enumerate(of["regions"])}
+        order = {name: position for position, name in enumerate(keyed_source["regions"])}
         return {
             **target,
-            "regions": sorted(target["regions"], key=lambda each: order.get(_name(each), len(order))),
+            "regions": sorted(target["regions"], key=lambda each: order.get(_region_name(each), len(order))),
         }
-    result = _transplanted(into, of, keys)
+    result = _transplant(keyed_target, keyed_source, keys)
     return {**result, "regions": list(result["regions"].values())}
 
 
-def _transplanted(target: Any, source: Any, keys: Path) -> dict[Any, Any]:
+def _transplant(target: Any, source: Any, keys: KeyPath) -> dict[Any, Any]:
     result = dict(target) if isinstance(target, Mapping) else {}
     value = source.get(keys[0], ABSENT) if isinstance(source, Mapping) else ABSENT
     if keys[1:]:
-        inner = _transplanted(result.get(keys[0]), value, keys[1:])
+        inner = _transplant(result.get(keys[0]), value, keys[1:])
         value = ABSENT if value is ABSENT and not inner else inner
     if value is ABSENT:
         result.pop(keys[0], None)
@@ -101,12 +102,12 @@ def _transplanted(target: Any, source: Any, keys: Path) -> dict[Any, Any]:
     return result
 
 
-def _name(region: Any) -> str:
+def _region_name(region: Any) -> str:
     return str(region.get("name")) if isinstance(region, Mapping) else ""
 
 
 @dataclass(frozen=True, kw_only=True)
-class WrittenFile:
+class RawFleetFile:
     """A fleet file with regions. Nothing else of it has been looked at."""
 
     name: str
@@ -118,7 +119,7 @@ class WrittenFile:
     """Those that are complete."""
 
 
-def read_written(file: FilePath) -> WrittenFile | None:
+def read_raw_fleet_file(file: FilePath) -> RawFleetFile | None:
     """None for a file that isn't there or isn't readable: `novacron synth` says why."""
     try:
         root = read_yaml(file.read_bytes(), file.as_posix()).root
@@ -128,11 +129,11 @@ def read_written(file: FilePath) -> WrittenFile | None:
     if root is None or not isinstance(value, dict):
         return None
     regions = {each["name"]: position for position, each in _mappings(value, "regions") if "name" in each}
-    waivers = [each for _, each in _mappings(value, "waivers") if each.keys() >= _WAIVER]
-    return WrittenFile(name=file.as_posix(), root=root, regions=regions, waivers=tuple(waivers))
+    waivers = [each for _, each in _mappings(value, "waivers") if each.keys() >= _WAIVER_KEYS]
+    return RawFleetFile(name=file.as_posix(), root=root, regions=regions, waivers=tuple(waivers))
 
 
-_WAIVER = {"rule", "object", "reason", "expires"}
+_WAIVER_KEYS = {"rule", "object", "reason", "expires"}
 
 
 def _mappings(value: Mapping[str, Any], key: str) -> list[tuple[int, dict[str, Any]]]:

@@ -4,50 +4,50 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from charts_py.contract.schema.setting import key_of
+from charts_py.contract.schema.setting import setting_key
 from charts_py.contract.settings.environment import Environment
 from charts_py.contract.settings.workloads import Api
-from charts_py.fleet.check import FleetSource, check
+from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.problem import Problem
 from charts_py.fleet.yaml_reader import read_yaml
 
 HEAD = "environment: lab\nversion: 3.0.0\n"
-ONE = "regions: [{name: a}]\n"
+ONE_REGION = "regions: [{name: a}]\n"
 AZURE = "{name: backups, region: westeurope}"
 ENDPOINT = "network: {dwcpEndpoint: 'x:1'}"
 FEDERATION = "defaults: {federation: {karmada: k}}\n"
 ARGOCD = "argocd: {mode: hub, repoURL: 'https://example.com/x.git'}\n"
-WATCHED = "monitoring: {prometheus: true, namespace: observability}"
+MONITORED = "monitoring: {prometheus: true, namespace: observability}"
 NODES = "nodes: {autoscaler: cluster-autoscaler, groups: [{name: a}]}"
-API = ", ".join(key_of(declared) for declared in fields(Api))
+API_KEYS = ", ".join(setting_key(declared) for declared in fields(Api))
 
 
-def checked(text: str) -> FleetSource | tuple[Problem, ...]:
-    return check(read_yaml(text.encode(), "lab.yaml"), "lab")
+def check_text(text: str) -> FleetSource | tuple[Problem, ...]:
+    return check_document(read_yaml(text.encode(), "lab.yaml"), "lab")
 
 
 def headlines(text: str) -> list[str]:
-    result = checked(text)
+    result = check_text(text)
     assert not isinstance(result, FleetSource)
     return sorted(problem.headline().removeprefix("lab.yaml:") for problem in result)
 
 
-def environment(text: str) -> Environment:
-    result = checked(text)
+def valid_environment(text: str) -> Environment:
+    result = check_text(text)
     assert isinstance(result, FleetSource), result
     return result.environment
 
 
-def test_a_mistake_that_regions_share_by_an_anchor_is_told_once() -> None:
+def test_error_in_anchor_shared_by_regions_is_reported_once() -> None:
     for mistake in ("minReplicas: 0", "minReplicas: 9, maxReplicas: 8", "host: _", "hots: x"):
         shared = f"regions: [{{name: a, api: &x {{{mistake}}}}}, {{name: b, api: *x}}, {{name: c, api: *x}}]"
         assert [each.partition(": ")[2][:14] for each in headlines(HEAD + shared)] == ["regions[0].api"]
 
 
-MISTAKES = {
+INVALID_FILES = {
     # keys
     "regions: [{name: a, api: {minReplcas: 3}}]": (
-        f"3:27: regions[0].api.minReplcas: unknown key; did you mean minReplicas? allowed: {API}"
+        f"3:27: regions[0].api.minReplcas: unknown key; did you mean minReplicas? allowed: {API_KEYS}"
     ),
     "regions: [{name: a, minReplicas: 3}]": "3:21: regions[0].minReplicas: unknown key; did you mean",
     "regions: [{name: a, api: {zzz: 3}}]": "3:27: regions[0].api.zzz: unknown key; allowed: ",
@@ -58,27 +58,33 @@ MISTAKES = {
     "regions: []": "3:10: regions: must have at least 1 entry; found 0",
     "regions: [a]": '3:11: regions[0]: must be a mapping; found "a"',
     "regions: [{name: 7}]": "3:18: regions[0].name: must be text in quotes: at most 31 lower-case letters, ",
-    ONE + "defaults:": "4:10: defaults: must be a mapping; omit the key to use its default; found nothing",
-    ONE
+    ONE_REGION
+    + "defaults:": "4:10: defaults: must be a mapping; omit the key to use its default; found nothing",
+    ONE_REGION
     + "defaults: {kubernetes: 1.20}": "must be text in quotes; found the number 1.20; allowed: 1.35, 1.36",
-    ONE
+    ONE_REGION
     + "defaults: {api: {resources: {requests: {cpu: 2e0}}}}": "500m or 2 for CPU, 512Mi or 32Gi for memory",
-    ONE + "defaults: {api: {minReplicas: '3.0'}}": 'must be a whole number from 1 to 100; found "3.0"',
-    ONE + "defaults: {api: {minReplicas: 3.0}}": "must be a whole number from 1 to 100; found the number 3.0",
-    ONE + "defaults: {api: {spot: 1}}": "4:24: defaults.api.spot: must be true or false; found the number 1",
-    ONE + "defaults: {network: {dwcpCIDRs: 10.0.0.0/8}}": "must be a list, as in [10.0.0.0/8]; found",
-    ONE + "defaults: {api: yes}": 'write true, or "yes" in quotes; found yes',
-    ONE + "defaults: {labels: {cost: 0x1F}}": 'quote it: "0x1F"',
+    ONE_REGION + "defaults: {api: {minReplicas: '3.0'}}": 'must be a whole number from 1 to 100; found "3.0"',
+    ONE_REGION
+    + "defaults: {api: {minReplicas: 3.0}}": "must be a whole number from 1 to 100; found the number 3.0",
+    ONE_REGION
+    + "defaults: {api: {spot: 1}}": "4:24: defaults.api.spot: must be true or false; found the number 1",
+    ONE_REGION + "defaults: {network: {dwcpCIDRs: 10.0.0.0/8}}": "must be a list, as in [10.0.0.0/8]; found",
+    ONE_REGION + "defaults: {api: yes}": 'write true, or "yes" in quotes; found yes',
+    ONE_REGION + "defaults: {labels: {cost: 0x1F}}": 'quote it: "0x1F"',
     # values
-    ONE + "defaults: {provider: AWS}": (
+    ONE_REGION + "defaults: {provider: AWS}": (
         'unsupported value; found "AWS"; did you mean aws? allowed: aws, gcp, azure'
     ),
-    ONE
+    ONE_REGION
     + "defaults: {api: {minReplicas: 0}}": "4:31: defaults.api.minReplicas: must be from 1 to 100; found 0",
-    ONE + "defaults: {api: {requestsPerSecond: 0}}": "requestsPerSecond: must be of 1 or more; found 0",
-    ONE + "defaults: {consensus: {volume: {size: 20GB}}}": "must be a Kubernetes quantity, as in 500m or 2",
-    ONE + "home: |\n  a\n": "4:7: home: must be at most 31 lower-case letters, digits and hyphens, as in",
-    ONE + f"waivers: [{{rule: r, object: o, expires: 2030-01-31, reason: {'x' * 401}}}]": (
+    ONE_REGION
+    + "defaults: {api: {requestsPerSecond: 0}}": "requestsPerSecond: must be of 1 or more; found 0",
+    ONE_REGION
+    + "defaults: {consensus: {volume: {size: 20GB}}}": "must be a Kubernetes quantity, as in 500m or 2",
+    ONE_REGION
+    + "home: |\n  a\n": "4:7: home: must be at most 31 lower-case letters, digits and hyphens, as in",
+    ONE_REGION + f"waivers: [{{rule: r, object: o, expires: 2030-01-31, reason: {'x' * 401}}}]": (
         "4:61: waivers[0].reason: must have at most 400 characters; found 401"
     ),
     f"regions: [{', '.join(f'{{name: r{i}}}' for i in range(501))}]": (
@@ -94,13 +100,14 @@ MISTAKES = {
     "defaults: {dwcp: {acp: {nodes: 4}}}\nregions: [{name: a}, {name: b}]": (
         "3:32: defaults.dwcp.acp.nodes: consensus needs an odd number of nodes: "
     ),
-    ONE + "defaults: {security: {certificates: cert-manager, issuer: {kind: Issuer}}}": (
+    ONE_REGION + "defaults: {security: {certificates: cert-manager, issuer: {kind: Issuer}}}": (
         "4:51: defaults.security.issuer.name: required key is missing: Name of an existing cert-manager"
     ),
-    ONE
+    ONE_REGION
     + "defaults: {security: {certificates: cert-manager}}": "4:12: defaults.security.issuer: certificates: ",
-    ONE + "images: {api: {tag: latest}}": "4:21: images.api.tag: `latest` can point to a different image",
-    ONE + "argocd: {mode: hub}": "4:1: argocd.repoURL: Argo CD needs repoURL",
+    ONE_REGION
+    + "images: {api: {tag: latest}}": "4:21: images.api.tag: `latest` can point to a different image",
+    ONE_REGION + "argocd: {mode: hub}": "4:1: argocd.repoURL: Argo CD needs repoURL",
     # rules over the whole file
     "regions: [{name: a}, {name: a}]": "3:29: regions[1].name: regions[0] already has this name; found",
     "regions: [{name: a}, {name: b, cluster: a}]": "regions[1].cluster: regions[0] already uses cluster a",
@@ -111,26 +118,33 @@ MISTAKES = {
     "home: b\nregions: [{name: a}, {cluster: b}]": (
         "4:22: regions[1].name: required key is missing: Name of the region."
     ),
-    ONE + "waivers: [{rule: r, object: o, expires: 2030-02-29, reason: x}]": "not a valid calendar date",
+    ONE_REGION
+    + "waivers: [{rule: r, object: o, expires: 2030-02-29, reason: x}]": "not a valid calendar date",
     # rules over a region's settings
-    ONE + f"defaults: {{provider: azure, backup: {{bucket: {AZURE}}}}}": "backup.bucket.account: ",
-    ONE + f"defaults: {{provider: azure, backup: {{crossRegion: {AZURE}}}}}": "backup.crossRegion.account: ",
-    ONE + "defaults: {drill: {}}": "4:19: defaults.drill: a restore test needs a backup; enable backup, or",
-    ONE + "defaults: {dashboards: {}}": "from Prometheus; set monitoring.prometheus: true",
-    ONE + "defaults: {api: {resources: {requests: {cpu: 1}, limits: {cpu: 900m}}}}": "than the request, 1;",
-    ONE + "defaults: {api: {resources: {requests: {memory: 1Gi}, limits: {memory: 1000Mi}}}}": (
+    ONE_REGION + f"defaults: {{provider: azure, backup: {{bucket: {AZURE}}}}}": "backup.bucket.account: ",
+    ONE_REGION
+    + f"defaults: {{provider: azure, backup: {{crossRegion: {AZURE}}}}}": "backup.crossRegion.account: ",
+    ONE_REGION
+    + "defaults: {drill: {}}": "4:19: defaults.drill: a restore test needs a backup; enable backup, or",
+    ONE_REGION + "defaults: {dashboards: {}}": "from Prometheus; set monitoring.prometheus: true",
+    ONE_REGION
+    + "defaults: {api: {resources: {requests: {cpu: 1}, limits: {cpu: 900m}}}}": "than the request, 1;",
+    ONE_REGION + "defaults: {api: {resources: {requests: {memory: 1Gi}, limits: {memory: 1000Mi}}}}": (
         "api.resources.limits.memory: the limit must not be lower than the request, 1Gi"
     ),
-    ONE + "defaults: {api: {resources: {requests: {memory: 512m}}}}": "did you mean 512Mi?",
-    ONE + "defaults: {consensus: {volume: {size: 100}}}": 'of a byte; found "100"; did you mean 100Mi?',
-    ONE + "defaults: {agent: {resources: {requests: {memory: 512Mi}, limits: {memory: 1Gi}}}}": (
+    ONE_REGION + "defaults: {api: {resources: {requests: {memory: 512m}}}}": "did you mean 512Mi?",
+    ONE_REGION
+    + "defaults: {consensus: {volume: {size: 100}}}": 'of a byte; found "100"; did you mean 100Mi?',
+    ONE_REGION + "defaults: {agent: {resources: {requests: {memory: 512Mi}, limits: {memory: 1Gi}}}}": (
         "an agent with 512 streams (dwcp.amst.maxStreams) and 20Gi of data (agent.volume) can use "
         "up to 2032Mi"
     ),
-    ONE + "defaults: {agent: {volume: {storageClass: fast}}}": "a storageClass needs size, the capacity of",
-    ONE + "defaults: {network: {dwcpCIDRs: [10.0.0.0/8, 300.0.0.0/8]}}": "dwcpCIDRs[1]: not a valid CIDR: ",
-    ONE + "defaults: {network: {dwcpCIDRs: [10.0.0.1/8]}}": "did you mean 10.0.0.0/8?",
-    ONE + "defaults: {network: {dwcpEndpoint: 'a.example:65536'}}": "must be from 1 to 65535; found",
+    ONE_REGION
+    + "defaults: {agent: {volume: {storageClass: fast}}}": "a storageClass needs size, the capacity of",
+    ONE_REGION
+    + "defaults: {network: {dwcpCIDRs: [10.0.0.0/8, 300.0.0.0/8]}}": "dwcpCIDRs[1]: not a valid CIDR: ",
+    ONE_REGION + "defaults: {network: {dwcpCIDRs: [10.0.0.1/8]}}": "did you mean 10.0.0.0/8?",
+    ONE_REGION + "defaults: {network: {dwcpEndpoint: 'a.example:65536'}}": "must be from 1 to 65535; found",
     # what systems need of each other
     "regions: [{name: a, postgresql: {rebuilds: 1}}]": "postgresql.rebuilds restores the database from",
     "regions: [{name: a, redis: {}}, {name: b}]": "regions[0].redis: Redis uses TLS with a certificate from",
@@ -146,7 +160,7 @@ MISTAKES = {
     "regions: [{name: a, federation: {karmada: k}}, {name: b, federation: {karmada: other}}]": (
         "regions[1].federation.karmada: all federated regions of an environment must use the same"
     ),
-    f"argocd: {{mode: per-cluster, repoURL: 'https://example.com/x.git'}}\n{FEDERATION}{ONE}": (
+    f"argocd: {{mode: per-cluster, repoURL: 'https://example.com/x.git'}}\n{FEDERATION}{ONE_REGION}": (
         "argocd.mode: a per-cluster Argo CD cannot reach Karmada"
     ),
     "regions: [{name: a, api: {signOn: {proxy: sso, admins: [ops, 'CN=on-call,DC=example']}}}]": (
@@ -188,7 +202,7 @@ MISTAKES = {
     "regions: [{name: a, existing: {Namespace novacron: us}}]": "NovaCron manages this",
     "regions: [{name: a, patches: {Namespace/novacron: {$patch: delete}}}]": "NovaCron manages this",
     "regions: [{name: a, monitoring: {namespace: novacron}}]": "reserved for NovaCron; Prometheus cannot",
-    f"{ARGOCD}regions: [{{name: a, {WATCHED}, addOns: {{}}}}]": (
+    f"{ARGOCD}regions: [{{name: a, {MONITORED}, addOns: {{}}}}]": (
         "monitoring.namespace: the Prometheus add-on is installed in the namespace monitoring"
     ),
     "defaults: {secrets: {aws: {}}}\nregions: [{name: us-east-1}, {name: east}]": (
@@ -197,23 +211,23 @@ MISTAKES = {
 }
 
 
-@pytest.mark.parametrize("text", MISTAKES)
-def test_each_mistake_is_one_problem_with_place_reason_and_remedy(text: str) -> None:
-    (told,) = headlines(HEAD + text)
-    assert MISTAKES[text] in told
+@pytest.mark.parametrize("text", INVALID_FILES)
+def test_each_error_is_one_problem_with_position_reason_and_remedy(text: str) -> None:
+    (headline,) = headlines(HEAD + text)
+    assert INVALID_FILES[text] in headline
 
 
-def test_the_environment_is_called_as_its_file() -> None:
-    (told,) = headlines("environment: prod\nversion: 3.0.0\n" + ONE)
-    assert "must match the file name, lab" in told
+def test_environment_name_must_match_file_name() -> None:
+    (headline,) = headlines("environment: prod\nversion: 3.0.0\n" + ONE_REGION)
+    assert "must match the file name, lab" in headline
 
 
-def test_a_version_that_yaml_reads_as_a_number_asks_for_quotes_and_three_numbers() -> None:
-    (told,) = headlines("environment: lab\nversion: 3.0\n" + ONE)
-    assert "a semantic version, as in 3.0.0; found the number 3.0" in told
+def test_numeric_version_error_asks_for_semantic_version() -> None:
+    (headline,) = headlines("environment: lab\nversion: 3.0\n" + ONE_REGION)
+    assert "a semantic version, as in 3.0.0; found the number 3.0" in headline
 
 
-def test_no_mistake_hides_another() -> None:
+def test_all_errors_in_a_file_are_reported_together() -> None:
     text = (
         "environment: lab\n"
         "version: 3\n"
@@ -227,27 +241,27 @@ def test_no_mistake_hides_another() -> None:
     assert [line.split(":")[0] for line in headlines(text)] == ["2", "3", "3", "5", "6", "6", "7", "8", "8"]
 
 
-def test_a_rule_is_not_told_of_a_value_that_is_itself_wrong() -> None:
-    text = HEAD + "defaults: {dwcp: {acp: {nodes: '7.5', quorumSize: 4}}}\n" + ONE
+def test_invalid_value_causes_no_follow_on_rule_errors() -> None:
+    text = HEAD + "defaults: {dwcp: {acp: {nodes: '7.5', quorumSize: 4}}}\n" + ONE_REGION
     assert [line.split(": ")[1] for line in headlines(text)] == ["defaults.dwcp.acp.nodes"]
 
 
-def test_regions_that_correct_wrong_defaults_are_sound() -> None:
+def test_invalid_default_is_accepted_if_all_regions_override_it() -> None:
     text = HEAD + "defaults: {dwcp: {acp: {nodes: 4}}}\nregions: [{name: a, dwcp: {acp: {nodes: 5}}}]\n"
-    assert environment(text).regions[0].dwcp.acp.nodes == 5
+    assert valid_environment(text).regions[0].dwcp.acp.nodes == 5
 
 
-def test_a_required_key_may_come_from_defaults_or_from_the_region() -> None:
+def test_required_key_can_come_from_defaults_or_region() -> None:
     text = HEAD + (
         "defaults: {security: {certificates: cert-manager, issuer: {kind: Issuer}}}\n"
         "regions: [{name: a, security: {issuer: {name: x}}}]\n"
     )
-    issuer = environment(text).regions[0].security.issuer
+    issuer = valid_environment(text).regions[0].security.issuer
     assert issuer is not None
     assert (issuer.name, issuer.kind) == ("x", "Issuer")
 
 
-WORDS = st.sampled_from(
+SCALARS = st.sampled_from(
     [
         *("environment", "version", "regions", "defaults", "name", "api", "dwcp", "acp"),
         *("nodes", "minReplicas", "network", "dwcpCIDRs", "lab", "a", "3.0.0", "3"),
@@ -256,10 +270,10 @@ WORDS = st.sampled_from(
     ]
 )
 VALUES = st.recursive(
-    WORDS,
+    SCALARS,
     lambda below: (
         st.lists(below, max_size=3).map(lambda items: f"[{', '.join(items)}]")
-        | st.lists(st.tuples(WORDS, below), max_size=3).map(
+        | st.lists(st.tuples(SCALARS, below), max_size=3).map(
             lambda items: "{" + ", ".join(f"{key}: {value}" for key, value in items) + "}"
         )
     ),
@@ -269,10 +283,10 @@ VALUES = st.recursive(
 
 @pytest.mark.slow
 @settings(max_examples=100)
-@given(st.lists(st.tuples(WORDS, VALUES), max_size=6))
+@given(st.lists(st.tuples(SCALARS, VALUES), max_size=6))
 @example([("<<", "{images: {&x: environment}}")])
-def test_whatever_is_written_gives_an_environment_or_problems(entries: list[tuple[str, str]]) -> None:
-    result = checked("".join(f"{key}: {value}\n" for key, value in entries))
+def test_arbitrary_document_yields_environment_or_problems(entries: list[tuple[str, str]]) -> None:
+    result = check_text("".join(f"{key}: {value}\n" for key, value in entries))
     if not isinstance(result, FleetSource):
         assert result
         for problem in result:
@@ -281,7 +295,7 @@ def test_whatever_is_written_gives_an_environment_or_problems(entries: list[tupl
 
 @pytest.mark.slow
 @given(st.data())
-def test_a_sound_file_with_one_line_spoilt_never_breaks_the_reader(data: st.DataObject) -> None:
+def test_corrupting_one_line_of_valid_file_never_crashes_reader(data: st.DataObject) -> None:
     lines = (
         HEAD + "home: a\nargocd:\n  mode: none\ndefaults:\n  security:\n    issuer:\n      name: x\n"
         "regions:\n  - name: a\n    network:\n      dwcpEndpoint: a.b:8888\n      dwcpCIDRs: [10.0.0.0/8]\n"
@@ -298,85 +312,89 @@ def test_a_sound_file_with_one_line_spoilt_never_breaks_the_reader(data: st.Data
             lines[at] = lines[at].replace("e", "", 1)
         case _:
             lines[at] = "  " + lines[at]
-    result = checked("\n".join(lines))
+    result = check_text("\n".join(lines))
     assert isinstance(result, FleetSource) or result
 
 
-X = "Service/x: {spec: {clusterIP: null}}"
+PATCH = "Service/x: {spec: {clusterIP: null}}"
 ARCHIVED = "backup: {enabled: true, bucket: {name: backups, region: x}}"
 
 
-def following(origin: str) -> str:
+def replica_fleet(origin: str) -> str:
     """A fleet in which region b follows the database of `a`, whose settings are given."""
     return f"regions: [{{name: a, {origin}}}, {{name: b, postgresql: {{replicaOf: a}}}}]"
 
 
-def test_a_region_follows_the_database_of_another_one_and_reads_its_archive() -> None:
-    found = environment(HEAD + following(f"postgresql: {{rebuilds: 2}}, {ARCHIVED}")).regions
-    assert found[0].postgresql_origin is None
-    origin = found[1].postgresql_origin
+def test_postgresql_replica_reads_archive_of_primary_region() -> None:
+    regions = valid_environment(HEAD + replica_fleet(f"postgresql: {{rebuilds: 2}}, {ARCHIVED}")).regions
+    assert regions[0].postgresql_origin is None
+    origin = regions[1].postgresql_origin
     assert origin is not None
     assert (origin.region, origin.bucket.name, origin.rebuilds) == ("a", "backups", 2)
 
 
 @pytest.mark.parametrize(
-    ("text", "why"),
+    ("text", "reason"),
     [
-        (following("api: {}"), "postgresql is not enabled in a"),
+        (replica_fleet("api: {}"), "postgresql is not enabled in a"),
         (
-            following("postgresql: {}"),
+            replica_fleet("postgresql: {}"),
             "a has no WAL archive to replicate from, because backup is not enabled there",
         ),
         (
-            following(f"postgresql: {{replicaOf: b}}, {ARCHIVED}"),
+            replica_fleet(f"postgresql: {{replicaOf: b}}, {ARCHIVED}"),
             "the database in a is itself a replica",
         ),
     ],
 )
-def test_a_database_that_cannot_be_followed_is_told_with_those_that_can(text: str, why: str) -> None:
-    more = f"{text[:-1]}, {{name: c, postgresql: {{}}, {ARCHIVED}}}]"
-    (line,) = [line for line in headlines(HEAD + more) if "regions[1]" in line]
-    assert f"regions[1].postgresql.replicaOf: {why}; regions that can be the primary: c" in line
+def test_invalid_replica_of_error_lists_eligible_primaries(text: str, reason: str) -> None:
+    extended = f"{text[:-1]}, {{name: c, postgresql: {{}}, {ARCHIVED}}}]"
+    (line,) = [line for line in headlines(HEAD + extended) if "regions[1]" in line]
+    assert f"regions[1].postgresql.replicaOf: {reason}; regions that can be the primary: c" in line
 
 
-def test_a_database_follows_neither_itself_nor_a_region_that_is_none() -> None:
-    own = f"{{name: a, postgresql: {{replicaOf: a}}, {ARCHIVED}}}"
-    text = f"regions: [{own}, {{name: b, postgresql: {{replicaOf: x}}}}]"
-    found = headlines(HEAD + text)
-    assert len(found) == 2
-    assert any("regions[0].postgresql.replicaOf: the database in a is itself a replica" in f for f in found)
-    assert any("regions[1].postgresql.replicaOf: unknown region" in f for f in found)
+def test_replica_of_rejects_own_region_and_unknown_region() -> None:
+    self_replica = f"{{name: a, postgresql: {{replicaOf: a}}, {ARCHIVED}}}"
+    text = f"regions: [{self_replica}, {{name: b, postgresql: {{replicaOf: x}}}}]"
+    lines = headlines(HEAD + text)
+    assert len(lines) == 2
+    assert any("regions[0].postgresql.replicaOf: the database in a is itself a replica" in f for f in lines)
+    assert any("regions[1].postgresql.replicaOf: unknown region" in f for f in lines)
 
 
-def test_a_promoted_database_knows_whose_archive_it_reads_to_the_end() -> None:
+def test_promoted_database_reads_archive_of_former_primary_unless_that_is_a_replica() -> None:
     promoted = "{name: b, postgresql: {promotedFrom: a}}"
-    found = environment(HEAD + f"regions: [{{name: a, postgresql: {{}}, {ARCHIVED}}}, {promoted}]").regions[1]
-    assert found.postgresql_origin is not None
-    assert found.postgresql_origin.region == "a"
-    turned = f"{{name: b, postgresql: {{promotedFrom: a}}, {ARCHIVED}}}"
-    (line,) = headlines(HEAD + f"regions: [{{name: a, postgresql: {{replicaOf: b}}, {ARCHIVED}}}, {turned}]")
+    region = valid_environment(
+        HEAD + f"regions: [{{name: a, postgresql: {{}}, {ARCHIVED}}}, {promoted}]"
+    ).regions[1]
+    assert region.postgresql_origin is not None
+    assert region.postgresql_origin.region == "a"
+    promoted_and_archived = f"{{name: b, postgresql: {{promotedFrom: a}}, {ARCHIVED}}}"
+    (line,) = headlines(
+        HEAD + f"regions: [{{name: a, postgresql: {{replicaOf: b}}, {ARCHIVED}}}, {promoted_and_archived}]"
+    )
     assert "regions[1].postgresql.promotedFrom: the database in a is itself a replica" in line
     assert "remove promotedFrom once the database in b accepts writes" in line
 
 
 @pytest.mark.parametrize(
-    ("defaults", "own", "read"),
+    ("defaults", "override", "expected"),
     [
         ("labels: {team: a}", "labels: null", {}),
-        (f"patches: {{{X}, Service/z: {{}}}}", "patches: {Service/x: null}", {"Service/z": {}}),
+        (f"patches: {{{PATCH}, Service/z: {{}}}}", "patches: {Service/x: null}", {"Service/z": {}}),
         # There it is for the object.
-        ("patches: {}", f"patches: {{{X}}}", {"Service/x": {"spec": {"clusterIP": None}}}),
+        ("patches: {}", f"patches: {{{PATCH}}}", {"Service/x": {"spec": {"clusterIP": None}}}),
     ],
 )
-def test_null_in_a_region_takes_a_default_away(defaults: str, own: str, read: object) -> None:
-    text = f"{HEAD}defaults: {{{defaults}}}\nregions: [{{name: a, {own}}}]"
-    assert getattr(environment(text).regions[0], own.partition(":")[0]) == read
+def test_null_in_region_removes_default(defaults: str, override: str, expected: object) -> None:
+    text = f"{HEAD}defaults: {{{defaults}}}\nregions: [{{name: a, {override}}}]"
+    assert getattr(valid_environment(text).regions[0], override.partition(":")[0]) == expected
 
 
-def test_a_region_may_have_a_version_and_images_of_its_own() -> None:
+def test_region_can_override_version_and_images() -> None:
     images = "images: {registry: r.example, api: {tag: 3.0.1}}\n"
-    own = "{name: b, version: 3.1.0, images: {flat: true, api: {tag: null}}}"
-    first, second = environment(f"{HEAD}{images}regions: [{{name: a}}, {own}]").regions
+    region = "{name: b, version: 3.1.0, images: {flat: true, api: {tag: null}}}"
+    first, second = valid_environment(f"{HEAD}{images}regions: [{{name: a}}, {region}]").regions
     assert [first.image(each) for each in ("api", "operator")] == [
         "r.example/novacron/api:3.0.1",
         "r.example/novacron/operator:3.0.0",
@@ -390,36 +408,36 @@ def test_a_region_may_have_a_version_and_images_of_its_own() -> None:
 SHARED = "healthCheck: 0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01, host: api.example"
 
 
-def sharing(*regions: str, provider: str = "route53") -> str:
+def shared_host_fleet(*regions: str, provider: str = "route53") -> str:
     """A fleet whose regions share a name, each as it says."""
     entries = (
         f"{{name: r{position}, api: {{host: r{position}.example}}, serviceMesh: {{enabled: true}}, "
-        f"dns: {{provider: {provider}, shared: {{{SHARED}, {how}}}}}}}"
-        for position, how in enumerate(regions)
+        f"dns: {{provider: {provider}, shared: {{{SHARED}, {routing}}}}}}}"
+        for position, routing in enumerate(regions)
     )
     return f"{HEAD}regions: [{', '.join(entries)}]\n"
 
 
-def test_regions_share_a_name_if_clients_are_led_to_all_in_one_way() -> None:
-    assert len(environment(sharing("by: place, continent: EU", "by: place")).regions) == 2
-    (line,) = headlines(sharing("by: latency", "by: weight"))
+def test_shared_host_requires_one_routing_policy_and_distinct_continents() -> None:
+    assert len(valid_environment(shared_host_fleet("by: place, continent: EU", "by: place")).regions) == 2
+    (line,) = headlines(shared_host_fleet("by: latency", "by: weight"))
     assert "regions[1].dns.shared.by: regions[0] routes api.example by latency; all regions that" in line
-    (line,) = headlines(sharing("by: place", "by: place"))
+    (line,) = headlines(shared_host_fleet("by: place", "by: place"))
     assert "regions[0] already serves the rest of the world" in line
 
 
-def test_a_shared_name_needs_route_53_and_a_name_of_the_regions_own() -> None:
-    (line,) = headlines(sharing("by: latency", provider="cloudflare"))
+def test_shared_host_requires_route_53_and_regional_api_host() -> None:
+    (line,) = headlines(shared_host_fleet("by: latency", provider="cloudflare"))
     assert "only with Route 53" in line
-    (line,) = headlines(sharing("by: latency").replace("api: {host: r0.example}", "api: {}"))
+    (line,) = headlines(shared_host_fleet("by: latency").replace("api: {host: r0.example}", "api: {}"))
     assert "set api.host" in line
 
 
-def test_the_first_region_of_a_federation_knows_the_others_and_no_region_is_forced_in() -> None:
+def test_first_federated_region_lists_all_members_and_regions_can_opt_out() -> None:
     regions = (
         "regions: [{name: a, federation: null}, {name: b, cluster: far}, {name: c, api: {minReplicas: 7}}]\n"
     )
-    first, second, third = environment(HEAD + FEDERATION + regions).regions
+    first, second, third = valid_environment(HEAD + FEDERATION + regions).regions
     assert (first.federation, first.federated, third.federated) == (None, (), ())
     assert [(each.cluster, each.min_replicas) for each in second.federated] == [
         ("far", Api().min_replicas),
@@ -427,8 +445,8 @@ def test_the_first_region_of_a_federation_knows_the_others_and_no_region_is_forc
     ]
 
 
-def test_what_can_only_mean_one_thing_is_read_so() -> None:
-    (region,) = environment(
+def test_unambiguous_values_are_coerced_to_expected_type() -> None:
+    (region,) = valid_environment(
         HEAD
         + "regions:\n- name: a\n  kubernetes: 1.36\n  labels: {cost: 4711, version: 1.10}\n"
         + "  api: {resources: {requests: {cpu: 1, memory: 2147483648}}}\n"

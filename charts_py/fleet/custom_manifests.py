@@ -10,33 +10,39 @@ from typing import Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import GENERATED, SCHEMAS
-from charts_py.fleet.changes import read_written
+from charts_py.fleet.changes import read_raw_fleet_file
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.crd_files import read_crds
-from charts_py.fleet.manifest_directory import DirectoryReader, Document, is_documentation, list_directory
-from charts_py.fleet.normalize import cluster_scoped_kinds, in_namespace
+from charts_py.fleet.manifest_directory import (
+    DirectoryReader,
+    ManifestDocument,
+    is_documentation,
+    list_directory,
+)
+from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
 from charts_py.fleet.problem import Problem
-from charts_py.fleet.suggestions import nearest
+from charts_py.fleet.suggestions import closest_match
 
-FOLDER: Final = "manifests"
+MANIFESTS_DIR: Final = "manifests"
 ALL_ENVIRONMENTS: Final = "_all"
 """The directory for every environment. No environment can have this name."""
 
 
-def with_own_manifests(
+def attach_custom_manifests(
     fleet: Path, sources: Sequence[FleetSource]
 ) -> tuple[list[FleetSource], list[Problem]]:
     """`sources` with the manifests in the directory `fleet`, and the problems of those manifests."""
-    directory = fleet / FOLDER
+    directory = fleet / MANIFESTS_DIR
     if not directory.exists() and not directory.is_symlink():
         return list(sources), []
-    library = _Library(fleet)
+    library = _ManifestIndex(fleet)
     library.check_top_level()
     result = []
     for source in sources:
         environment = source.environment
         objects = {
-            region.name: library.of_region(environment.name, region.name) for region in environment.regions
+            region.name: library.region_documents(environment.name, region.name)
+            for region in environment.regions
         }
         regions = tuple(
             replace(region, manifests=tuple(each.manifest for each in objects[region.name].values()))
@@ -47,51 +53,54 @@ def with_own_manifests(
     return result, list(dict.fromkeys(library.problems))
 
 
-def places(fleet: Path) -> Callable[[str, str], dict[ObjectId, tuple[str, int]]]:
+def origin_lookup(fleet: Path) -> Callable[[str, str], dict[ObjectId, tuple[str, int]]]:
     """A function from an environment and a region to the file and line of each of the user's objects."""
-    library = _Library(fleet)
-    return lambda environment, region: _origins(library.of_region(environment, region))
+    library = _ManifestIndex(fleet)
+    return lambda environment, region: _origins(library.region_documents(environment, region))
 
 
-def _origins(documents: Mapping[ObjectId, Document]) -> dict[ObjectId, tuple[str, int]]:
+def _origins(documents: Mapping[ObjectId, ManifestDocument]) -> dict[ObjectId, tuple[str, int]]:
     return {identity: (each.file, each.line) for identity, each in documents.items()}
 
 
-class _Library:
+class _ManifestIndex:
     """The manifests of one fleet. Each directory is read once, however many regions use it."""
 
     def __init__(self, fleet: Path) -> None:
         self.problems: list[Problem] = []
         self._fleet = fleet
-        self._directories: dict[str, list[Document]] = {}
+        self._directories: dict[str, list[ManifestDocument]] = {}
         # Taken from the files as they are written, so that an error in a fleet file does not also make its
         # directories look wrong.
-        files = {file.stem: read_written(file) for file in sorted(fleet.glob("*.y*ml")) if file.is_file()}
+        files = {
+            file.stem: read_raw_fleet_file(file) for file in sorted(fleet.glob("*.y*ml")) if file.is_file()
+        }
         self._regions = {
             name: [str(each) for each in file.regions] if file else [] for name, file in files.items()
         }
 
     def check_top_level(self) -> None:
         known = (*self._regions, ALL_ENVIRONMENTS)
-        for entry in list_directory(self._fleet / FOLDER, self.problems):
+        for entry in list_directory(self._fleet / MANIFESTS_DIR, self.problems):
             if entry.is_dir() and entry.name not in known:
                 message = "unknown environment, so the directory would be ignored"
-                meant = nearest(entry.name, known)
+                suggestion = closest_match(entry.name, known)
                 self.problems.append(
-                    Problem(file=entry.as_posix(), message=message, allowed=known, nearest=meant)
+                    Problem(file=entry.as_posix(), message=message, allowed=known, nearest=suggestion)
                 )
             elif not entry.is_dir() and not is_documentation(entry):
                 message = "the file belongs to no environment; move it into a subdirectory"
                 self.problems.append(Problem(file=entry.as_posix(), message=message, allowed=known))
 
-    def of_region(self, environment: str, region: str) -> dict[ObjectId, Document]:
+    def region_documents(self, environment: str, region: str) -> dict[ObjectId, ManifestDocument]:
         available = (*self._read(ALL_ENVIRONMENTS), *self._read(environment))
         documents = [each for scope in ("", region) for each in available if each.region == scope]
         cluster_scoped = cluster_scoped_kinds(each.manifest for each in documents) | self._cluster_scoped
-        objects: dict[ObjectId, Document] = {}
-        for written in documents:
+        objects: dict[ObjectId, ManifestDocument] = {}
+        for original in documents:
             document = replace(
-                written, manifest=in_namespace(written.manifest, written.namespace, cluster_scoped)
+                original,
+                manifest=apply_default_namespace(original.manifest, original.namespace, cluster_scoped),
             )
             identity = ObjectId.of(document.manifest)
             first = objects.setdefault(identity, document)
@@ -102,14 +111,14 @@ class _Library:
                 )
         return objects
 
-    def _read(self, name: str) -> list[Document]:
+    def _read(self, name: str) -> list[ManifestDocument]:
         if name not in self._directories:
             environments = list(self._regions) if name == ALL_ENVIRONMENTS else [name]
             regions = dict.fromkeys(region for each in environments for region in self._regions.get(each, ()))
             reader = DirectoryReader(
                 regions=regions, other_regions=self._known_regions, problems=self.problems
             )
-            self._directories[name] = reader.read(self._fleet / FOLDER / name)
+            self._directories[name] = reader.read(self._fleet / MANIFESTS_DIR / name)
         return self._directories[name]
 
     @cached_property

@@ -6,7 +6,7 @@ import pytest
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.fleet.problem import FleetError
-from charts_py.fleet.read import read_beside, read_fleet
+from charts_py.fleet.read import read_fleet, read_for_environment
 
 BANNER = """\
 apiVersion: v1
@@ -24,18 +24,18 @@ def fleet(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def names(fleet: Path) -> dict[str, list[str]]:
+def manifest_names(fleet: Path) -> dict[str, list[str]]:
     (lab,) = read_fleet(fleet)
     return {region.name: [each["metadata"]["name"] for each in region.manifests] for region in lab.regions}
 
 
-def test_manifests_of_an_environment_are_for_all_regions_and_those_of_a_region_for_one(fleet: Path) -> None:
+def test_environment_manifests_apply_to_all_regions_and_region_manifests_to_one(fleet: Path) -> None:
     (fleet / "manifests/lab/banner.yaml").write_text(BANNER)
     (fleet / "manifests/lab/a/more.yml").write_text(BANNER.replace("banner", "more"))
-    assert names(fleet) == {"a": ["banner", "more"], "b": ["banner"]}
+    assert manifest_names(fleet) == {"a": ["banner", "more"], "b": ["banner"]}
 
 
-def test_a_mistake_in_an_environment_leaves_its_folder_of_manifests_known(fleet: Path) -> None:
+def test_invalid_fleet_file_causes_no_error_about_its_manifest_directory(fleet: Path) -> None:
     (fleet / "manifests/lab/banner.yaml").write_text(BANNER)
     (fleet / "lab.yaml").write_text("environment: lab\nversion: 3.0.0\nregions: [{name: A}]\n")
     with pytest.raises(FleetError) as caught:
@@ -45,20 +45,22 @@ def test_a_mistake_in_an_environment_leaves_its_folder_of_manifests_known(fleet:
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("line_end", ["\n", "\r\n"])
-def test_a_manifest_is_the_same_however_it_was_saved(fleet: Path, encoding: str, line_end: str) -> None:
+def test_manifest_is_read_regardless_of_encoding_and_line_endings(
+    fleet: Path, encoding: str, line_end: str
+) -> None:
     (fleet / "manifests/lab/banner.yaml").write_bytes(BANNER.replace("\n", line_end).encode(encoding))
     (banner,) = read_fleet(fleet)[0].regions[1].manifests
     assert banner["data"] == {"day": "2026-12-21"}
 
 
-def test_several_documents_and_a_list_are_one_object_each(fleet: Path) -> None:
+def test_multiple_documents_and_list_items_become_separate_objects(fleet: Path) -> None:
     listed = "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: Secret, metadata: {name: s}}\n"
     (fleet / "manifests/lab/all.yaml").write_text(f"---\n{BANNER}---\n---\n{listed}")
-    assert names(fleet)["b"] == ["banner", "s"]
+    assert manifest_names(fleet)["b"] == ["banner", "s"]
 
 
 @pytest.mark.parametrize(
-    ("written", "read"),
+    ("written", "expected"),
     [
         ("{creationTimestamp: null, a: {b: }, c: ''}", {"a": {}, "c": ""}),
         ("{9000: shop/web:80, true: yes}", {"9000": "shop/web:80", "true": True}),
@@ -68,10 +70,10 @@ def test_several_documents_and_a_list_are_one_object_each(fleet: Path) -> None:
         ),
     ],
 )
-def test_a_manifest_is_read_as_kubectl_reads_it(fleet: Path, written: str, read: object) -> None:
+def test_manifest_is_parsed_as_kubectl_parses_it(fleet: Path, written: str, expected: object) -> None:
     (fleet / "manifests/lab/x.yaml").write_text(BANNER.replace("{day: 2026-12-21}", written))
     (banner,) = read_fleet(fleet)[0].regions[1].manifests
-    assert banner["data"] == read
+    assert banner["data"] == expected
 
 
 @pytest.mark.parametrize(
@@ -84,7 +86,7 @@ def test_a_manifest_is_read_as_kubectl_reads_it(fleet: Path, written: str, read:
     ],
     ids=["of a Helm chart", "of a cluster", "applied before"],
 )
-def test_a_manifest_of_other_tools_says_what_is_wanted_alone(fleet: Path, metadata: str) -> None:
+def test_server_set_and_empty_metadata_is_removed(fleet: Path, metadata: str) -> None:
     (fleet / "manifests/lab/x.yaml").write_text(
         f"apiVersion: v1\nkind: ConfigMap\nmetadata: {metadata}\ndata: {{}}\n"
     )
@@ -92,14 +94,14 @@ def test_a_manifest_of_other_tools_says_what_is_wanted_alone(fleet: Path, metada
     assert banner["metadata"] == {"name": "banner"}
 
 
-def test_keys_that_come_by_a_merge_may_be_given_anew(fleet: Path) -> None:
+def test_key_from_yaml_merge_can_be_overridden(fleet: Path) -> None:
     text = "data: {<<: {a: 1}, a: 2}\n"
     (fleet / "manifests/lab/x.yaml").write_text(BANNER.replace("data: {day: 2026-12-21}\n", text))
     (banner,) = read_fleet(fleet)[0].regions[1].manifests
     assert banner["data"] == {"a": 2}
 
 
-def test_an_object_that_a_region_gets_twice_is_told_with_both_files(fleet: Path) -> None:
+def test_duplicate_object_in_region_is_reported_with_both_files(fleet: Path) -> None:
     for file in ("banner.yaml", "a/banner.yaml"):
         (fleet / "manifests/lab" / file).write_text(BANNER)
     with pytest.raises(FleetError) as caught:
@@ -111,7 +113,7 @@ def test_an_object_that_a_region_gets_twice_is_told_with_both_files(fleet: Path)
 
 
 @pytest.mark.parametrize(
-    ("path", "text", "told"),
+    ("path", "text", "message"),
     [
         ("lap/x.yaml", BANNER, "unknown environment, so the directory would be ignored; did you mean lab?"),
         ("lab/c/x.yaml", BANNER, "create an empty .novacron.yaml in it; did you mean a?"),
@@ -153,15 +155,15 @@ def test_an_object_that_a_region_gets_twice_is_told_with_both_files(fleet: Path)
         ("lab/x.yaml", "a: {b: 1, b: 2}", "x.yaml:1:11: duplicate key b; it first appears on line 1"),
     ],
 )
-def test_what_would_be_ignored_or_broken_is_told_with_its_place(
-    fleet: Path, path: str, text: str, told: str
+def test_ignored_or_invalid_manifest_is_reported_with_its_position(
+    fleet: Path, path: str, text: str, message: str
 ) -> None:
     file = fleet / "manifests" / path
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(text)
     with pytest.raises(FleetError) as caught:
         read_fleet(fleet)
-    assert told in str(caught.value)
+    assert message in str(caught.value)
 
 
 def write(fleet: Path, files: dict[str, str]) -> None:
@@ -182,7 +184,7 @@ def identities(fleet: Path) -> list[str]:
 def test_app_directory_applies_to_all_regions_except_below_a_region_directory(fleet: Path) -> None:
     files = {"lab/shop/base/x.yaml": "shop", "lab/shop/b/x.yaml": "only-b", "lab/a/b/x.yaml": "only-a"}
     write(fleet, {path: config_map(name) for path, name in files.items()})
-    assert names(fleet) == {"a": ["shop", "only-a"], "b": ["shop", "only-b"]}
+    assert manifest_names(fleet) == {"a": ["shop", "only-a"], "b": ["shop", "only-b"]}
 
 
 def test_all_directory_applies_to_every_environment(fleet: Path) -> None:
@@ -198,7 +200,7 @@ def test_all_directory_applies_to_every_environment(fleet: Path) -> None:
 def test_error_in_all_directory_blocks_a_single_environment(fleet: Path) -> None:
     write(fleet, {"_all/x.yaml": "a: [1"})
     with pytest.raises(FleetError, match="_all"):
-        read_beside(fleet, "lab")
+        read_for_environment(fleet, "lab")
 
 
 def test_directory_of_a_removed_region_is_not_deployed_everywhere(tmp_path: Path) -> None:
@@ -209,24 +211,24 @@ def test_directory_of_a_removed_region_is_not_deployed_everywhere(tmp_path: Path
     with pytest.raises(FleetError, match="berlin: unknown region"):
         read_fleet(fleet)
     write(fleet, {"lab/berlin/.novacron.yaml": ""})
-    assert names(fleet) == {"paris": ["x"]}
+    assert manifest_names(fleet) == {"paris": ["x"]}
 
 
 def test_documentation_is_skipped_and_suffixes_ignore_case(fleet: Path) -> None:
     write(fleet, dict.fromkeys(["README.md", "lab/OWNERS", "lab/shop/LICENSE.txt"], "a: [not YAML"))
     write(fleet, {"lab/own.YAML": config_map("upper")})
-    assert names(fleet)["b"] == ["upper"]
+    assert manifest_names(fleet)["b"] == ["upper"]
 
 
 def test_typed_list_is_replaced_by_its_items(fleet: Path) -> None:
     write(fleet, {"lab/x.yaml": f"apiVersion: v1\nkind: ConfigMapList\nitems:\n- {config_map('item')}"})
-    assert names(fleet)["b"] == ["item"]
+    assert manifest_names(fleet)["b"] == ["item"]
 
 
 def test_symlinked_directory_is_read_and_a_broken_link_is_an_error(fleet: Path) -> None:
     write(fleet, {"../.apps/shop/deep/x.yaml": config_map("shop")})
     (fleet / "manifests/lab/a/shop").symlink_to("../../../.apps/shop")
-    assert names(fleet) == {"a": ["shop"], "b": []}
+    assert manifest_names(fleet) == {"a": ["shop"], "b": []}
     (fleet / ".apps").rename(fleet / ".moved")
     with pytest.raises(FleetError, match="a/shop: broken symlink"):
         read_fleet(fleet)

@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 
-from charts_py.fleet.edit import with_values
+from charts_py.fleet.edit import set_values
 from charts_py.fleet.problem import FleetError
 from charts_py.fleet.yaml_reader import read_yaml
 
@@ -11,21 +11,21 @@ DIGEST = ("images", "api", "digest")
 
 
 def edited(text, values):
-    return with_values(text.encode(), "x.yaml", values).decode()
+    return set_values(text.encode(), "x.yaml", values).decode()
 
 
-def test_only_the_changed_word_is_another():
+def test_edit_changes_only_the_value():
     text = "# ours\nenvironment:  x   # name\nversion:   3.0.0   # tested\nregions: [{name: a}]\n"
     assert edited(text, {("version",): "3.1.0"}) == text.replace("3.0.0", "3.1.0")
 
 
 @pytest.mark.parametrize("quote", ["'", '"'])
-def test_quotes_stay(quote):
+def test_edit_preserves_quotes(quote):
     text = f"version: {quote}3.0.0{quote} # tested\n"
     assert edited(text, {("version",): "3.10.0"}) == f"version: {quote}3.10.0{quote} # tested\n"
 
 
-def test_line_ends_and_a_byte_order_mark_stay():
+def test_edit_preserves_line_endings_and_byte_order_mark():
     text = "\ufeffenvironment: x\r\nversion: 3.0.0\r\nregions: []\r\n"
     changed = edited(text, {("version",): "3.1.0", DIGEST: "sha256:a"})
     assert changed == (
@@ -34,13 +34,13 @@ def test_line_ends_and_a_byte_order_mark_stay():
     )
 
 
-def test_a_file_in_utf_16_stays_one():
+def test_edit_preserves_utf_16_encoding():
     text = "\ufeffversion: 3.0.0\r\nregions: []\r\n"
-    changed = with_values(text.encode("utf-16-le"), "x.yaml", {("version",): "3.1.0"})
+    changed = set_values(text.encode("utf-16-le"), "x.yaml", {("version",): "3.1.0"})
     assert changed.decode("utf-16-le") == text.replace("3.0.0", "3.1.0")
 
 
-def test_a_missing_mapping_is_written_below_the_version():
+def test_missing_mapping_is_inserted_below_version():
     values = {DIGEST: "sha256:a", ("images", "registry"): "r"}
     changed = edited("version: 3.0.0 # tested\nregions: []\n", values)
     assert changed == (
@@ -48,7 +48,7 @@ def test_a_missing_mapping_is_written_below_the_version():
     )
 
 
-def test_a_comment_stays_above_the_key_that_it_is_about():
+def test_insertion_keeps_comment_above_its_key():
     text = "version: 3.0.0\nimages: # where from\n    # our mirror\n    registry: r\n"
     assert edited(text, {DIGEST: "sha256:a"}) == (
         "version: 3.0.0\nimages: # where from\n    api:\n      digest: sha256:a\n"
@@ -56,7 +56,7 @@ def test_a_comment_stays_above_the_key_that_it_is_about():
     )
 
 
-def test_a_mapping_in_braces_stays_in_braces():
+def test_insertion_keeps_flow_style_mapping():
     text = "version: 3.0.0\nimages: {api: {tag: 3.0.0}, operator: {}}\n"
     changed = edited(text, {DIGEST: "sha256:a", ("images", "operator", "digest"): "sha256:b"})
     assert changed == (
@@ -64,7 +64,7 @@ def test_a_mapping_in_braces_stays_in_braces():
     )
 
 
-def test_a_file_may_be_one_line_without_an_end():
+def test_edit_handles_single_line_without_trailing_newline():
     assert edited("{version: 3.0.0}", {DIGEST: "sha256:a"}) == (
         "{images: {api: {digest: sha256:a}}, version: 3.0.0}"
     )
@@ -73,17 +73,17 @@ def test_a_file_may_be_one_line_without_an_end():
     )
 
 
-def test_a_key_without_a_value_gets_the_mapping():
+def test_insertion_fills_key_without_value():
     assert edited("version: 3.0.0\nimages:  # none\nregions: []\n", {DIGEST: "sha256:a"}) == (
         "version: 3.0.0\nimages:  # none\n  api:\n    digest: sha256:a\nregions: []\n"
     )
 
 
-def test_an_anchor_stays_in_front_of_its_value():
+def test_edit_preserves_anchor_before_value():
     assert edited("version: &v 3.0.0\n", {("version",): "3.1.0"}) == "version: &v 3.1.0\n"
 
 
-def test_a_word_that_two_values_share_is_changed_once():
+def test_scalar_shared_by_alias_is_edited_once():
     text = "version: &v 3.9.0\nimages: {api: {tag: *v}}\n"
     values = {("version",): "3.10.0", ("images", "api", "tag"): "3.10.0"}
     assert edited(text, values) == text.replace("3.9.0", "3.10.0")
@@ -106,7 +106,7 @@ def test_a_word_that_two_values_share_is_changed_once():
         "a mapping spelled null",
     ],
 )
-def test_what_cannot_be_edited_safely_is_refused_and_told(text):
+def test_unsupported_yaml_layout_is_rejected_with_manual_instructions(text):
     with pytest.raises(
         FleetError, match=r"x\.yaml: cannot edit this file automatically .* manually: version"
     ):
@@ -114,11 +114,11 @@ def test_what_cannot_be_edited_safely_is_refused_and_told(text):
 
 
 @pytest.mark.parametrize("file", sorted(FLEET.glob("*.yaml")), ids=lambda file: file.stem)
-def test_the_fleet_files_of_this_repository_can_be_edited_twice(file):
+def test_repository_fleet_files_can_be_edited_twice(file):
     data = file.read_bytes()
-    once = with_values(data, file.name, {("version",): "4.0.0", DIGEST: "sha256:a"})
+    once = set_values(data, file.name, {("version",): "4.0.0", DIGEST: "sha256:a"})
     assert len(once.splitlines()) == len(data.splitlines()) + 2
-    twice = with_values(once, file.name, {("version",): "5.0.0", DIGEST: "sha256:b"})
+    twice = set_values(once, file.name, {("version",): "5.0.0", DIGEST: "sha256:b"})
     root = read_yaml(twice, file.name).root
     assert root.value["version"] == "5.0.0"
     assert root.value["images"] == {"registry": "ghcr.io/novacron", "api": {"digest": "sha256:b"}}

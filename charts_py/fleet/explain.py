@@ -10,15 +10,15 @@ from typing import Any, Literal
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import FleetSettings, Region
-from charts_py.contract.schema.setting import info_of, key_of, plain
+from charts_py.contract.schema.setting import setting_info, setting_key, to_plain_data
 from charts_py.contract.settings.environment import Environment
-from charts_py.fleet.check import FleetSource, checked_settings
+from charts_py.fleet.check import FleetSource, check_settings
 from charts_py.fleet.merge import merged_settings
-from charts_py.fleet.positions import Mark, Path
-from charts_py.fleet.suggestions import nearest
+from charts_py.fleet.positions import KeyPath, Mark
+from charts_py.fleet.suggestions import closest_match
 
 _SEPARATORS = re.compile(r"[\s./\[\]]+")
-_NOT_SETTINGS = frozenset(
+_DERIVED_FIELDS = frozenset(
     {"environment", "position", "members", "federated", "federated_others", "synced_by_argocd", "manifests"}
 )
 """Fields of a region that no fleet file sets."""
@@ -69,7 +69,7 @@ class UnknownPathError(UserError):
         self.path = path
         self.step = step
         self.allowed = tuple(allowed)
-        self.nearest = nearest(step, allowed)
+        self.nearest = closest_match(step, allowed)
         super().__init__(path, step)
 
     def __str__(self) -> str:
@@ -77,8 +77,8 @@ class UnknownPathError(UserError):
         text = f"unknown name {self.step}{where}"
         if not self.allowed:
             return f"{text}, which is a single value and has no keys"
-        meant = f"; did you mean {self.nearest}?" if self.nearest else ";"
-        return f"{text}{meant} available: {', '.join(self.allowed)}"
+        suggestion = f"; did you mean {self.nearest}?" if self.nearest else ";"
+        return f"{text}{suggestion} available: {', '.join(self.allowed)}"
 
 
 def explain(files: Sequence[FleetSource], path: str) -> tuple[Row, ...]:
@@ -90,18 +90,20 @@ def explain(files: Sequence[FleetSource], path: str) -> tuple[Row, ...]:
     listed. UnknownPathError names the nearest step where nothing is called so.
     """
     steps = [step for step in _SEPARATORS.split(path) if step]
-    tree = {file.environment.name: _environment(file) for file in files}
+    tree = {file.environment.name: _environment_tree(file) for file in files}
     return tuple(_rows(tree, steps, ()))
 
 
 def render_rows(rows: Sequence[Row]) -> str:
     """Rows as aligned columns: path, value, origin."""
-    cells = [(row.path, "-" if row.value is None else _show(row.value), str(row.origin)) for row in rows]
+    cells = [
+        (row.path, "-" if row.value is None else _format_value(row.value), str(row.origin)) for row in rows
+    ]
     widths = [max((len(cell[i]) for cell in cells), default=0) for i in (0, 1)]
     return "\n".join(f"{path:<{widths[0]}}  {value:<{widths[1]}}  {origin}" for path, value, origin in cells)
 
 
-def _show(value: Any) -> str:
+def _format_value(value: Any) -> str:
     if isinstance(value, bool):
         return str(value).lower()
     return f"[{', '.join(map(str, value))}]" if isinstance(value, list) else str(value)
@@ -116,116 +118,128 @@ class _Regions(dict[str, Any]):
         raise KeyError(step)
 
 
-def _rows(tree: Any, steps: Sequence[str], done: Path) -> Iterator[Row]:
+def _rows(tree: Any, steps: Sequence[str], prefix: KeyPath) -> Iterator[Row]:
     if isinstance(tree, Row):
         if steps:
             raise UnknownPathError(tree.path, steps[0], [])
         yield tree
     elif not steps:
-        for key, below in tree.items():
-            if key == "defaults" and len(done) == 1:
+        for key, child in tree.items():
+            if key == "defaults" and len(prefix) == 1:
                 continue  # each region shows what it takes from them
-            yield from _rows(below, (), (*done, key))
+            yield from _rows(child, (), (*prefix, key))
     else:
-        yield from _step(tree, steps, done)
+        yield from _descend(tree, steps, prefix)
 
 
-def _step(tree: dict[str, Any], steps: Sequence[str], done: Path) -> Iterator[Row]:
+def _descend(tree: dict[str, Any], steps: Sequence[str], prefix: KeyPath) -> Iterator[Row]:
     step, *rest = steps
-    regions: dict[str, Any] = tree.get("regions", {}) if len(done) == 1 else {}
+    regions: dict[str, Any] = tree.get("regions", {}) if len(prefix) == 1 else {}
     try:
-        below = tree[step]
+        child = tree[step]
     except KeyError:
         if step in regions:
-            yield from _rows(regions[step], rest, (*done, "regions", step))
+            yield from _rows(regions[step], rest, (*prefix, "regions", step))
             return
         first: dict[str, Any] = next(iter(regions.values()), {})
         if step in first:
             for name, region in regions.items():
-                yield from _rows(region, steps, (*done, "regions", name))
+                yield from _rows(region, steps, (*prefix, "regions", name))
             return
         known = [*tree, *regions, *(key for key in first if key not in tree)]
-        raise UnknownPathError(".".join(map(str, done)), step, known) from None
-    yield from _rows(below, rest, (*done, step))
+        raise UnknownPathError(".".join(map(str, prefix)), step, known) from None
+    yield from _rows(child, rest, (*prefix, step))
 
 
-def _environment(file: FleetSource) -> dict[str, Any]:
+def _environment_tree(file: FleetSource) -> dict[str, Any]:
     environment, top = file.environment, (environment_name := file.environment.name,)
     first = environment.regions[0]
     home = next(region.name for region in environment.regions if region.members)
     tree: dict[str, Any] = {
         "environment": _row(file, (*top, "environment"), environment_name, [("environment",)], None),
         "version": _row(file, (*top, "version"), environment.version, [("version",)], None),
-        "images": _tree(file, first.images, (*top, "images"), [("images",)]),
-        "argocd": _tree(file, environment.argocd, (*top, "argocd"), [("argocd",)]),
+        "images": _settings_tree(file, first.images, (*top, "images"), [("images",)]),
+        "argocd": _settings_tree(file, environment.argocd, (*top, "argocd"), [("argocd",)]),
         "home": _row(file, (*top, "home"), home, [("home",)], "the first region"),
-        "defaults": _tree(file, _defaults(file), (*top, "defaults"), [("defaults",)]),
+        "defaults": _settings_tree(file, _defaults(file), (*top, "defaults"), [("defaults",)]),
         "regions": _Regions(
-            {region.name: _region(file, environment, region) for region in environment.regions}
+            {region.name: _region_tree(file, environment, region) for region in environment.regions}
         ),
     }
     if environment.waivers:
         tree["waivers"] = {
-            str(position): _tree(file, waiver, (*top, "waivers", str(position)), [("waivers", position)])
+            str(position): _settings_tree(
+                file, waiver, (*top, "waivers", str(position)), [("waivers", position)]
+            )
             for position, waiver in enumerate(environment.waivers)
         }
     return tree
 
 
 def _defaults(file: FleetSource) -> FleetSettings:
-    return checked_settings(merged_settings(file.root.value.get("defaults", {})))[0]
+    return check_settings(merged_settings(file.root.value.get("defaults", {})))[0]
 
 
-def _region(file: FleetSource, environment: Environment, region: Region) -> dict[str, Any]:
-    top: Path = (environment.name, "regions", region.name)
-    layers: list[Path] = [("regions", region.position), ("defaults",), ()]
+def _region_tree(file: FleetSource, environment: Environment, region: Region) -> dict[str, Any]:
+    top: KeyPath = (environment.name, "regions", region.name)
+    layers: list[KeyPath] = [("regions", region.position), ("defaults",), ()]
     tree: dict[str, Any] = {}
-    own = {"name": None, "cluster": "the region's name", "version": None}
-    for key, words in own.items():
-        paths: list[Path] = [(*layers[0], key), *([(key,)] if key == "version" else [])]
-        tree[key] = _row(file, (*top, key), getattr(region, key), paths, words)
+    identity_keys = {"name": None, "cluster": "the region's name", "version": None}
+    for key, default_text in identity_keys.items():
+        paths: list[KeyPath] = [(*layers[0], key), *([(key,)] if key == "version" else [])]
+        tree[key] = _row(file, (*top, key), getattr(region, key), paths, default_text)
     for declared in dataclasses.fields(Region):
-        key, value = key_of(declared), getattr(region, declared.name)
-        if declared.name in _NOT_SETTINGS or key in tree:
+        key, value = setting_key(declared), getattr(region, declared.name)
+        if declared.name in _DERIVED_FIELDS or key in tree:
             continue
         if key in _FROM_OTHER_REGIONS:
             tree[key] = _row(
                 file, (*top, key), [other.region for other in value], [], _FROM_OTHER_REGIONS[key]
             )
         else:
-            tree[key] = _setting(file, declared, value, (*top, key), [(*layer, key) for layer in layers])
+            tree[key] = _setting_node(file, declared, value, (*top, key), [(*layer, key) for layer in layers])
     return tree
 
 
-def _tree(file: FleetSource, settings: Any, shown: Path, places: list[Path]) -> dict[str, Any]:
+def _settings_tree(
+    file: FleetSource, settings: Any, display_path: KeyPath, candidates: list[KeyPath]
+) -> dict[str, Any]:
     tree = {}
     for declared in dataclasses.fields(settings):
-        key = key_of(declared)
-        below = [(*place, key) for place in places]
-        tree[key] = _setting(file, declared, getattr(settings, declared.name), (*shown, key), below)
+        key = setting_key(declared)
+        child_candidates = [(*candidate, key) for candidate in candidates]
+        tree[key] = _setting_node(
+            file, declared, getattr(settings, declared.name), (*display_path, key), child_candidates
+        )
     return tree
 
 
-def _setting(
-    file: FleetSource, declared: dataclasses.Field[Any], value: Any, shown: Path, places: list[Path]
+def _setting_node(
+    file: FleetSource,
+    declared: dataclasses.Field[Any],
+    value: Any,
+    display_path: KeyPath,
+    candidates: list[KeyPath],
 ) -> Any:
     if dataclasses.is_dataclass(value):
-        return _tree(file, value, shown, places)
-    words = info_of(declared).default_words if value is None or value == () else None
-    return _row(file, shown, plain(value), places, words)
+        return _settings_tree(file, value, display_path, candidates)
+    default_text = setting_info(declared).default_text if value is None or value == () else None
+    return _row(file, display_path, to_plain_data(value), candidates, default_text)
 
 
-def _row(file: FleetSource, shown: Path, value: Any, places: list[Path], words: str | None) -> Row:
-    path = ".".join(str(step) for step in shown)
-    for place in places:
-        entry = file.root.find(place)
+def _row(
+    file: FleetSource, display_path: KeyPath, value: Any, candidates: list[KeyPath], default_text: str | None
+) -> Row:
+    path = ".".join(str(step) for step in display_path)
+    for candidate in candidates:
+        entry = file.root.find(candidate)
         # A digest of the fleet is not that of a region with a version of its own.
         if entry is not None and (value is not None or entry.node.value is None):
-            return Row(path=path, value=value, origin=_written(file, entry.node.mark))
-    if words is not None and value not in (None, []):
-        return Row(path=path, value=value, origin=Origin(kind="derived", words=words))
-    return Row(path=path, value=value, origin=Origin(kind="default", words=words))
+            return Row(path=path, value=value, origin=_file_origin(file, entry.node.mark))
+    if default_text is not None and value not in (None, []):
+        return Row(path=path, value=value, origin=Origin(kind="derived", words=default_text))
+    return Row(path=path, value=value, origin=Origin(kind="default", words=default_text))
 
 
-def _written(file: FleetSource, mark: Mark) -> Origin:
+def _file_origin(file: FleetSource, mark: Mark) -> Origin:
     return Origin(kind="file", file=file.source.file, line=mark.line, column=mark.column)

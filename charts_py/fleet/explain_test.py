@@ -33,7 +33,7 @@ def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[FleetSource,
     return read_sources(Path("fleet"))
 
 
-def told(files: tuple[FleetSource, ...], path: str) -> list[tuple[str, object, str]]:
+def explained_rows(files: tuple[FleetSource, ...], path: str) -> list[tuple[str, object, str]]:
     return [(row.path.removeprefix("lab."), row.value, str(row.origin)) for row in explain(files, path)]
 
 
@@ -46,10 +46,8 @@ def told(files: tuple[FleetSource, ...], path: str) -> list[tuple[str, object, s
         "lab regions[0].api.minReplicas",
     ],
 )
-def test_each_comfortable_spelling_of_a_path_means_the_same(
-    files: tuple[FleetSource, ...], path: str
-) -> None:
-    assert told(files, path) == [("regions.us-east-1.api.minReplicas", 20, "fleet/lab.yaml:8:24")]
+def test_all_path_notations_select_same_setting(files: tuple[FleetSource, ...], path: str) -> None:
+    assert explained_rows(files, path) == [("regions.us-east-1.api.minReplicas", 20, "fleet/lab.yaml:8:24")]
 
 
 @pytest.mark.parametrize(
@@ -74,25 +72,25 @@ def test_each_comfortable_spelling_of_a_path_means_the_same(
         ),
     ],
 )
-def test_every_value_says_where_it_comes_from(
+def test_explain_reports_value_and_origin(
     files: tuple[FleetSource, ...], path: str, value: object, origin: str
 ) -> None:
-    [(_, found, where)] = told(files, f"lab.{path}")
-    assert (found, where) == (value, origin)
+    [(_, actual_value, actual_origin)] = explained_rows(files, f"lab.{path}")
+    assert (actual_value, actual_origin) == (value, origin)
 
 
-def test_a_setting_without_a_region_is_shown_for_each(files: tuple[FleetSource, ...]) -> None:
-    assert [row[:2] for row in told(files, "lab api.minReplicas")] == [
+def test_path_without_region_lists_value_of_every_region(files: tuple[FleetSource, ...]) -> None:
+    assert [row[:2] for row in explained_rows(files, "lab api.minReplicas")] == [
         ("regions.us-east-1.api.minReplicas", 20),
         ("regions.eu-west-1.api.minReplicas", 4),
     ]
 
 
-def test_a_mapping_lists_all_below_it(files: tuple[FleetSource, ...]) -> None:
-    assert [row[0] for row in told(files, "lab.us-east-1.dwcp.acp")] == [
+def test_path_of_mapping_lists_all_nested_settings(files: tuple[FleetSource, ...]) -> None:
+    assert [row[0] for row in explained_rows(files, "lab.us-east-1.dwcp.acp")] == [
         f"regions.us-east-1.dwcp.acp.{key}" for key in ("nodes", "quorumSize", "consensusEngine")
     ]
-    assert {row[0] for row in told(files, "lab")} <= {row[0] for row in told(files, "")}
+    assert {row[0] for row in explained_rows(files, "lab")} <= {row[0] for row in explained_rows(files, "")}
 
 
 @pytest.mark.parametrize(
@@ -107,7 +105,7 @@ def test_a_mapping_lists_all_below_it(files: tuple[FleetSource, ...]) -> None:
         ("lab.version.x", "unknown name x under lab.version, which is a single value and has no keys"),
     ],
 )
-def test_a_path_that_names_nothing_gives_the_nearest(
+def test_unknown_path_error_suggests_closest_name(
     files: tuple[FleetSource, ...], path: str, message: str
 ) -> None:
     with pytest.raises(UnknownPathError) as error:
@@ -115,7 +113,7 @@ def test_a_path_that_names_nothing_gives_the_nearest(
     assert str(error.value) == message
 
 
-def test_rows_are_aligned_as_text_and_complete_as_json(files: tuple[FleetSource, ...]) -> None:
+def test_rows_render_as_aligned_text_and_as_json(files: tuple[FleetSource, ...]) -> None:
     rows = explain(files, "lab.us-east-1.api.resources.limits")
     assert render_rows(rows).split("\n") == [
         "lab.regions.us-east-1.api.resources.limits.cpu     -  default",

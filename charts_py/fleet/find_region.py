@@ -10,16 +10,16 @@ from pathlib import Path
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.environment import Environment
-from charts_py.fleet.check import FleetSource, check
+from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.read import SUFFIX, read_fleet
 from charts_py.fleet.yaml_reader import read_yaml
 
-FOLDER = "fleet"
+FLEET_DIR = "fleet"
 
 
 @dataclass(frozen=True, kw_only=True)
-class FoundRegion:
+class LocatedRegion:
     """A region, and the words for where its settings are from."""
 
     region: Region
@@ -28,100 +28,100 @@ class FoundRegion:
     """The last commit that has it, where the fleet has it no more."""
 
 
-def in_fleet(root: Path, name: str, environment: str | None) -> FoundRegion | None:
+def in_fleet(root: Path, name: str, environment: str | None) -> LocatedRegion | None:
     """From the fleet files under `root`; None if they have it no more."""
-    found = one(read_fleet(root / FOLDER), name, environment)
-    if found is None:
+    region = select_region(read_fleet(root / FLEET_DIR), name, environment)
+    if region is None:
         return None
-    return FoundRegion(region=found, source=f"{FOLDER}/{found.environment}{SUFFIX}")
+    return LocatedRegion(region=region, source=f"{FLEET_DIR}/{region.environment}{SUFFIX}")
 
 
-def in_file(file: Path, name: str, environment: str | None) -> FoundRegion:
+def in_file(file: Path, name: str, environment: str | None) -> LocatedRegion:
     """From a fleet file that somebody kept, whatever its name is now."""
     try:
         data = file.read_bytes()
     except OSError as error:
         raise UserError(f"cannot read --fleet {file}: {error.strerror}") from error
-    checked = _environment(data, file.as_posix())
+    checked = _check_file(data, file.as_posix())
     if not isinstance(checked, FleetSource):
         raise FleetError(checked)
-    region = one([checked.environment], name, environment)
+    region = select_region([checked.environment], name, environment)
     if region is None:
         known = ", ".join(each.path for each in checked.environment.regions)
-        raise UserError(f"{file} has no region {_path(name, environment)}; it defines {known}")
-    return FoundRegion(region=region, source=file.as_posix())
+        raise UserError(f"{file} has no region {_region_path(name, environment)}; it defines {known}")
+    return LocatedRegion(region=region, source=file.as_posix())
 
 
-def in_history(root: Path, name: str, environment: str | None) -> FoundRegion:
+def in_history(root: Path, name: str, environment: str | None) -> LocatedRegion:
     """From the newest commit whose fleet files have it. Raises UserError."""
-    wanted = _path(name, environment)
+    region_path = _region_path(name, environment)
     unreadable = ""
-    for line in _git(root, "log", "--format=%H %cs", "--", FOLDER).splitlines():
+    for line in _git(root, "log", "--format=%H %cs", "--", FLEET_DIR).splitlines():
         commit, _, day = line.partition(" ")
         environments = []
-        for file in _naming(root, commit, name):
-            checked = _environment(_git(root, "show", f"{commit}:./{file}").encode(), file)
+        for file in _files_mentioning(root, commit, name):
+            checked = _check_file(_git(root, "show", f"{commit}:./{file}").encode(), file)
             if isinstance(checked, FleetSource):
                 environments.append(checked.environment)
             elif not unreadable:
                 unreadable = f"; {file} at commit {commit[:12]} is invalid: {checked[0].headline()}"
-        region = one(environments, name, environment)
+        region = select_region(environments, name, environment)
         if region is not None:
-            source = f"{FOLDER}/{region.environment}{SUFFIX} at commit {commit[:12]}, {day}"
-            return FoundRegion(region=region, source=source, commit=commit)
+            source = f"{FLEET_DIR}/{region.environment}{SUFFIX} at commit {commit[:12]}, {day}"
+            return LocatedRegion(region=region, source=source, commit=commit)
     raise UserError(
-        f"region {wanted} was not found in {FOLDER}/ or in its Git history{unreadable}. Correct the name, "
+        f"region {region_path} was not found in {FLEET_DIR}/ or in its Git history{unreadable}. Correct the name, "
         "run `git fetch --unshallow` if this clone is shallow, or pass a fleet file that defines the "
         "region with --fleet FILE"
     )
 
 
-def one(environments: Iterable[Environment], name: str, environment: str | None) -> Region | None:
+def select_region(environments: Iterable[Environment], name: str, environment: str | None) -> Region | None:
     """The region of that name. Raises UserError if several environments have one."""
-    found = [
+    matches = [
         region
         for each in environments
         for region in each.regions
         if region.name == name and environment in (None, each.name)
     ]
-    if len(found) > 1:
-        where = ", ".join(region.environment for region in found)
+    if len(matches) > 1:
+        names = ", ".join(region.environment for region in matches)
         raise UserError(
-            f"region {name} exists in several environments ({where}); choose one with --environment"
+            f"region {name} exists in several environments ({names}); choose one with --environment"
         )
-    return found[0] if found else None
+    return matches[0] if matches else None
 
 
-def _environment(data: bytes, file: str) -> FleetSource | Sequence[Problem]:
+def _check_file(data: bytes, file: str) -> FleetSource | Sequence[Problem]:
     document = read_yaml(data, file)
-    written = document.root.value if document.root is not None else None
-    stem = written.get("environment") if isinstance(written, dict) else None
-    return check(document, stem if isinstance(stem, str) else Path(file).stem)
+    data_in_file = document.root.value if document.root is not None else None
+    stem = data_in_file.get("environment") if isinstance(data_in_file, dict) else None
+    return check_document(document, stem if isinstance(stem, str) else Path(file).stem)
 
 
-def _naming(root: Path, commit: str, name: str) -> Iterator[str]:
+def _files_mentioning(root: Path, commit: str, name: str) -> Iterator[str]:
     """The fleet files of a commit in which the name stands somewhere."""
-    listed = _git(root, "grep", "-lwF", "-e", name, commit, "--", FOLDER, found_nothing=1)
+    listed = _git(root, "grep", "-lwF", "-e", name, commit, "--", FLEET_DIR, no_match_code=1)
     files = (line.removeprefix(f"{commit}:") for line in listed.splitlines())
     return (file for file in files if file.endswith(SUFFIX))
 
 
-def _git(root: Path, *words: str, found_nothing: int = 0) -> str:
+def _git(root: Path, *arguments: str, no_match_code: int = 0) -> str:
     try:
-        done = subprocess.run(["git", *words], cwd=root, capture_output=True, check=False)
+        result = subprocess.run(["git", *arguments], cwd=root, capture_output=True, check=False)
     except FileNotFoundError as error:
         raise MissingToolError(
             "git is required to look up a region that was removed from the fleet; install git, or pass a "
             "fleet file that defines the region with --fleet FILE"
         ) from error
-    if done.returncode not in (0, found_nothing):
-        problem = done.stderr.decode(errors="replace").strip()
+    if result.returncode not in (0, no_match_code):
+        problem = result.stderr.decode(errors="replace").strip()
         raise UserError(
-            f"the region is not in {FOLDER}/, and the Git history cannot be read: {problem}. Pass a fleet "
+            f"the region is not in {FLEET_DIR}/, and the Git history cannot be read: {problem}. Pass a fleet "
             "file that defines the region with --fleet FILE"
         )
-    return done.stdout.decode(errors="replace")
+    return result.stdout.decode(errors="replace")
 
 
-def _path(name: str, environment: str | None) -> str:
+def _region_path(name: str, environment: str | None) -> str:
     return name if environment is None else f"{environment}/{name}"

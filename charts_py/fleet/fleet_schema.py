@@ -12,32 +12,34 @@ from functools import cache
 from typing import Any
 
 from charts_py.contract.schema.json_schema import json_schema
-from charts_py.contract.schema.validator import accepts
+from charts_py.contract.schema.validator import is_valid
 from charts_py.contract.settings.environment import FleetFile
-from charts_py.fleet.yaml_reader import OWN
+from charts_py.fleet.yaml_reader import EXTENSION_PREFIX
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
 
 
 @cache
-def written_shape() -> dict[str, Any]:
+def fleet_file_schema() -> dict[str, Any]:
     """The JSON Schema of a fleet file. Made once; not to be changed."""
     schema = {"$schema": DIALECT, **json_schema(FleetFile, strict=True)}
     properties = schema["properties"]
-    properties["defaults"] = _partial(properties["defaults"])
+    properties["defaults"] = _without_required(properties["defaults"])
     region = properties["regions"]["items"]
     properties["regions"] = {
         **properties["regions"],
-        "items": {**_partial(region), "required": region["required"]},
+        "items": {**_without_required(region), "required": region["required"]},
     }
     return schema
 
 
-def _partial(schema: dict[str, Any]) -> dict[str, Any]:
+def _without_required(schema: dict[str, Any]) -> dict[str, Any]:
     """`schema` with nothing required at any level."""
     partial = {key: value for key, value in schema.items() if key != "required"}
     if "properties" in partial:
-        partial["properties"] = {key: _partial(entry) for key, entry in partial["properties"].items()}
+        partial["properties"] = {
+            key: _without_required(entry) for key, entry in partial["properties"].items()
+        }
     return partial
 
 
@@ -47,19 +49,22 @@ def fleet_schema_text() -> str:
     schema = {
         "$schema": DIALECT,
         "title": "NovaCron fleet file",
-        **_as_people_write(written_shape()),
+        **_allow_unquoted_numbers(fleet_file_schema()),
         "patternProperties": {
-            f"^{re.escape(OWN)}": {"description": "Extension key for your YAML anchors. NovaCron ignores it."}
+            f"^{re.escape(EXTENSION_PREFIX)}": {
+                "description": "Extension key for your YAML anchors. NovaCron ignores it."
+            }
         },
     }
     return json.dumps(schema, indent=2, ensure_ascii=False) + "\n"
 
 
-def _as_people_write(schema: dict[str, Any]) -> dict[str, Any]:
+def _allow_unquoted_numbers(schema: dict[str, Any]) -> dict[str, Any]:
     """The schema, but for texts that may be numbers without quotes, as in `cpu: 1`: the reader takes them."""
-    found = {
-        key: _as_people_write(value) if isinstance(value, dict) else value for key, value in schema.items()
+    result = {
+        key: _allow_unquoted_numbers(value) if isinstance(value, dict) else value
+        for key, value in schema.items()
     }
-    if found.get("type") == "string" and "enum" not in found and accepts(schema, "1"):
-        found["type"] = ["string", "number"]
-    return found
+    if result.get("type") == "string" and "enum" not in result and is_valid(schema, "1"):
+        result["type"] = ["string", "number"]
+    return result

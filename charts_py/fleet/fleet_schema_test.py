@@ -8,10 +8,10 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from charts_py.contract.schema.validator import accepts
-from charts_py.fleet.fleet_schema import fleet_schema_text, written_shape
+from charts_py.contract.schema.validator import is_valid
+from charts_py.fleet.fleet_schema import fleet_file_schema, fleet_schema_text
 
-SOUND = """
+VALID_FILE = """
 environment: a
 version: 3.0.0
 argocd: {mode: hub, repoURL: "https://example.com/x.git"}
@@ -19,53 +19,55 @@ defaults: {kubernetes: "1.37", api: {minReplicas: 3, spot: true}, network: {dwcp
 regions: [{name: r, api: {resources: {limits: {memory: 1Gi}}}}]
 waivers: [{rule: r, object: o, reason: why, expires: 2030-01-31}]
 """
-WORDS = (None, True, 0, -1, 3.0, 10**9, "", "x", "UPPER", "1Gi", "10.0.0.0/8", "x\n", "y" * 700)
-SPOILT = st.sampled_from([*WORDS, [], [None], ["x"], {}, {"x": 1}])
+SCALARS = (None, True, 0, -1, 3.0, 10**9, "", "x", "UPPER", "1Gi", "10.0.0.0/8", "x\n", "y" * 700)
+CORRUPT_VALUES = st.sampled_from([*SCALARS, [], [None], ["x"], {}, {"x": 1}])
 
 
-def sound() -> dict[str, Any]:
+def valid_data() -> dict[str, Any]:
     # The same data as the reader gives: dates stay text.
-    data: dict[str, Any] = yaml.load(SOUND, yaml.BaseLoader)
+    data: dict[str, Any] = yaml.load(VALID_FILE, yaml.BaseLoader)
     data["defaults"]["api"] = {"minReplicas": 3, "spot": True}
     return data
 
 
-JUDGE = jsonschema.Draft202012Validator(written_shape())
+REFERENCE_VALIDATOR = jsonschema.Draft202012Validator(fleet_file_schema())
 
 
-def judge(value: Any) -> bool:
-    return bool(JUDGE.is_valid(value))
+def reference_accepts(value: Any) -> bool:
+    return bool(REFERENCE_VALIDATOR.is_valid(value))
 
 
-def places(value: Any) -> list[tuple[Any, Any]]:
+def container_keys(value: Any) -> list[tuple[Any, Any]]:
     pairs = enumerate(value) if isinstance(value, list) else value.items() if isinstance(value, dict) else ()
-    return [place for key, below in pairs for place in [(value, key), *places(below)]]
+    return [pair for key, child in pairs for pair in [(value, key), *container_keys(child)]]
 
 
-def test_a_sound_file_is_accepted_without_the_judge() -> None:
-    assert accepts(written_shape(), sound())
+def test_built_in_validator_accepts_valid_file() -> None:
+    assert is_valid(fleet_file_schema(), valid_data())
 
 
 @pytest.mark.slow
 @settings(max_examples=100)
-@given(st.data(), SPOILT)
-def test_what_is_accepted_is_accepted_by_jsonschema_too(data: st.DataObject, spoilt: Any) -> None:
-    value = sound()
-    holder, key = data.draw(st.sampled_from(places(value)))
+@given(st.data(), CORRUPT_VALUES)
+def test_built_in_validator_agrees_with_jsonschema_on_corrupted_files(
+    data: st.DataObject, spoilt: Any
+) -> None:
+    value = valid_data()
+    container, key = data.draw(st.sampled_from(container_keys(value)))
     match data.draw(st.sampled_from(["replace", "drop", "add"])):
         case "replace":
-            holder[key] = spoilt
+            container[key] = spoilt
         case "drop":
-            del holder[key]
-        case _ if isinstance(holder, dict):
-            holder["unheardOf"] = spoilt
+            del container[key]
+        case _ if isinstance(container, dict):
+            container["unheardOf"] = spoilt
         case _:
-            holder.append(spoilt)
-    if accepts(written_shape(), value):
-        assert judge(value)
+            container.append(spoilt)
+    if is_valid(fleet_file_schema(), value):
+        assert reference_accepts(value)
     else:
         # What jsonschema alone would let pass: 3.0 as a whole number, a line break after the end.
-        assert not judge(value) or spoilt in (3.0, "x\n")
+        assert not reference_accepts(value) or spoilt in (3.0, "x\n")
 
 
 @pytest.mark.parametrize(
@@ -85,31 +87,31 @@ def test_what_is_accepted_is_accepted_by_jsonschema_too(data: st.DataObject, spo
         ({"type": "object", "properties": {}, "required": ["a"], "additionalProperties": False}, None, {}),
     ],
 )
-def test_each_keyword_it_knows_is_judged_as_jsonschema_does(
+def test_each_supported_keyword_is_validated_as_in_jsonschema(
     schema: dict[str, Any], good: Any, bad: Any
 ) -> None:
     validator = jsonschema.Draft202012Validator(schema)
-    assert not accepts(schema, bad)
+    assert not is_valid(schema, bad)
     assert not validator.is_valid(bad)
-    assert accepts(schema, good) == validator.is_valid(good)
+    assert is_valid(schema, good) == validator.is_valid(good)
 
 
 REPOSITORY = Path(__file__).parents[2]
 FILE = "schemas/fleet.schema.json"
 
 
-def test_the_committed_schema_is_what_the_classes_give() -> None:
+def test_committed_schema_is_up_to_date() -> None:
     assert (REPOSITORY / FILE).read_text() == fleet_schema_text(), "run: make synth"
 
 
-def test_each_fleet_file_points_its_editor_at_the_schema() -> None:
+def test_every_fleet_file_references_editor_schema() -> None:
     for file in (REPOSITORY / "fleet").glob("*.yaml"):
         assert file.read_text().startswith(f"# yaml-language-server: $schema=../{FILE}\n")
 
 
-def test_an_editor_takes_a_number_for_a_quantity_but_not_for_a_version() -> None:
-    judge = jsonschema.Draft202012Validator(json.loads(fleet_schema_text()))
+def test_editor_schema_accepts_number_for_quantity_but_not_for_version() -> None:
+    validator = jsonschema.Draft202012Validator(json.loads(fleet_schema_text()))
     file = {"environment": "lab", "version": "3.0.0", "regions": [{"name": "a"}]}
     resources = {"requests": {"cpu": 1, "memory": "1Gi"}}
-    assert judge.is_valid({**file, "defaults": {"api": {"resources": resources}}})
-    assert not judge.is_valid({**file, "version": 3.0})
+    assert validator.is_valid({**file, "defaults": {"api": {"resources": resources}}})
+    assert not validator.is_valid({**file, "version": 3.0})

@@ -37,7 +37,7 @@ def build(kustomization: Path) -> bytes:
         )
     name = " ".join(command)
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             # Resolved, so that `../base` is relative to the target of a symlink.
             [*command, str(kustomization.parent.resolve())],
             stdin=subprocess.DEVNULL,
@@ -52,8 +52,8 @@ def build(kustomization: Path) -> bytes:
         raise MissingToolError(
             f"{kustomization.as_posix()}: cannot run `{name}`: {error.strerror}"
         ) from error
-    if done.returncode != 0:
-        lines = done.stderr.decode(errors="replace").splitlines()
+    if result.returncode != 0:
+        lines = result.stderr.decode(errors="replace").splitlines()
         reason = printable(" ".join(line for line in lines if not line.startswith("# Warning")))
-        raise BuildError(f"`{name}` failed: {reason or f'exit code {done.returncode}'}")
-    return done.stdout
+        raise BuildError(f"`{name}` failed: {reason or f'exit code {result.returncode}'}")
+    return result.stdout

@@ -13,9 +13,9 @@ from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet import kustomize
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
-from charts_py.fleet.normalize import normalized
+from charts_py.fleet.normalize import normalize_manifest
 from charts_py.fleet.problem import Problem
-from charts_py.fleet.suggestions import nearest
+from charts_py.fleet.suggestions import closest_match
 
 SETTINGS_FILE: Final = ".novacron.yaml"
 """Sets the default namespace of its directory, and marks the directory as an app's."""
@@ -29,7 +29,7 @@ _CLOUD_REGION: Final = re.compile(r"[a-z-]*-(north|south|east|west|central)+-?[0
 
 
 @dataclass(frozen=True, kw_only=True)
-class Document:
+class ManifestDocument:
     """One of the user's objects, and the place where it is defined."""
 
     manifest: Manifest
@@ -73,20 +73,20 @@ class DirectoryReader:
     """Removed regions and those of other environments. A directory with such a name is not an app's."""
     problems: list[Problem]
 
-    def read(self, directory: Path) -> list[Document]:
+    def read(self, directory: Path) -> list[ManifestDocument]:
         """All objects below `directory`, following symlinks."""
-        return list(self._directory(directory, _Scope())) if directory.is_dir() else []
+        return list(self._read_directory(directory, _Scope())) if directory.is_dir() else []
 
-    def _directory(self, directory: Path, scope: _Scope) -> Iterator[Document]:
+    def _read_directory(self, directory: Path, scope: _Scope) -> Iterator[ManifestDocument]:
         if (resolved := directory.resolve()) in scope.parents:
             self._report(directory, "symlink loop: the link points to a directory that contains it")
             return
         entries = list_directory(directory, self.problems)
-        namespace = (self._namespace(directory / SETTINGS_FILE) if entries else "") or scope.namespace
+        namespace = (self._read_namespace(directory / SETTINGS_FILE) if entries else "") or scope.namespace
         scope = replace(scope, namespace=namespace, parents=scope.parents | {resolved})
         kustomization = next((entry for entry in entries if entry.name in kustomize.FILE_NAMES), None)
         if kustomization is not None:
-            yield from self._kustomization(kustomization, scope)
+            yield from self._build_kustomization(kustomization, scope)
         elif directory / "Chart.yaml" in entries:
             self._report(
                 directory,
@@ -95,20 +95,20 @@ class DirectoryReader:
             return
         for entry in entries:
             if entry.is_dir() and not scope.region and entry.name in self.regions:
-                yield from self._directory(entry, replace(scope, region=entry.name))
+                yield from self._read_directory(entry, replace(scope, region=entry.name))
             elif kustomization is not None:
                 continue  # the kustomization decides which files are used
             elif entry.is_dir():
                 if scope.region or self._is_app(entry):
-                    yield from self._directory(entry, scope)
+                    yield from self._read_directory(entry, scope)
             elif not is_documentation(entry):
-                yield from self._file(entry, scope)
+                yield from self._read_file(entry, scope)
 
     def _is_app(self, directory: Path) -> bool:
         """Whether the objects are meant for every region, rather than for a misspelled or removed one."""
         name = directory.name
-        meant = nearest(name, self.regions)
-        if meant is None and name not in self.other_regions and not _CLOUD_REGION.fullmatch(name):
+        suggestion = closest_match(name, self.regions)
+        if suggestion is None and name not in self.other_regions and not _CLOUD_REGION.fullmatch(name):
             return True
         if (directory / SETTINGS_FILE).is_file():
             return True
@@ -117,14 +117,18 @@ class DirectoryReader:
             f"an empty {SETTINGS_FILE} in it"
         )
         self.problems.append(
-            Problem(file=directory.as_posix(), message=message, allowed=tuple(self.regions), nearest=meant)
+            Problem(
+                file=directory.as_posix(), message=message, allowed=tuple(self.regions), nearest=suggestion
+            )
         )
         return False
 
-    def _namespace(self, file: Path) -> str:
+    def _read_namespace(self, file: Path) -> str:
         if not file.exists() and not file.is_symlink():
             return ""
-        settings = [value for _, value in read_documents(self._bytes(file), file.as_posix(), self.problems)]
+        settings = [
+            value for _, value in read_documents(self._read_bytes(file), file.as_posix(), self.problems)
+        ]
         match settings:
             case [] | [{}] if not any(settings):
                 return ""
@@ -135,7 +139,7 @@ class DirectoryReader:
         )
         return ""
 
-    def _kustomization(self, file: Path, scope: _Scope) -> Iterator[Document]:
+    def _build_kustomization(self, file: Path, scope: _Scope) -> Iterator[ManifestDocument]:
         try:
             built = kustomize.build(file)
         except kustomize.BuildError as error:
@@ -143,18 +147,18 @@ class DirectoryReader:
             return
         # Lines of the build output do not exist in any file.
         problems: list[Problem] = []
-        yield from (replace(each, line=1) for each in _documents(built, file, scope, problems))
+        yield from (replace(each, line=1) for each in _parse_documents(built, file, scope, problems))
         self.problems.extend(_problem(file, f"in the build output: {each.message}") for each in problems)
 
-    def _file(self, file: Path, scope: _Scope) -> Iterator[Document]:
+    def _read_file(self, file: Path, scope: _Scope) -> Iterator[ManifestDocument]:
         if file.suffix.lower() in SUFFIXES:
-            yield from _documents(self._bytes(file), file, scope, self.problems)
+            yield from _parse_documents(self._read_bytes(file), file, scope, self.problems)
         else:
             self._report(
                 file, f"unsupported file type; rename the file to end in {', '.join(SUFFIXES)}, or remove it"
             )
 
-    def _bytes(self, file: Path) -> bytes:
+    def _read_bytes(self, file: Path) -> bytes:
         try:
             if file.is_file():  # reading a named pipe would block
                 return file.read_bytes()
@@ -167,15 +171,17 @@ class DirectoryReader:
         self.problems.append(_problem(path, message))
 
 
-def _documents(data: bytes, file: Path, scope: _Scope, problems: list[Problem]) -> Iterator[Document]:
+def _parse_documents(
+    data: bytes, file: Path, scope: _Scope, problems: list[Problem]
+) -> Iterator[ManifestDocument]:
     name = file.as_posix()
     for line, value in read_documents(data, name, problems):
         try:
-            manifest = normalized(value)
+            manifest = normalize_manifest(value)
         except ValueError as error:
             problems.append(Problem(file=name, line=line, column=1, message=str(error)))
         else:
-            yield Document(
+            yield ManifestDocument(
                 manifest=manifest, file=name, line=line, region=scope.region, namespace=scope.namespace
             )
 

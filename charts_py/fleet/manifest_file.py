@@ -10,8 +10,8 @@ from typing import Any, Final, cast
 import yaml
 
 from charts_py.fleet.positions import Mark
-from charts_py.fleet.problem import Problem, Source
-from charts_py.fleet.yaml_reader import syntax_problem, text_of
+from charts_py.fleet.problem import Problem, SourceFile
+from charts_py.fleet.yaml_reader import decode_text, syntax_problem
 
 SUFFIXES: Final = (".yaml", ".yml", ".json")
 """In any letter case."""
@@ -22,7 +22,7 @@ MAX_VALUES: Final = 1_000_000
 """Per document, with aliases expanded. etcd stores at most 1.5 MiB per object, which holds fewer values."""
 
 _TAG: Final = "tag:yaml.org,2002:"
-_TEXT: Final = (f"{_TAG}timestamp", f"{_TAG}value")
+_STRING_TAGS: Final = (f"{_TAG}timestamp", f"{_TAG}value")
 """What YAML 1.1 takes for a date, and the word `=`."""
 
 
@@ -30,7 +30,7 @@ class _Loader(yaml.CSafeLoader):
     """Leaves dates, `=` and times such as 22:30 as text, as the API server does."""
 
     yaml_implicit_resolvers = {  # noqa: RUF012
-        first: [(tag, pattern) for tag, pattern in resolvers if tag not in _TEXT]
+        first: [(tag, pattern) for tag, pattern in resolvers if tag not in _STRING_TAGS]
         for first, resolvers in yaml.SafeLoader.yaml_implicit_resolvers.items()
     }
 
@@ -57,7 +57,7 @@ def read_documents(data: bytes, file: str, problems: list[Problem]) -> list[tupl
     Never raises: syntax errors are appended to `problems`, where `file` names the file.
     """
     try:
-        text = text_of(data)
+        text = decode_text(data)
     except ValueError as error:
         problems.append(Problem(file=file, message=str(error)))
         return []
@@ -65,11 +65,11 @@ def read_documents(data: bytes, file: str, problems: list[Problem]) -> list[tupl
         _check_size(text)
         return list(_documents(text, file, problems))
     except (yaml.YAMLError, ValueError, TypeError) as error:
-        problems.append(_syntax_error(Source(file=file, lines=tuple(text.split("\n"))), error))
+        problems.append(_syntax_error(SourceFile(file=file, lines=tuple(text.split("\n"))), error))
         return []
 
 
-def _syntax_error(source: Source, error: Exception) -> Problem:
+def _syntax_error(source: SourceFile, error: Exception) -> Problem:
     if isinstance(error, yaml.constructor.ConstructorError) and error.problem_mark is not None:
         mark = Mark(error.problem_mark.line + 1, error.problem_mark.column + 1)
         return source.problem(mark, (), f"invalid manifest: {error.problem}")
@@ -110,7 +110,7 @@ def _documents(text: str, file: str, problems: list[Problem]) -> Iterator[tuple[
         while loader.check_node():
             node = loader.get_node()
             assert node is not None
-            problems += _repeated_keys(node, file)
+            problems += _duplicate_keys(node, file)
             value = _with_string_keys(loader.construct_document(node))
             for entry in _items(value):
                 if entry is not None:
@@ -128,14 +128,14 @@ def _items(document: Any) -> list[Any]:
     return document["items"] if isinstance(document.get("items"), list) else [document]
 
 
-def _repeated_keys(document: yaml.Node, file: str) -> Iterator[Problem]:
+def _duplicate_keys(document: yaml.Node, file: str) -> Iterator[Problem]:
     """Keys that occur twice in one mapping. Only the last would count, and the API server rejects them."""
-    pending, seen = [document], set()
+    pending, visited = [document], set()
     while pending:
         node = pending.pop()
-        if id(node) in seen:
+        if id(node) in visited:
             continue  # an alias
-        seen.add(id(node))
+        visited.add(id(node))
         if isinstance(node, yaml.SequenceNode):
             pending += node.value
         if not isinstance(node, yaml.MappingNode):
@@ -145,12 +145,12 @@ def _repeated_keys(document: yaml.Node, file: str) -> Iterator[Problem]:
             pending.append(value)
             if not isinstance(key, yaml.ScalarNode) or key.tag == f"{_TAG}merge":
                 continue
-            place = key.start_mark
+            mark = key.start_mark
             if key.value not in lines:
-                lines[key.value] = place.line + 1
+                lines[key.value] = mark.line + 1
             else:
                 message = f"duplicate key {key.value}; it first appears on line {lines[key.value]}"
-                yield Problem(file=file, line=place.line + 1, column=place.column + 1, message=message)
+                yield Problem(file=file, line=mark.line + 1, column=mark.column + 1, message=message)
 
 
 def _with_string_keys(value: Any) -> Any:

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.load import load
-from charts_py.fleet.merge import environment, merged, merged_settings
+from charts_py.fleet.merge import build_environment, deep_merge, merged_settings
 
 TREES = st.recursive(
     st.integers() | st.text(max_size=2) | st.lists(st.integers(), max_size=2),
@@ -18,18 +18,20 @@ MAPPINGS = st.dictionaries(st.sampled_from("abc"), TREES, max_size=3)
 
 @pytest.mark.slow
 @given(MAPPINGS, MAPPINGS)
-def test_what_the_upper_layer_says_holds_and_both_layers_stay(
+def test_merge_applies_override_and_does_not_mutate_inputs(
     base: dict[str, Any], over: dict[str, Any]
 ) -> None:
-    def holds(told: Any, result: Any) -> bool:
-        if isinstance(told, dict):
-            return isinstance(result, dict) and all(holds(value, result[key]) for key, value in told.items())
-        return bool(told == result)
+    def contains(expected: Any, result: Any) -> bool:
+        if isinstance(expected, dict):
+            return isinstance(result, dict) and all(
+                contains(value, result[key]) for key, value in expected.items()
+            )
+        return bool(expected == result)
 
     before = repr((base, over))
-    assert holds(over, merged(base, over))
-    assert merged(base, {}) == base == merged({}, base)
-    merged(merged(base, over), base)
+    assert contains(over, deep_merge(base, over))
+    assert deep_merge(base, {}) == base == deep_merge({}, base)
+    deep_merge(deep_merge(base, over), base)
     assert repr((base, over)) == before
 
 
@@ -47,14 +49,14 @@ FILE = {
 
 def lab() -> Any:
     settings = [load(FleetSettings, merged_settings(region)) for region in FILE["regions"]]  # type: ignore[arg-type]  # FILE is plain data
-    return environment(FILE, settings)
+    return build_environment(FILE, settings)
 
 
-def test_peers_are_the_other_regions_that_run_dwcp_and_can_be_reached() -> None:
+def test_peers_are_other_regions_with_dwcp_enabled_and_an_endpoint() -> None:
     peers = {region.name: [(p.region, p.endpoint, p.cidrs) for p in region.peers] for region in lab().regions}
     assert peers == {"a": [], "b": [("a", "a.example:8888", ("10.1.0.0/16",))], "c": []}
 
 
-def test_only_the_home_region_lists_the_members() -> None:
+def test_only_home_region_lists_members() -> None:
     members = {region.name: [member.name for member in region.members] for region in lab().regions}
     assert members == {"a": [], "b": ["a", "b", "c"], "c": []}

@@ -24,7 +24,7 @@ _HOOKS: Final = (
 _MAX_JOB_NAME: Final = 63
 
 
-def normalized(document: object) -> Manifest:
+def normalize_manifest(document: object) -> Manifest:
     """The desired state in `document`, without the fields that an API server adds to an export.
 
     Nulls in the body of a custom resource are kept, because only its schema says whether they are data.
@@ -112,7 +112,9 @@ def cluster_scoped_kinds(documents: Iterable[Mapping[str, Any]]) -> set[tuple[st
     }
 
 
-def in_namespace(manifest: Manifest, default: str, cluster_scoped: Collection[tuple[str, str]]) -> Manifest:
+def apply_default_namespace(
+    manifest: Manifest, default: str, cluster_scoped: Collection[tuple[str, str]]
+) -> Manifest:
     """`manifest` in the namespace that `kubectl apply --namespace default` would put it in.
 
     The API server ignores the namespace of a cluster-scoped object. It is removed here, because the

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-Path = tuple[str | int, ...]
+KeyPath = tuple[str | int, ...]
 """Keys and list positions from the top of a file down to a value."""
 
 
@@ -26,7 +26,7 @@ class Node(NamedTuple):
     entries: Mapping[str | int, Entry]
     """What a mapping or list holds."""
 
-    def find(self, path: Path) -> Entry | None:
+    def find(self, path: KeyPath) -> Entry | None:
         """The entry at `path` below this node, None where there is none. The empty path has no entry."""
         entry: Entry | None = None
         node = self
@@ -37,13 +37,13 @@ class Node(NamedTuple):
             node = entry.node
         return entry
 
-    def mark_of(self, path: Path) -> Mark:
+    def mark_of(self, path: KeyPath) -> Mark:
         """The place of the value at `path`, else of the key of what should hold it."""
         entry = self.find(path)
         if entry is not None:
             return entry.node.mark
-        holders = (self.find(path[:depth]) for depth in range(len(path) - 1, 0, -1))
-        return next((holder.mark for holder in holders if holder is not None), self.mark)
+        ancestors = (self.find(path[:depth]) for depth in range(len(path) - 1, 0, -1))
+        return next((ancestor.mark for ancestor in ancestors if ancestor is not None), self.mark)
 
 
 class Entry(NamedTuple):
@@ -53,12 +53,16 @@ class Entry(NamedTuple):
     node: Node
 
 
-def place(root: Node, region: int, setting: Path) -> tuple[Path, Mark]:
+def locate_setting(root: Node, region: int, setting: KeyPath) -> tuple[KeyPath, Mark]:
     """The path and place of a region's setting: its own, else the one in `defaults`.
 
     A setting that nobody wrote has the place of the key that would hold it. With the empty path it is the
     region's entry. root: of the fleet file. region: its position in the list.
     """
-    own, shared = ("regions", region, *setting), ("defaults", *setting)
-    path = shared if setting and root.find(own) is None and root.find(shared) is not None else own
+    region_path, defaults_path = ("regions", region, *setting), ("defaults", *setting)
+    path = (
+        defaults_path
+        if setting and root.find(region_path) is None and root.find(defaults_path) is not None
+        else region_path
+    )
     return path, root.mark_of(path)

@@ -10,23 +10,23 @@ from dataclasses import dataclass
 from typing import Any
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.fleet.positions import Mark, Path
+from charts_py.fleet.positions import KeyPath, Mark
 
-MOST_SHOWN = 200
+MAX_SHOWN_PROBLEMS = 200
 """How many problems are shown. Where there are more, most of them have one cause."""
 
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]{1,64}")
-ODD_SPACES = r"\xa0\u1680\u2000-\u200a\u202f\u205f\u3000"
-_ODD_SPACE = re.compile(rf"""(?:[^"'#\s]|[ \t]|"[^"]*"|'[^']*')*([{ODD_SPACES}])""")
+UNICODE_SPACES = r"\xa0\u1680\u2000-\u200a\u202f\u205f\u3000"
+_UNICODE_SPACE = re.compile(rf"""(?:[^"'#\s]|[ \t]|"[^"]*"|'[^']*')*([{UNICODE_SPACES}])""")
 """Up to a space that YAML takes for a letter, outside of quotes and comments."""
 
-_MOST_SEARCHED = 1000
+_MAX_SEARCHED_COLUMNS = 1000
 """How much of a line is searched for them: a line of a megabyte can have thousands of problems."""
 
-_MOST_COLUMNS = 100
+_MAX_SHOWN_COLUMNS = 100
 """How much of a long source line is shown."""
 
-_MOST_CHARACTERS = 80
+_MAX_QUOTED_LENGTH = 80
 """How much of a long value is quoted."""
 
 
@@ -37,7 +37,7 @@ class Problem:
     file: str
     """As the user named it."""
     message: str
-    path: Path = ()
+    path: KeyPath = ()
     """Keys and list positions down to the wrong value."""
     line: int | None = None
     """From 1, like `column`. Both are None where the file as a whole is wrong."""
@@ -51,8 +51,8 @@ class Problem:
 
     def headline(self) -> str:
         """`file:line:column: path: message; found ...; did you mean ...? allowed: ...` on one line."""
-        where = self.file if self.line is None else f"{self.file}:{self.line}:{self.column}"
-        text = f"{where}: {show_path(self.path)}: " if self.path else f"{where}: "
+        location = self.file if self.line is None else f"{self.file}:{self.line}:{self.column}"
+        text = f"{location}: {format_path(self.path)}: " if self.path else f"{location}: "
         text += self.message
         if self.found is not None and not (self.path and str(self.path[-1]) == self.found):
             text += f"; found {self.found}"
@@ -65,8 +65,8 @@ class Problem:
     def render(self) -> str:
         if self.source is None or self.column is None:
             return self.headline()
-        start = max(0, self.column - 1 - _MOST_COLUMNS // 2)
-        line = printable(self.source[start : start + _MOST_COLUMNS]).rstrip()
+        start = max(0, self.column - 1 - _MAX_SHOWN_COLUMNS // 2)
+        line = printable(self.source[start : start + _MAX_SHOWN_COLUMNS]).rstrip()
         return f"{self.headline()}\n    {line}\n    {' ' * (self.column - 1 - start)}^"
 
     def to_json(self) -> dict[str, Any]:
@@ -74,7 +74,7 @@ class Problem:
             "file": self.file,
             "line": self.line,
             "column": self.column,
-            "path": show_path(self.path) or None,
+            "path": format_path(self.path) or None,
             "message": self.message,
             "found": self.found,
             "allowed": list(self.allowed) or None,
@@ -87,26 +87,26 @@ class FleetError(UserError):
     """A fleet file is not valid. The message lists every problem with its file and line."""
 
     def __init__(self, problems: Iterable[Problem]) -> None:
-        self.problems = tuple(sorted(problems, key=_order))
+        self.problems = tuple(sorted(problems, key=_sort_key))
         super().__init__(self.problems)
 
     def __str__(self) -> str:
         return self.render()
 
     def render(self) -> str:
-        shown = [problem.render() for problem in self.problems[:MOST_SHOWN]]
+        shown = [problem.render() for problem in self.problems[:MAX_SHOWN_PROBLEMS]]
         total = len(self.problems)
-        if total > MOST_SHOWN:
-            shown.append(f"{total} problems; the first {MOST_SHOWN} are shown")
+        if total > MAX_SHOWN_PROBLEMS:
+            shown.append(f"{total} problems; the first {MAX_SHOWN_PROBLEMS} are shown")
         return "\n".join(shown)
 
     def to_json(self) -> dict[str, Any]:
-        shown = [problem.to_json() for problem in self.problems[:MOST_SHOWN]]
+        shown = [problem.to_json() for problem in self.problems[:MAX_SHOWN_PROBLEMS]]
         return {"count": len(self.problems), "problems": shown}
 
 
 @dataclass(frozen=True, kw_only=True)
-class Source:
+class SourceFile:
     file: str
     """Its name as the user wrote it."""
     lines: tuple[str, ...] = ()
@@ -114,7 +114,7 @@ class Source:
     def problem(
         self,
         mark: Mark,
-        path: Path,
+        path: KeyPath,
         message: str,
         *,
         found: str | None = None,
@@ -124,10 +124,12 @@ class Source:
         """A problem at a place of this file. Where a character that only looks like a space stands in that
         line, it is the cause."""
         line = self.lines[mark.line - 1] if mark.line <= len(self.lines) else None
-        if line is not None and (odd := _ODD_SPACE.match(line, 0, _MOST_SEARCHED)) is not None:
-            name = unicodedata.name(odd[1]).lower()
-            message = f"this line contains a {name} (U+{ord(odd[1]):04X}); replace it with an ordinary space"
-            mark, found, allowed, nearest = Mark(mark.line, odd.start(1) + 1), None, (), None
+        if line is not None and (space := _UNICODE_SPACE.match(line, 0, _MAX_SEARCHED_COLUMNS)) is not None:
+            name = unicodedata.name(space[1]).lower()
+            message = (
+                f"this line contains a {name} (U+{ord(space[1]):04X}); replace it with an ordinary space"
+            )
+            mark, found, allowed, nearest = Mark(mark.line, space.start(1) + 1), None, (), None
         return Problem(
             file=self.file,
             line=mark.line,
@@ -141,7 +143,7 @@ class Source:
         )
 
 
-def show_path(path: Path) -> str:
+def format_path(path: KeyPath) -> str:
     """`regions[0].api.minReplicas`."""
     text = ""
     for step in path:
@@ -156,8 +158,8 @@ def show_path(path: Path) -> str:
 
 def quoted(text: str) -> str:
     """Text in double quotes on one line, cut when long."""
-    cut = text if len(text) <= _MOST_CHARACTERS else f"{text[:_MOST_CHARACTERS]}…"
-    return printable(json.dumps(cut, ensure_ascii=False))
+    truncated = text if len(text) <= _MAX_QUOTED_LENGTH else f"{text[:_MAX_QUOTED_LENGTH]}…"
+    return printable(json.dumps(truncated, ensure_ascii=False))
 
 
 def printable(text: str) -> str:
@@ -165,5 +167,5 @@ def printable(text: str) -> str:
     return "".join(" " if char == "\t" else char if char.isprintable() else "�" for char in text)
 
 
-def _order(problem: Problem) -> tuple[str, int, int, str, str]:
-    return problem.file, problem.line or 0, problem.column or 0, show_path(problem.path), problem.message
+def _sort_key(problem: Problem) -> tuple[str, int, int, str, str]:
+    return problem.file, problem.line or 0, problem.column or 0, format_path(problem.path), problem.message

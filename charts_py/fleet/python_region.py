@@ -16,11 +16,11 @@ from charts_py.contract.region import FleetRegion, Region
 from charts_py.contract.schema.json_schema import field_types, json_schema, strip_optional
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.patterns import DNS_LABEL
-from charts_py.contract.schema.setting import keys_of, plain
-from charts_py.contract.schema.validator import Deviation, deviations
-from charts_py.fleet.problem import show_path
+from charts_py.contract.schema.setting import setting_keys, to_plain_data
+from charts_py.contract.schema.validator import Violation, iter_violations
+from charts_py.fleet.problem import format_path
 from charts_py.fleet.read import read_fleet
-from charts_py.fleet.schema_problems import spelling
+from charts_py.fleet.schema_problems import describe_pattern
 from charts_py.fleet.settings_rules import settings_findings
 
 
@@ -44,13 +44,13 @@ def load_region(name: str, root: str | os.PathLike[str] = ".") -> Region:
         'production'
     """
     regions = load_regions(root)
-    found = [region for region in regions if name in (region.path, region.name)]
-    if len(found) != 1:
-        problem = "is in several environments" if found else "is not in the fleet"
+    matches = [region for region in regions if name in (region.path, region.name)]
+    if len(matches) != 1:
+        problem = "is in several environments" if matches else "is not in the fleet"
         raise RegionError(
-            f"region {name!r} {problem}. Use one of: {', '.join(r.path for r in found or regions)}"
+            f"region {name!r} {problem}. Use one of: {', '.join(r.path for r in matches or regions)}"
         )
-    return found[0]
+    return matches[0]
 
 
 def load_regions(root: str | os.PathLike[str] = ".") -> list[Region]:
@@ -79,20 +79,20 @@ def validate_region(region: Region) -> None:
     """Raise RegionError with every problem that the same settings would have in a fleet file."""
     if _VALID.get(id(region)) is region:
         return
-    problems = list(_wrong_classes(region, Region, ()))
+    problems = list(_type_errors(region, Region, ()))
     if not problems:
         # The other fields of a Region are derived from the other regions of its environment.
-        values = ((key, plain(getattr(region, name))) for name, key in keys_of(FleetRegion))
+        values = ((key, to_plain_data(getattr(region, name))) for name, key in setting_keys(FleetRegion))
         data = {key: value for key, value in values if value is not None}
         problems = [
             (each.path, _message(each))
-            for each in deviations(_schema(), data | {"environment": region.environment})
+            for each in iter_violations(_schema(), data | {"environment": region.environment})
         ]
         problems = problems or [
             (each.path, each.message) for each in settings_findings(load(FleetRegion, data))
         ]
     if problems:
-        lines = (f"\n  {show_path(path) or 'region'}: {message}" for path, message in problems)
+        lines = (f"\n  {format_path(path) or 'region'}: {message}" for path, message in problems)
         raise RegionError(f"the region is not valid:{''.join(lines)}")
     mark_valid(region)
 
@@ -104,10 +104,10 @@ def _schema() -> dict[str, Any]:
     return schema
 
 
-_Path = tuple[str | int, ...]
+_KeyPath = tuple[str | int, ...]
 
 
-def _wrong_classes(value: Any, annotation: Any, path: _Path) -> Iterator[tuple[_Path, str]]:
+def _type_errors(value: Any, annotation: Any, path: _KeyPath) -> Iterator[tuple[_KeyPath, str]]:
     """Find values that are not instances of their settings class. A dictionary would pass the schema."""
     expected, is_optional = strip_optional(annotation)
     if value is None:
@@ -115,13 +115,13 @@ def _wrong_classes(value: Any, annotation: Any, path: _Path) -> Iterator[tuple[_
             yield path, "must not be None"
     elif typing.get_origin(expected) is tuple and isinstance(value, tuple | list):
         for index, item in enumerate(value):
-            yield from _wrong_classes(item, typing.get_args(expected)[0], (*path, index))
+            yield from _type_errors(item, typing.get_args(expected)[0], (*path, index))
     elif isinstance(expected, type) and dataclasses.is_dataclass(expected):
         if not isinstance(value, expected):
             yield path, f"must be a charts_py.settings.{expected.__name__}, not a {type(value).__name__}"
             return
-        for name, key in keys_of(expected):
-            yield from _wrong_classes(getattr(value, name), field_types(expected)[name], (*path, key))
+        for name, key in setting_keys(expected):
+            yield from _type_errors(getattr(value, name), field_types(expected)[name], (*path, key))
 
 
 _EXPECTED: Final = {
@@ -136,11 +136,13 @@ _EXPECTED: Final = {
 }
 
 
-def _message(deviation: Deviation) -> str:
-    limit = deviation.schema[deviation.keyword]
-    if deviation.keyword == "additionalProperties":
-        return f"allows only the keys {', '.join(deviation.schema['properties'])}"
+def _message(violation: Violation) -> str:
+    limit = violation.schema[violation.keyword]
+    if violation.keyword == "additionalProperties":
+        return f"allows only the keys {', '.join(violation.schema['properties'])}"
     expected = (
-        spelling(limit) if deviation.keyword == "pattern" else _EXPECTED[deviation.keyword].format(limit)
+        describe_pattern(limit)
+        if violation.keyword == "pattern"
+        else _EXPECTED[violation.keyword].format(limit)
     )
-    return f"must be {expected}, but is {deviation.value!r}"
+    return f"must be {expected}, but is {violation.value!r}"

@@ -49,12 +49,12 @@ def test_region_is_found_by_path_or_by_unambiguous_name():
 
 
 def test_every_class_in_a_region_is_exported_from_settings():
-    found, pending = set(), [Region]
+    classes, pending = set(), [Region]
     while pending:
         annotation = pending.pop()
         pending += typing.get_args(annotation)
-        if dataclasses.is_dataclass(annotation) and annotation not in found:
-            found.add(annotation)
+        if dataclasses.is_dataclass(annotation) and annotation not in classes:
+            classes.add(annotation)
             pending += field_types(annotation).values()
     exported = {getattr(settings, name) for name in settings.__all__}
-    assert found - exported == {Region}, "add the missing classes to charts_py/settings.py"
+    assert classes - exported == {Region}, "add the missing classes to charts_py/settings.py"

@@ -9,95 +9,99 @@ from pathlib import Path as FilePath
 
 from charts_py.contract.repository import APP
 from charts_py.contract.settings.environment import Environment
-from charts_py.fleet.check import FleetSource, check
-from charts_py.fleet.custom_manifests import ALL_ENVIRONMENTS, FOLDER, with_own_manifests
+from charts_py.fleet.check import FleetSource, check_document
+from charts_py.fleet.custom_manifests import ALL_ENVIRONMENTS, MANIFESTS_DIR, attach_custom_manifests
 from charts_py.fleet.problem import FleetError, Problem
-from charts_py.fleet.yaml_reader import MOST_BYTES, read_yaml
+from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, read_yaml
 
 SUFFIX = ".yaml"
 _APP = FilePath(APP)
 
 
-def read_fleet(where: FilePath | Sequence[FilePath]) -> tuple[Environment, ...]:
+def read_fleet(location: FilePath | Sequence[FilePath]) -> tuple[Environment, ...]:
     """The environments of a fleet: a folder of `.yaml` files, or the files given, in the order of names.
 
     FleetError with every problem of every file if any has one.
     """
-    return tuple(file.environment for file in read_sources(where))
+    return tuple(file.environment for file in read_sources(location))
 
 
-def read_sources(where: FilePath | Sequence[FilePath]) -> tuple[FleetSource, ...]:
+def read_sources(location: FilePath | Sequence[FilePath]) -> tuple[FleetSource, ...]:
     """As `read_fleet`, with the places of all values, for `explain`."""
-    sources, problems = _read_all(where)
+    sources, problems = _read_all(location)
     if problems:
         raise FleetError(problems)
     return sources
 
 
-def read_beside(folder: FilePath, name: str) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
+def read_for_environment(
+    directory: FilePath, name: str
+) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
     """The sound environments of a fleet and the problems of the others, where only that called `name` has to
     be sound. FleetError if it isn't, or isn't there."""
-    sources, problems = _read_all(folder)
-    own = folder / f"{name}{SUFFIX}"
-    used = (own, folder / FOLDER / name, folder / FOLDER / ALL_ENVIRONMENTS)
+    sources, problems = _read_all(directory)
+    fleet_file = directory / f"{name}{SUFFIX}"
+    used = (fleet_file, directory / MANIFESTS_DIR / name, directory / MANIFESTS_DIR / ALL_ENVIRONMENTS)
     blocking = [each for each in problems if any(map(FilePath(each.file).is_relative_to, used))]
     if blocking:
         raise FleetError(blocking)
     if name not in {source.environment.name for source in sources}:
         known = ", ".join(source.environment.name for source in sources)
-        raise FleetError([*problems, _problem(own, f"unknown environment; available: {known or 'none'}")])
+        raise FleetError(
+            [*problems, _problem(fleet_file, f"unknown environment; available: {known or 'none'}")]
+        )
     return sources, problems
 
 
-def _read_all(where: FilePath | Sequence[FilePath]) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
+def _read_all(location: FilePath | Sequence[FilePath]) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
     problems: list[Problem] = []
     sources: list[FleetSource] = []
-    for file in sorted(_files(where, problems)):
-        checked = _read(file)
+    for file in sorted(_find_fleet_files(location, problems)):
+        checked = _read_file(file)
         if isinstance(checked, FleetSource):
             sources.append(checked)
         else:
             problems += checked
-    problems += _shared_names(sources)
-    if isinstance(where, FilePath) and where.is_dir():
-        sources, more = with_own_manifests(where, sources)
-        problems += more
+    problems += _cross_file_problems(sources)
+    if isinstance(location, FilePath) and location.is_dir():
+        sources, manifest_problems = attach_custom_manifests(location, sources)
+        problems += manifest_problems
     return tuple(sources), tuple(problems)
 
 
-def _files(where: FilePath | Sequence[FilePath], problems: list[Problem]) -> Iterator[FilePath]:
-    if not isinstance(where, FilePath):
-        yield from where
+def _find_fleet_files(location: FilePath | Sequence[FilePath], problems: list[Problem]) -> Iterator[FilePath]:
+    if not isinstance(location, FilePath):
+        yield from location
         return
-    if not where.is_dir():
-        if where.exists():
-            yield where
+    if not location.is_dir():
+        if location.exists():
+            yield location
         else:
             problems.append(
-                _problem(where, "directory not found; a fleet is a directory of <environment>.yaml files")
+                _problem(location, "directory not found; a fleet is a directory of <environment>.yaml files")
             )
         return
     try:
-        entries = sorted(where.iterdir())
+        entries = sorted(location.iterdir())
     except OSError as error:
-        problems.append(_problem(where, f"cannot list the directory: {error.strerror}"))
+        problems.append(_problem(location, f"cannot list the directory: {error.strerror}"))
         return
     visible = [entry for entry in entries if not entry.name.startswith(".")]
     for entry in visible:
         if entry.suffix == ".yml":
             problems.append(_problem(entry, f"this file would be ignored; rename it to {entry.stem}{SUFFIX}"))
-        has_other_yaml = entry.name == FOLDER or (
+        has_other_yaml = entry.name == MANIFESTS_DIR or (
             entry.name == _APP.parent.name and (entry / _APP.name).is_file()
         )
         for file in sorted(entry.glob("**/*.y*ml")) if entry.is_dir() and not has_other_yaml else ():
             problems.append(
-                _problem(file, f"this file would be ignored; move it to {(where / file.name).as_posix()}")
+                _problem(file, f"this file would be ignored; move it to {(location / file.name).as_posix()}")
             )
     files = [entry for entry in visible if entry.suffix == SUFFIX]
     if not files and not problems:
         problems.append(
             _problem(
-                where,
+                location,
                 "the directory contains no fleet file; create <environment>.yaml, for example "
                 "production.yaml",
             )
@@ -105,17 +109,17 @@ def _files(where: FilePath | Sequence[FilePath], problems: list[Problem]) -> Ite
     yield from files
 
 
-def _read(file: FilePath) -> FleetSource | tuple[Problem, ...]:
+def _read_file(file: FilePath) -> FleetSource | tuple[Problem, ...]:
     try:
-        data = _bytes(file)
+        data = _read_bytes(file)
     except OSError as error:
         return (_problem(file, f"cannot read the file: {error.strerror}"),)
     if data is None:
         return (_problem(file, "not a regular file"),)
-    return check(read_yaml(data, file.as_posix()), file.stem)
+    return check_document(read_yaml(data, file.as_posix()), file.stem)
 
 
-def _bytes(file: FilePath) -> bytes | None:
+def _read_bytes(file: FilePath) -> bytes | None:
     """At most one byte more than a fleet file may have; None for folders, pipes and devices.
 
     Opened without waiting: a pipe that nobody writes to must not stop the program.
@@ -125,10 +129,10 @@ def _bytes(file: FilePath) -> bytes | None:
         os.close(handle)
         return None
     with os.fdopen(handle, "rb") as stream:
-        return stream.read(MOST_BYTES + 1)
+        return stream.read(MAX_FILE_BYTES + 1)
 
 
-def _shared_names(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def _cross_file_problems(sources: Iterable[FleetSource]) -> Iterator[Problem]:
     """What two files must not both say."""
     environments: dict[str, str] = {}
     clusters: dict[str, str] = {}
@@ -144,8 +148,8 @@ def _shared_names(sources: Iterable[FleetSource]) -> Iterator[Problem]:
             first = clusters.setdefault(region.cluster, region.path)
             if first != region.path:
                 path = ("regions", region.position, "cluster")
-                written = file.root.find(path) or file.root.find((*path[:2], "name"))
-                mark = file.root.mark if written is None else written.node.mark
+                name_entry = file.root.find(path) or file.root.find((*path[:2], "name"))
+                mark = file.root.mark if name_entry is None else name_entry.node.mark
                 message = (
                     f"{first} already uses cluster {region.cluster}, and the Argo CD hub identifies "
                     "clusters by name"

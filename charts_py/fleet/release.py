@@ -9,7 +9,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.images import IMAGES as IMAGES
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.positions import Path
+from charts_py.fleet.positions import KeyPath
 from charts_py.fleet.problem import FleetError, Problem
 
 
@@ -24,15 +24,15 @@ class Release:
     """By the images' names, the tags that differ from the version."""
 
 
-def running(file: FleetSource) -> Release:
+def running_release(file: FleetSource) -> Release:
     """The release that all regions of an environment run. UserError if they run different builds.
 
     The registry is not part of it: each environment keeps its own, which may be a mirror.
     """
     first, *others = file.environment.regions
-    release = _of_region(first)
+    release = _region_release(first)
     for other in others:
-        if _of_region(other) != release:
+        if _region_release(other) != release:
             raise UserError(
                 f"{file.source.file}: regions {first.name} and {other.name} run different builds, "
                 "so it is unclear which to promote. Finish the rollout there, or pass VERSION and --digest "
@@ -41,7 +41,7 @@ def running(file: FleetSource) -> Release:
     return release
 
 
-def _of_region(region: Region) -> Release:
+def _region_release(region: Region) -> Release:
     pins = {image: getattr(region.images, image.replace("-", "_")) for image in IMAGES}
     return Release(
         version=region.version,
@@ -50,25 +50,25 @@ def _of_region(region: Region) -> Release:
     )
 
 
-def values(file: FleetSource, release: Release) -> dict[Path, str]:
+def release_values(file: FleetSource, release: Release) -> dict[KeyPath, str]:
     """The values that the release gives to a file.
 
     FleetError where the file pins an image that the release has no digest for: the pin would win over the new
     version, and the old build would go on running.
     """
-    found: dict[Path, str] = {("version",): release.version}
+    updates: dict[KeyPath, str] = {("version",): release.version}
     if release.registry is not None:
-        found["images", "registry"] = release.registry
+        updates["images", "registry"] = release.registry
     if release.digests or file.root.find(("images", "version")):
-        found["images", "version"] = release.version
-    stale = list(_at_odds(file, release))
+        updates["images", "version"] = release.version
+    stale = list(_stale_region_pins(file, release))
     for image, key in IMAGES.items():
         pin = ("images", key)
         digest, tag = file.root.find((*pin, "digest")), file.root.find((*pin, "tag"))
         if tag is not None or image in release.tags:
-            found[*pin, "tag"] = release.tags.get(image, release.version)
+            updates[*pin, "tag"] = release.tags.get(image, release.version)
         if image in release.digests:
-            found[*pin, "digest"] = release.digests[image]
+            updates[*pin, "digest"] = release.digests[image]
         elif digest is not None:
             message = (
                 f"pins another build, which would keep running; pass --digest {image}=..., or remove the key"
@@ -76,15 +76,15 @@ def values(file: FleetSource, release: Release) -> dict[Path, str]:
             stale.append(file.source.problem(digest.node.mark, (*pin, "digest"), message))
     if stale:
         raise FleetError(stale)
-    return found
+    return updates
 
 
-def _at_odds(file: FleetSource, release: Release) -> Iterator[Problem]:
+def _stale_region_pins(file: FleetSource, release: Release) -> Iterator[Problem]:
     """Regions that would run an old build under the new version."""
     for position, region in enumerate(file.root.value["regions"]):
         for image, key in IMAGES.items():
-            own = (region.get("images") or {}).get(key) or {}
-            if (own.get("tag") or region.get("version") or release.version) != release.version:
+            pin = (region.get("images") or {}).get(key) or {}
+            if (pin.get("tag") or region.get("version") or release.version) != release.version:
                 continue
             path = ("regions", position, "images", key, "digest")
             entry = file.root.find(path)

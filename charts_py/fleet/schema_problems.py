@@ -7,14 +7,14 @@ from typing import Any, Final
 
 from charts_py.contract.schema import patterns
 from charts_py.contract.schema.setting import matches
-from charts_py.contract.schema.validator import Deviation, deviations
+from charts_py.contract.schema.validator import Violation, iter_violations
 from charts_py.contract.settings import rates
-from charts_py.fleet.fleet_schema import written_shape
-from charts_py.fleet.positions import Mark, Node, Path
-from charts_py.fleet.problem import Problem, Source, quoted
-from charts_py.fleet.suggestions import nearest
+from charts_py.fleet.fleet_schema import fleet_file_schema
+from charts_py.fleet.positions import KeyPath, Mark, Node
+from charts_py.fleet.problem import Problem, SourceFile, quoted
+from charts_py.fleet.suggestions import closest_match
 
-_NOUNS: Final = {
+_TYPE_NAMES: Final = {
     "object": "a mapping",
     "array": "a list",
     "string": "text",
@@ -22,19 +22,19 @@ _NOUNS: Final = {
     "integer": "a whole number",
     "number": "a number",
 }
-_MOST_MISSPELT: Final = 20
+_MAX_MISSPELLED_KEYS: Final = 20
 """For how many unknown keys of one mapping a similar key is looked for. A mapping with more of them is not
 misspelt: it is something else."""
 
 
-def shape_problems(root: Node, source: Source) -> tuple[Problem, ...]:
+def find_schema_problems(root: Node, source: SourceFile) -> tuple[Problem, ...]:
     """Where the document deviates from the shape, one problem for each key or value. Empty if it fits."""
-    shape = written_shape()
-    found: dict[tuple[Path, Mark], Problem] = {}
-    for deviation in deviations(shape, _without_unset(root.value, shape)):
-        for problem in _problems(deviation, root, source):
-            found.setdefault((problem.path, Mark(problem.line or 0, problem.column or 0)), problem)
-    return tuple(found.values())
+    schema = fleet_file_schema()
+    problems: dict[tuple[KeyPath, Mark], Problem] = {}
+    for violation in iter_violations(schema, _without_unset(root.value, schema)):
+        for problem in _violation_problems(violation, root, source):
+            problems.setdefault((problem.path, Mark(problem.line or 0, problem.column or 0)), problem)
+    return tuple(problems.values())
 
 
 def _without_unset(value: Any, schema: dict[str, Any]) -> Any:
@@ -42,11 +42,13 @@ def _without_unset(value: Any, schema: dict[str, Any]) -> Any:
     default away, whatever its type is."""
     if not isinstance(value, dict):
         return value
-    kept = {key: entry for key, entry in value.items() if entry is not None or key not in schema["required"]}
-    if isinstance(kept.get("regions"), list):
+    remaining = {
+        key: entry for key, entry in value.items() if entry is not None or key not in schema["required"]
+    }
+    if isinstance(remaining.get("regions"), list):
         region = schema["properties"]["regions"]["items"]
-        kept["regions"] = [_without_null(each, region) for each in kept["regions"]]
-    return kept
+        remaining["regions"] = [_without_null(each, region) for each in remaining["regions"]]
+    return remaining
 
 
 def _without_null(value: Any, schema: dict[str, Any]) -> Any:
@@ -61,7 +63,7 @@ def _without_null(value: Any, schema: dict[str, Any]) -> Any:
     }
 
 
-def describe(node: Node) -> str:
+def describe_node(node: Node) -> str:
     """A value in the words of a problem: as it was written, or what kind of thing it is."""
     if isinstance(node.value, dict):
         return "a mapping"
@@ -74,11 +76,11 @@ def describe(node: Node) -> str:
     return f"{'' if isinstance(node.value, bool) else 'the number '}{node.raw or node.value}"
 
 
-def _problems(deviation: Deviation, root: Node, source: Source) -> Iterator[Problem]:
-    path, schema = deviation.path, deviation.schema
+def _violation_problems(violation: Violation, root: Node, source: SourceFile) -> Iterator[Problem]:
+    path, schema = violation.path, violation.schema
     entry = root.find(path)
     node = root if entry is None else entry.node
-    match deviation.keyword:
+    match violation.keyword:
         case "additionalProperties":
             allowed = tuple(schema["properties"])
             unknown = [key for key in node.entries if key not in schema["properties"]]
@@ -89,74 +91,83 @@ def _problems(deviation: Deviation, root: Node, source: Source) -> Iterator[Prob
                     "unknown key",
                     found=str(key),
                     allowed=allowed,
-                    nearest=_right_key(str(key), schema) if len(unknown) <= _MOST_MISSPELT else None,
+                    nearest=_suggest_key(str(key), schema) if len(unknown) <= _MAX_MISSPELLED_KEYS else None,
                 )
         case "required":
             for key in schema["required"]:
-                if key not in deviation.value:
-                    words = schema["properties"][key].get("description", "")
-                    holder = node.entries.get(key, entry)
-                    mark = Mark(1, 1) if holder is None else holder.mark
-                    yield source.problem(mark, (*path, key), f"required key is missing: {words}".rstrip(": "))
+                if key not in violation.value:
+                    description = schema["properties"][key].get("description", "")
+                    located = node.entries.get(key, entry)
+                    mark = Mark(1, 1) if located is None else located.mark
+                    yield source.problem(
+                        mark, (*path, key), f"required key is missing: {description}".rstrip(": ")
+                    )
         case "type":
-            yield _wrong_type(node, path, schema, source)
+            yield _wrong_type_problem(node, path, schema, source)
         case "enum":
-            allowed = tuple(str(word) for word in schema["enum"])
-            meant = nearest(str(node.value), allowed)
+            allowed = tuple(str(choice) for choice in schema["enum"])
+            suggestion = closest_match(str(node.value), allowed)
             yield source.problem(
-                node.mark, path, "unsupported value", found=describe(node), allowed=allowed, nearest=meant
+                node.mark,
+                path,
+                "unsupported value",
+                found=describe_node(node),
+                allowed=allowed,
+                nearest=suggestion,
             )
         case _:
-            message = _limit(deviation.keyword, schema)
+            message = _limit_message(violation.keyword, schema)
             if path == ("regions",) and schema.get("maxItems", 0) < len(node.entries):
                 message += (
                     ", because the API server cannot validate a longer list; move the other regions to "
                     "another environment"
                 )
-            yield source.problem(node.mark, path, message, found=_measure(deviation.keyword, node))
+            yield source.problem(node.mark, path, message, found=_actual_value(violation.keyword, node))
 
 
-def _wrong_type(node: Node, path: Path, schema: dict[str, Any], source: Source) -> Problem:
-    wanted = schema["type"]
-    allowed = tuple(str(word) for word in schema.get("enum", ()))
-    message = f"must be {_NOUNS[wanted]}"
-    if wanted == "integer" and _range(schema):
-        message += f" {_range(schema)}"
+def _wrong_type_problem(node: Node, path: KeyPath, schema: dict[str, Any], source: SourceFile) -> Problem:
+    expected_type = schema["type"]
+    allowed = tuple(str(choice) for choice in schema.get("enum", ()))
+    message = f"must be {_TYPE_NAMES[expected_type]}"
+    if expected_type == "integer" and _range_text(schema):
+        message += f" {_range_text(schema)}"
     if node.value is None:
         message += "; omit the key to use its default"
-    elif wanted == "string" and node.raw is not None:
+    elif expected_type == "string" and node.raw is not None:
         if (allowed and node.raw not in allowed) or not matches(schema.get("pattern", ""), node.raw):
-            message += f" in quotes: {spelling(schema['pattern'])}" if "pattern" in schema else " in quotes"
+            message += (
+                f" in quotes: {describe_pattern(schema['pattern'])}" if "pattern" in schema else " in quotes"
+            )
         else:
             message += f'; quote it: "{node.raw}"'
             allowed = ()
-    elif wanted == "array" and not isinstance(node.value, dict):
+    elif expected_type == "array" and not isinstance(node.value, dict):
         message += f", as in [{node.raw or quoted(str(node.value))}]"
-    return source.problem(node.mark, path, message, found=describe(node), allowed=allowed)
+    return source.problem(node.mark, path, message, found=describe_node(node), allowed=allowed)
 
 
-def _limit(keyword: str, schema: dict[str, Any]) -> str:
+def _limit_message(keyword: str, schema: dict[str, Any]) -> str:
     value = schema[keyword]
     match keyword:
         case "pattern":
-            return f"must be {spelling(value)}"
+            return f"must be {describe_pattern(value)}"
         case "minimum" | "maximum":
-            return f"must be {_range(schema)}"
+            return f"must be {_range_text(schema)}"
         case "maxLength":
             return f"must have at most {value} characters"
         case "minItems" | "maxItems":
-            least_or_most = "least" if keyword == "minItems" else "most"
-            return f"must have at {least_or_most} {value} {'entry' if value == 1 else 'entries'}"
+            bound = "least" if keyword == "minItems" else "most"
+            return f"must have at {bound} {value} {'entry' if value == 1 else 'entries'}"
     raise AssertionError("every keyword is above")
 
 
-def _measure(keyword: str, node: Node) -> str:
+def _actual_value(keyword: str, node: Node) -> str:
     if keyword in ("maxLength", "minItems", "maxItems"):
         return str(len(node.value))
-    return describe(node).removeprefix("the number ")
+    return describe_node(node).removeprefix("the number ")
 
 
-def _range(schema: dict[str, Any]) -> str:
+def _range_text(schema: dict[str, Any]) -> str:
     match schema.get("minimum"), schema.get("maximum"):
         case None, None:
             return ""
@@ -169,22 +180,22 @@ def _range(schema: dict[str, Any]) -> str:
     raise AssertionError("every case is above")
 
 
-def _right_key(key: str, schema: dict[str, Any]) -> str | None:
+def _suggest_key(key: str, schema: dict[str, Any]) -> str | None:
     """The key that `key` is a misspelling of, or else the path to a key of that name further down."""
-    return nearest(key, schema["properties"]) or _deeper(key, schema)
+    return closest_match(key, schema["properties"]) or _find_nested_key(key, schema)
 
 
-def _deeper(key: str, schema: dict[str, Any]) -> str | None:
+def _find_nested_key(key: str, schema: dict[str, Any]) -> str | None:
     for name, entry in schema["properties"].items():
-        below = entry.get("properties", {})
-        if key in below:
+        properties = entry.get("properties", {})
+        if key in properties:
             return f"{name}.{key}"
-        if below and (path := _deeper(key, entry)) is not None:
+        if properties and (path := _find_nested_key(key, entry)) is not None:
             return f"{name}.{path}"
     return None
 
 
-_WORDS: Final[dict[str, str]] = {
+_PATTERN_DESCRIPTIONS: Final[dict[str, str]] = {
     patterns.DNS_LABEL: "at most 63 lower-case letters, digits and hyphens, as in us-east-1",
     patterns.DNS_NAME: "a DNS name in lower case, as in api.example.com",
     patterns.REGION_NAME: "at most 31 lower-case letters, digits and hyphens, as in us-east-1",
@@ -199,7 +210,7 @@ _WORDS: Final[dict[str, str]] = {
     patterns.ENDPOINT: "host:port, as in dwcp.example.com:8888",
     patterns.GIT_URL: "a Git URL that begins with https://, ssh://, git@ or file:///",
     patterns.HTTP_URL: "a URL, as in https://s3.example.com",
-    patterns.GIT_FOLDER: (
+    patterns.GIT_DIRECTORY: (
         "a directory relative to the repository root, as in infra/platform, or `.` for the root"
     ),
     patterns.GIT_REVISION: "a branch, tag or commit, as in main",
@@ -216,8 +227,8 @@ _WORDS: Final[dict[str, str]] = {
     patterns.PERIOD: "a number of minutes, hours or days, as in 15m, 4h or 1d",
     patterns.PRICE: "an amount of money, as in 24.50",
     patterns.KEY_PREFIX: "a percent-encoded key prefix, as in orders/",
-    patterns.MACHINES: "a VM name or a glob pattern, as in db-*",
-    rates.BY_TIME: "a bandwidth schedule, as in 08:00-18:00=50M",
+    patterns.VM_NAME_GLOB: "a VM name or a glob pattern, as in db-*",
+    rates.RATE_SCHEDULE_PATTERN: "a bandwidth schedule, as in 08:00-18:00=50M",
     patterns.CHART_REPOSITORY: "an https://, http:// or oci:// URL without credentials, for example "
     "https://charts.example.com/istio",
     patterns.SINGLE_LINE: "a single line of text",
@@ -225,6 +236,6 @@ _WORDS: Final[dict[str, str]] = {
 }
 
 
-def spelling(pattern: str) -> str:
+def describe_pattern(pattern: str) -> str:
     """What a text that matches `pattern` looks like; the pattern itself where no words are known."""
-    return _WORDS.get(pattern, f"text that matches {pattern}")
+    return _PATTERN_DESCRIPTIONS.get(pattern, f"text that matches {pattern}")

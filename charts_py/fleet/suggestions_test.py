@@ -2,13 +2,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from charts_py.fleet.suggestions import nearest
+from charts_py.fleet.suggestions import closest_match
 
 KEYS = ("minReplicas", "maxReplicas", "resources", "host", "spot")
 
 
 @pytest.mark.parametrize(
-    ("word", "meant"),
+    ("word", "expected"),
     [
         ("minReplcas", "minReplicas"),
         ("minreplicas", "minReplicas"),
@@ -21,17 +21,17 @@ KEYS = ("minReplicas", "maxReplicas", "resources", "host", "spot")
         ("h" * 1000, None),
     ],
 )
-def test_a_misspelt_word_finds_the_one_meant_and_a_foreign_word_finds_none(
-    word: str, meant: str | None
+def test_misspelled_word_matches_intended_key_and_unrelated_word_matches_none(
+    word: str, expected: str | None
 ) -> None:
-    assert nearest(word, KEYS) == meant
+    assert closest_match(word, KEYS) == expected
 
 
 @given(st.sampled_from(KEYS), st.data())
-def test_two_neighbouring_letters_swapped_still_find_the_word(key: str, data: st.DataObject) -> None:
-    at = data.draw(st.integers(0, len(key) - 2))
-    assert nearest(key[:at] + key[at + 1] + key[at] + key[at + 2 :], KEYS) == key
+def test_word_with_swapped_adjacent_letters_matches(key: str, data: st.DataObject) -> None:
+    index = data.draw(st.integers(0, len(key) - 2))
+    assert closest_match(key[:index] + key[index + 1] + key[index] + key[index + 2 :], KEYS) == key
 
 
-def test_the_closest_of_several_wins() -> None:
-    assert nearest("maxReplicaz", KEYS) == "maxReplicas"
+def test_closest_of_several_candidates_wins() -> None:
+    assert closest_match("maxReplicaz", KEYS) == "maxReplicas"

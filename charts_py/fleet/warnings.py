@@ -6,13 +6,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from charts_py.contract.processes.consensus_memory import LEAST_BYTES, LEAST_VOLUME_BYTES
+from charts_py.contract.processes.consensus_memory import MIN_MEMORY_BYTES, MIN_VOLUME_BYTES
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import Quantity, parse
 from charts_py.contract.settings.images import IMAGES
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import pinned_version
-from charts_py.fleet.positions import Path, place
+from charts_py.fleet.positions import KeyPath, locate_setting
 from charts_py.fleet.problem import Problem
 
 
@@ -22,38 +22,38 @@ def small_member_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
     No mistake, because a group that keeps small values works with less.
     """
     for file in sources:
-        told = set()
+        reported = set()
         for region in file.environment.regions:
             for setting, message in _too_small(region):
-                path, mark = place(file.root, region.position, ("consensus", *setting))
-                if mark not in told:  # which regions can share, by `defaults` or an anchor
-                    told.add(mark)
+                path, mark = locate_setting(file.root, region.position, ("consensus", *setting))
+                if mark not in reported:  # which regions can share, by `defaults` or an anchor
+                    reported.add(mark)
                     yield file.source.problem(mark, path, message)
 
 
-def _too_small(region: Region) -> Iterator[tuple[Path, str]]:
+def _too_small(region: Region) -> Iterator[tuple[KeyPath, str]]:
     resources, volume = region.consensus.resources, region.consensus.volume
     limit = resources.limits.memory
-    most = limit or resources.requests.memory
-    if _less(most, LEAST_BYTES):
+    effective_limit = limit or resources.requests.memory
+    if _is_less_than(effective_limit, MIN_MEMORY_BYTES):
         yield (
             ("resources", "limits" if limit else "requests", "memory"),
-            f"a consensus member limited to {most} of memory can be OOM-killed by about a hundred large "
-            f"values; raise the limit to {_spelled(LEAST_BYTES)}",
+            f"a consensus member limited to {effective_limit} of memory can be OOM-killed by about a hundred large "
+            f"values; raise the limit to {_format_bytes(MIN_MEMORY_BYTES)}",
         )
-    if _less(volume.size, LEAST_VOLUME_BYTES):
+    if _is_less_than(volume.size, MIN_VOLUME_BYTES):
         yield (
             ("volume", "size"),
             f"a consensus volume of {volume.size} has no space for snapshots; raise it to "
-            f"{_spelled(LEAST_VOLUME_BYTES)}. Existing volumes are expanded if their StorageClass allows it",
+            f"{_format_bytes(MIN_VOLUME_BYTES)}. Existing volumes are expanded if their StorageClass allows it",
         )
 
 
-def _less(quantity: str, least: int) -> bool:
-    return parse(quantity).nano < least * 10**9
+def _is_less_than(quantity: str, min_bytes: int) -> bool:
+    return parse(quantity).nano < min_bytes * 10**9
 
 
-def _spelled(count: int) -> str:
+def _format_bytes(count: int) -> str:
     return str(Quantity(nano=count * 10**9, binary=True))
 
 
@@ -62,15 +62,15 @@ def unpinned_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
     for file in sources:
         data = file.root.value
         pinned, pins = pinned_version(data), {key for key, pin in (data.get("images") or {}).items() if pin}
-        told: set[str] = set()
+        reported: set[str] = set()
         for position, region in enumerate(data["regions"]):
             version = region.get("version") or data["version"]
             if (
-                version in (pinned, *told)
+                version in (pinned, *reported)
                 or not (pins & {*IMAGES.values()}) - (region.get("images") or {}).keys()
             ):
                 continue
-            told.add(version)
+            reported.add(version)
             path = ("regions", position, "version") if region.get("version") else ("version",)
             entry = file.root.find(path)
             assert entry is not None
@@ -91,15 +91,15 @@ def trust_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
     """
     for file in sources:
         regions = file.environment.regions
-        dialled = {peer.region for region in regions for peer in region.peers}
-        alone = [
+        peer_names = {peer.region for region in regions for peer in region.peers}
+        self_signed = [
             region
             for region in regions
-            if region.security.certificates == "self-signed" and (region.peers or region.name in dialled)
+            if region.security.certificates == "self-signed" and (region.peers or region.name in peer_names)
         ]
-        if alone:
-            path, mark = place(file.root, alone[0].position, _CERTIFICATES)
-            names = ", ".join(region.name for region in alone)
+        if self_signed:
+            path, mark = locate_setting(file.root, self_signed[0].position, _CERTIFICATES)
+            names = ", ".join(region.name for region in self_signed)
             message = (
                 f"self-signed gives each region its own CA, so the agents in {names} and those in other "
                 "regions reject each other's certificates. To transfer data between regions, use "

@@ -6,7 +6,7 @@ from charts_py.fleet.read import read_sources
 from charts_py.fleet.warnings import small_member_warnings, trust_warnings
 
 
-def told_of_members(tmp_path: Path, consensus: str, defaults: str = "{}") -> list[tuple[str, int | None]]:
+def member_warnings(tmp_path: Path, consensus: str, defaults: str = "{}") -> list[tuple[str, int | None]]:
     file = tmp_path / "lab.yaml"
     file.write_text(
         f"environment: lab\nversion: 3.0.0\ndefaults:\n  consensus: {defaults}\n"
@@ -23,26 +23,26 @@ def told_of_members(tmp_path: Path, consensus: str, defaults: str = "{}") -> lis
         "{resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {memory: 1Gi}}}",
     ],
 )
-def test_members_that_hold_the_largest_values_are_not_warned_of(tmp_path: Path, consensus: str) -> None:
-    assert told_of_members(tmp_path, consensus) == []
+def test_sufficiently_large_members_cause_no_warning(tmp_path: Path, consensus: str) -> None:
+    assert member_warnings(tmp_path, consensus) == []
 
 
-def test_what_is_too_small_is_told_with_its_line_and_what_would_do(tmp_path: Path) -> None:
+def test_small_member_warning_gives_line_and_minimum(tmp_path: Path) -> None:
     small = "{resources: {requests: {cpu: 50m, memory: 256Mi}}, volume: {size: 500Mi}}"
-    memory, volume = told_of_members(tmp_path, small)
+    memory, volume = member_warnings(tmp_path, small)
     assert "256Mi" in memory[0] and "to 512Mi" in memory[0] and memory[1] == 7
     assert "500Mi" in volume[0] and "to 1Gi" in volume[0] and volume[1] == 7
 
 
-def test_what_all_regions_have_from_one_place_is_told_once(tmp_path: Path) -> None:
+def test_small_member_setting_in_defaults_is_reported_once(tmp_path: Path) -> None:
     small = "{volume: {size: 500Mi}}"
-    assert [line for _, line in told_of_members(tmp_path, "{}", defaults=small)] == [4]
+    assert [line for _, line in member_warnings(tmp_path, "{}", defaults=small)] == [4]
 
 
 SIGNED = "security: {certificates: cert-manager, issuer: {name: ca}}"
 
 
-def told_of_trust(tmp_path: Path, one: str, other: str, defaults: str = "") -> list[tuple[str, int | None]]:
+def ca_warnings(tmp_path: Path, one: str, other: str, defaults: str = "") -> list[tuple[str, int | None]]:
     """Message and line of each warning about two regions, of which the second one can be reached."""
     file = tmp_path / "lab.yaml"
     file.write_text(
@@ -53,12 +53,12 @@ def told_of_trust(tmp_path: Path, one: str, other: str, defaults: str = "") -> l
     return [(problem.message, problem.line) for problem in trust_warnings(read_sources([file]))]
 
 
-def test_regions_under_one_authority_are_not_warned_of(tmp_path: Path) -> None:
-    assert told_of_trust(tmp_path, "", "", defaults=SIGNED) == []
+def test_regions_with_shared_ca_cause_no_warning(tmp_path: Path) -> None:
+    assert ca_warnings(tmp_path, "", "", defaults=SIGNED) == []
 
 
-def test_regions_that_exchange_nothing_need_no_common_authority(tmp_path: Path) -> None:
-    assert told_of_trust(tmp_path, "dwcp: {enabled: false}", "") == []
+def test_regions_that_exchange_no_data_need_no_shared_ca(tmp_path: Path) -> None:
+    assert ca_warnings(tmp_path, "dwcp: {enabled: false}", "") == []
 
 
 @pytest.mark.parametrize(
@@ -69,9 +69,9 @@ def test_regions_that_exchange_nothing_need_no_common_authority(tmp_path: Path) 
         ("", "", "agents in one, other and", 5),
     ],
 )
-def test_a_region_with_an_authority_of_its_own_is_told_with_its_line(
+def test_self_signed_region_with_peers_is_reported_with_its_line(
     tmp_path: Path, one: str, other: str, names: str, line: int
 ) -> None:
-    ((message, found),) = told_of_trust(tmp_path, one, other)
+    ((message, actual_line),) = ca_warnings(tmp_path, one, other)
     assert names in message
-    assert found == line
+    assert actual_line == line

@@ -3,10 +3,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from charts_py.fleet.positions import Mark
-from charts_py.fleet.yaml_reader import DEEPEST, MOST_BYTES, MOST_VALUES, Document, read_yaml
+from charts_py.fleet.yaml_reader import MAX_DEPTH, MAX_FILE_BYTES, MAX_VALUES, YamlDocument, read_yaml
 
 
-def read(text: str | bytes) -> Document:
+def read(text: str | bytes) -> YamlDocument:
     return read_yaml(text if isinstance(text, bytes) else text.encode(), "f.yaml")
 
 
@@ -14,36 +14,36 @@ def headlines(text: str | bytes) -> list[str]:
     return [problem.headline() for problem in read(text).problems]
 
 
-def place(document: Document, *path: str | int) -> tuple[Mark, Mark]:
+def marks_at(document: YamlDocument, *path: str | int) -> tuple[Mark, Mark]:
     assert document.root is not None
     entry = document.root.find(path)
     assert entry is not None
     return entry.mark, entry.node.mark
 
 
-def value(document: Document) -> object:
+def value(document: YamlDocument) -> object:
     assert document.root is not None
     return document.root.value
 
 
-def test_every_key_and_value_has_its_place() -> None:
+def test_every_key_and_value_has_position() -> None:
     document = read("a: 1\nlist:\n  - {b: x, 'c': y}\n  - |\n    text\n")
     assert value(document) == {"a": 1, "list": [{"b": "x", "c": "y"}, "text\n"]}
-    assert place(document, "a") == (Mark(1, 1), Mark(1, 4))
-    assert place(document, "list", 0, "c") == (Mark(3, 12), Mark(3, 17))
-    assert place(document, "list", 1) == (Mark(4, 5), Mark(4, 5))
+    assert marks_at(document, "a") == (Mark(1, 1), Mark(1, 4))
+    assert marks_at(document, "list", 0, "c") == (Mark(3, 12), Mark(3, 17))
+    assert marks_at(document, "list", 1) == (Mark(4, 5), Mark(4, 5))
 
 
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
-def test_places_are_the_same_with_any_line_end_and_with_a_byte_order_mark(newline: str) -> None:
+def test_positions_ignore_line_ending_style_and_byte_order_mark(newline: str) -> None:
     document = read(b"\xef\xbb\xbf" + newline.join(("a: 1", "é: {b: 2}")).encode())
-    assert place(document, "é", "b") == (Mark(2, 5), Mark(2, 8))
+    assert marks_at(document, "é", "b") == (Mark(2, 5), Mark(2, 8))
 
 
-def test_an_alias_is_the_anchored_value_at_the_anchor_s_place() -> None:
+def test_alias_has_value_and_position_of_its_anchor() -> None:
     document = read("a: &x {b: 1}\nc: *x\n")
     assert value(document) == {"a": {"b": 1}, "c": {"b": 1}}
-    assert place(document, "c", "b") == place(document, "a", "b")
+    assert marks_at(document, "c", "b") == marks_at(document, "a", "b")
 
 
 @pytest.mark.parametrize(
@@ -110,19 +110,19 @@ def test_an_alias_is_the_anchored_value_at_the_anchor_s_place() -> None:
         ),
     ],
 )  # fmt: skip
-def test_a_file_that_cannot_be_read_says_why_and_where(text: str | bytes, headline: str) -> None:
+def test_invalid_yaml_is_reported_with_reason_and_position(text: str | bytes, headline: str) -> None:
     assert headlines(text) == [headline]
 
 
-def test_a_merge_key_gives_what_a_mapping_lacks() -> None:
+def test_merge_key_supplies_missing_keys() -> None:
     text = "x-shared: &s {a: 1, b: 1}\nx-more: &m {b: 2, c: 2}\n"
     assert value(read(text + "one:\n  c: 3\n  <<: *s\n")) == {"one": {"a": 1, "b": 1, "c": 3}}
     document = read(text + "two:\n  <<: [*s, *m]\n")
     assert value(document) == {"two": {"a": 1, "b": 1, "c": 2}}
-    assert place(document, "two", "c")[0].line == 2
+    assert marks_at(document, "two", "c")[0].line == 2
 
 
-def test_merge_keys_can_neither_grow_nor_nest_a_file_without_bound() -> None:
+def test_merge_key_chains_are_flattened_and_count_toward_value_limit() -> None:
     chain = "a0: &a0 {k: 1}\n" + "".join(f"a{n}: &a{n} {{<<: *a{n - 1}}}\n" for n in range(1, 100))
     assert value(read(chain)) == {f"a{n}": {"k": 1} for n in range(100)}
     twice = "a0: &a0 {k: 1}\n" + "".join(
@@ -132,21 +132,21 @@ def test_merge_keys_can_neither_grow_nor_nest_a_file_without_bound() -> None:
     assert "values after expanding aliases" in headline
 
 
-def test_keys_at_the_top_that_begin_with_x_are_left_to_users() -> None:
+def test_top_level_extension_keys_are_ignored() -> None:
     assert value(read("x-notes: [any]\na: {x-b: 1}\n")) == {"a": {"x-b": 1}}
 
 
 @pytest.mark.parametrize("end", ["---\n", "---", "...\n", "---\n# a comment\n"])
-def test_a_separator_at_the_end_begins_nothing(end: str) -> None:
+def test_trailing_document_separator_is_ignored(end: str) -> None:
     assert value(read("---\na: 1\n" + end)) == {"a": 1}
 
 
 @pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
-def test_a_file_in_utf_16_is_read_as_notepad_saves_it(encoding: str) -> None:
+def test_utf_16_file_with_byte_order_mark_is_read(encoding: str) -> None:
     assert value(read("\ufeffa: é\r\nb: 2\r\n".encode(encoding))) == {"a": "é", "b": 2}
 
 
-def test_mistakes_of_spelling_are_told_together() -> None:
+def test_scalar_key_and_tag_errors_are_reported_together() -> None:
     assert [line.split(":")[1] for line in headlines("a: yes\nb: 010\na: 1\nc: !x 1\n")] == [
         "1",
         "2",
@@ -155,39 +155,39 @@ def test_mistakes_of_spelling_are_told_together() -> None:
     ]
 
 
-def test_the_first_of_two_equal_keys_counts() -> None:
+def test_first_of_duplicate_keys_wins() -> None:
     assert value(read("a: 1\na: {b: 2}\nc: 3\n")) == {"a": 1, "c": 3}
 
 
-def test_an_alias_bomb_is_refused_before_it_grows() -> None:
+def test_alias_bomb_is_rejected_before_expansion() -> None:
     bomb = "a0: &a0 [x,x,x,x,x,x,x,x,x,x]\n" + "".join(
         f"a{n}: &a{n} [{','.join([f'*a{n - 1}'] * 10)}]\n" for n in range(1, 12)
     )
     assert headlines(bomb) == [
-        f"f.yaml:5:22: a4[3]: the file has more than {MOST_VALUES} values after expanding aliases"
+        f"f.yaml:5:22: a4[3]: the file has more than {MAX_VALUES} values after expanding aliases"
     ]
 
 
 @pytest.mark.parametrize("opening", ["[", "{a: ", "- ", "[{a: "])
-def test_deep_nesting_is_refused_and_no_recursion(opening: str) -> None:
+def test_deep_nesting_is_rejected_without_recursion_error(opening: str) -> None:
     [headline] = headlines(opening * 100_000)
-    assert headline.endswith(f"nested deeper than {DEEPEST} levels")
+    assert headline.endswith(f"nested deeper than {MAX_DEPTH} levels")
 
 
-def test_nesting_through_aliases_counts_as_nesting() -> None:
+def test_nesting_through_aliases_counts_toward_depth_limit() -> None:
     chain = "- &a0 [x]\n" + "".join(f"- &a{n} [*a{n - 1}]\n" for n in range(1, 100))
     [headline] = headlines(chain)
-    assert headline.endswith(f"nested deeper than {DEEPEST} levels")
+    assert headline.endswith(f"nested deeper than {MAX_DEPTH} levels")
 
 
-def test_a_file_above_the_limit_is_refused_unread() -> None:
-    assert headlines(b"a" * (MOST_BYTES + 1)) == [
+def test_oversized_file_is_rejected_without_parsing() -> None:
+    assert headlines(b"a" * (MAX_FILE_BYTES + 1)) == [
         "f.yaml: the file is larger than 1024 KiB, the limit for a fleet file"
     ]
 
 
 @given(st.binary(max_size=200))
-def test_any_bytes_give_a_document_or_problems(data: bytes) -> None:
+def test_arbitrary_bytes_yield_document_or_problems(data: bytes) -> None:
     document = read(data)
     assert document.root is not None or document.problems
 
@@ -195,7 +195,7 @@ def test_any_bytes_give_a_document_or_problems(data: bytes) -> None:
 @pytest.mark.slow
 @settings(max_examples=300)
 @given(st.text(alphabet="ab:- \n{}[],&*!|>'\"#?%@<~01.\t", max_size=60))
-def test_any_text_that_looks_like_yaml_gives_a_document_or_problems(text: str) -> None:
+def test_arbitrary_yaml_like_text_yields_document_or_problems(text: str) -> None:
     document = read(text)
     assert document.root is not None or document.problems
     for problem in document.problems:

@@ -17,10 +17,10 @@ from charts_py.resources.nodes import lost_node
 from charts_py.resources.patch import DIRECTIVE, patched
 from charts_py.resources.precedence import gaps
 
-OWN: Final = "own"
+USER_COMPONENT: Final = "own"
 """The component of the objects that the fleet brings along."""
 
-_WORKLOADS: Final = {
+_PODS_KEYS: Final = {
     names.API: "api",
     names.CONSENSUS: "consensus",
     names.CONSENSUS_BACKUP: "consensus",
@@ -31,22 +31,26 @@ _WORKLOADS: Final = {
 }
 """Under which key of `pods` the fleet speaks of a workload."""
 
-_TEMPLATES: Final = (("template",), ("spec", "template"), ("spec", "jobTemplate", "spec", "template"))
+_POD_TEMPLATE_PATHS: Final = (
+    ("template",),
+    ("spec", "template"),
+    ("spec", "jobTemplate", "spec", "template"),
+)
 """Where objects have the template of their pods."""
 
 _CLOUDNATIVEPG: Final = "postgresql.cnpg.io"
 _OPENTELEMETRY: Final = "opentelemetry.io"
 _REDIS_OPERATOR: Final = "redis.redis.opstreelabs.in"
-_AFFINITY_OF_CLOUDNATIVEPG: Final = {
+_CLOUDNATIVEPG_AFFINITY_KEYS: Final = {
     "podAffinity": "additionalPodAffinity",
     "podAntiAffinity": "additionalPodAntiAffinity",
 }
 """How it calls what Kubernetes calls otherwise."""
 _RESERVED_BY_CLOUDNATIVEPG: Final = re.compile(r"(PG|CNPG_).*|POD_NAME|NAMESPACE|CLUSTER_NAME", re.IGNORECASE)
 """Variables with which it refuses a Cluster."""
-_PROXIES: Final = frozenset(["HTTPS_PROXY", "https_proxy"])
+_PROXY_VARIABLES: Final = frozenset(["HTTPS_PROXY", "https_proxy"])
 
-_NOTHING: Final = Additions()
+_NO_ADDITIONS: Final = Additions()
 
 
 def with_additions(region: Region, manifests: list[Manifest], *, user: bool = False) -> list[Manifest]:
@@ -55,19 +59,19 @@ def with_additions(region: Region, manifests: list[Manifest], *, user: bool = Fa
     In one of the user's objects, a value that the manifest sets wins over everything except a patch. An
     object is the user's if `user` is true or if it is among `region.manifests`.
     """
-    if all(getattr(region, name) == nothing for name, nothing in vars(_NOTHING).items()):
+    if all(getattr(region, name) == default for name, default in vars(_NO_ADDITIONS).items()):
         return manifests
-    written = user_objects(region)
+    user_ids = user_objects(region)
     result = []
     for manifest in manifests:
         identity = ObjectId.of(manifest)
-        if user or identity in written:
+        if user or identity in user_ids:
             candidates = (*region.manifests, *manifests) if user else region.manifests
-            added = _with_gaps_filled(region, manifest, candidates)
+            with_defaults = _with_gaps_filled(region, manifest, candidates)
         else:
-            added = reduce(patched, _defaults(region, manifest, user=False), manifest)
+            with_defaults = reduce(patched, _defaults(region, manifest, user=False), manifest)
         patches = _patches(region, identity)
-        result.append(added if _deletes(patches) else reduce(patched, patches, added))
+        result.append(with_defaults if _deletes(patches) else reduce(patched, patches, with_defaults))
     return result
 
 
@@ -78,19 +82,21 @@ def user_objects(region: Region) -> frozenset[ObjectId]:
 
 def environment(region: Region, app: str) -> dict[str, str]:
     """The variables that the fleet gives to the containers of `app`."""
-    key = _WORKLOADS.get(app)
+    key = _PODS_KEYS.get(app)
     return {**region.pods.env, **(getattr(region.pods, key).env if key else {})}
 
 
-def own_manifests(region: Region) -> list[Manifest]:
+def user_manifests(region: Region) -> list[Manifest]:
     return [dict(each) for each in region.manifests]
 
 
-def left_out(region: Region, component: str, manifest: Manifest) -> bool:
+def is_omitted(region: Region, component: str, manifest: Manifest) -> bool:
     """Whether the region does without an object: a patch deletes it, or somebody else brings it. component:
     what holds the object; what the fleet itself brings along is nobody else's."""
     identity = ObjectId.of(manifest)
-    return _deletes(_patches(region, identity)) or (component != OWN and str(identity) in region.existing)
+    return _deletes(_patches(region, identity)) or (
+        component != USER_COMPONENT and str(identity) in region.existing
+    )
 
 
 def _patches(region: Region, target: ObjectId) -> list[Mapping[str, Any]]:
@@ -119,33 +125,35 @@ def _defaults(region: Region, manifest: Manifest, *, user: bool) -> Iterator[dic
     pods = region.pods
     identity = ObjectId.of(manifest)
     if identity.group == _CLOUDNATIVEPG:
-        pods = replace(pods, env=_env_of_cloudnativepg(pods.env))
-    key = None if user else _WORKLOADS.get(identity.name)
+        pods = replace(pods, env=_cloudnativepg_env(pods.env))
+    key = None if user else _PODS_KEYS.get(identity.name)
     layers = [pods, *([getattr(pods, key)] if key else [])]
-    for path in _TEMPLATES:
-        spec = _at(manifest, (*path, "spec"))
+    for path in _POD_TEMPLATE_PATHS:
+        spec = _nested_value(manifest, (*path, "spec"))
         if isinstance(spec, Mapping) and "containers" in spec:
-            change = patched({"metadata": {"labels": dict(region.labels)}}, _pod_change(spec, *layers))
+            change = patched(
+                {"metadata": {"labels": dict(region.labels)}}, _pod_template_patch(spec, *layers)
+            )
             # Each may be needed, so they add up.
             if tolerations := [dict(each) for layer in layers for each in layer.tolerations]:
                 present = () if user else spec.get("tolerations", ())
-                change["spec"]["tolerations"] = lost_node.joined(present, tolerations)
-            yield _without_empty(_below(path, change))
-    yield _without_empty({"spec": _operator_change(identity, pods)})
+                change["spec"]["tolerations"] = lost_node.merge_tolerations(present, tolerations)
+            yield _without_empty(_nest_under(path, change))
+    yield _without_empty({"spec": _custom_resource_patch(identity, pods)})
 
 
-def _operator_change(identity: ObjectId, pods: PodAdditions) -> dict[str, Any]:
+def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, Any]:
     """The change to the spec of an object that an operator makes pods of; {} for all others."""
     secrets, variables = _pull_secrets(pods), _variables(pods)
-    place = {
+    placement = {
         "nodeSelector": dict(pods.node_selector),
         "tolerations": [dict(each) for each in pods.tolerations],
     }
     if (identity.group, identity.kind) == (_CLOUDNATIVEPG, "Cluster"):
-        affinity = {_AFFINITY_OF_CLOUDNATIVEPG.get(key, key): value for key, value in pods.affinity.items()}
-        return {"imagePullSecrets": secrets, "env": variables, "affinity": {**place, **affinity}}
+        affinity = {_CLOUDNATIVEPG_AFFINITY_KEYS.get(key, key): value for key, value in pods.affinity.items()}
+        return {"imagePullSecrets": secrets, "env": variables, "affinity": {**placement, **affinity}}
     if (identity.group, identity.kind) == (_REDIS_OPERATOR, "RedisCluster"):
-        role = {**place, "affinity": dict(pods.affinity)}
+        role = {**placement, "affinity": dict(pods.affinity)}
         return {
             "kubernetesConfig": {"imagePullSecrets": secrets},
             "env": variables,
@@ -154,31 +162,33 @@ def _operator_change(identity: ObjectId, pods: PodAdditions) -> dict[str, Any]:
         }
     if (identity.group, identity.kind) == (_OPENTELEMETRY, "OpenTelemetryCollector"):
         annotations = dict(pods.annotations)
-        return {**place, "affinity": dict(pods.affinity), "env": variables, "podAnnotations": annotations}
+        return {**placement, "affinity": dict(pods.affinity), "env": variables, "podAnnotations": annotations}
     return {}
 
 
-def _env_of_cloudnativepg(env: Mapping[str, str]) -> dict[str, str]:
+def _cloudnativepg_env(env: Mapping[str, str]) -> dict[str, str]:
     """The variables as its pods can have them: its program in there asks the API server, and would do so
     through the proxy."""
-    kept = {name: value for name, value in env.items() if not _RESERVED_BY_CLOUDNATIVEPG.fullmatch(name)}
-    if kept.keys() & _PROXIES:
-        direct = kept.get("NO_PROXY") or kept.get("no_proxy")
-        kept["NO_PROXY"] = ",".join(filter(None, (direct, "$(KUBERNETES_SERVICE_HOST)")))
-    return kept
+    allowed = {name: value for name, value in env.items() if not _RESERVED_BY_CLOUDNATIVEPG.fullmatch(name)}
+    if allowed.keys() & _PROXY_VARIABLES:
+        no_proxy = allowed.get("NO_PROXY") or allowed.get("no_proxy")
+        allowed["NO_PROXY"] = ",".join(filter(None, (no_proxy, "$(KUBERNETES_SERVICE_HOST)")))
+    return allowed
 
 
 def _variables(pods: PodAdditions) -> list[dict[str, str]]:
     return [{"name": name, "value": value} for name, value in pods.env.items()]
 
 
-def _pod_change(spec: Mapping[str, Any], *layers: PodAdditions) -> dict[str, Any]:
+def _pod_template_patch(spec: Mapping[str, Any], *layers: PodAdditions) -> dict[str, Any]:
     """The change to a pod template whose spec is `spec`; the last layer wins."""
     change: dict[str, Any] = {}
     for pods in layers:
         variables = _variables(pods)
         containers = {
-            kind: [{"name": _at(container, ("name",)), "env": variables} for container in spec[kind]]
+            kind: [
+                {"name": _nested_value(container, ("name",)), "env": variables} for container in spec[kind]
+            ]
             for kind in ("initContainers", "containers")
             if variables and isinstance(spec.get(kind), list)
         }
@@ -199,14 +209,14 @@ def _pull_secrets(pods: PodAdditions) -> list[dict[str, str]]:
     return [{"name": name} for name in pods.image_pull_secrets]
 
 
-def _below(path: Sequence[str], change: dict[str, Any]) -> dict[str, Any]:
+def _nest_under(path: Sequence[str], change: dict[str, Any]) -> dict[str, Any]:
     """The change of what lies at `path`, as one of the whole object."""
     for step in reversed(path):
         change = {step: change}
     return change
 
 
-def _at(value: Any, path: tuple[str, ...]) -> Any:
+def _nested_value(value: Any, path: tuple[str, ...]) -> Any:
     for step in path:
         value = value.get(step) if isinstance(value, Mapping) else None
     return value
@@ -215,5 +225,5 @@ def _at(value: Any, path: tuple[str, ...]) -> Any:
 def _without_empty(value: Any) -> Any:
     if not isinstance(value, Mapping):
         return value
-    kept = {key: _without_empty(entry) for key, entry in value.items()}
-    return {key: entry for key, entry in kept.items() if entry not in ({}, [])}
+    pruned = {key: _without_empty(entry) for key, entry in value.items()}
+    return {key: entry for key, entry in pruned.items() if entry not in ({}, [])}

@@ -15,30 +15,30 @@ from tests.lab import lab
 LAB = lab()
 
 
-def made(region, module=api):
+def objects_by_kind(region, module=api):
     return {each["kind"]: each for each in with_additions(region, module.manifests(region))}
 
 
 def pod(region, module=api, kind="Deployment"):
-    return made(region, module)[kind]["spec"]["template"]
+    return objects_by_kind(region, module)[kind]["spec"]["template"]
 
 
-def test_labels_of_a_region_are_on_every_object_and_pod_but_in_no_selector():
+def test_region_labels_are_added_to_objects_and_pods_but_not_selectors():
     region = replace(LAB, labels={"team": "platform"})
     for module in (api, consensus, operator):
-        for each in made(region, module).values():
-            assert each["metadata"]["labels"]["team"] == "platform"
-            assert "team" not in str(each.get("spec", {}).get("selector"))
+        for manifest in objects_by_kind(region, module).values():
+            assert manifest["metadata"]["labels"]["team"] == "platform"
+            assert "team" not in str(manifest.get("spec", {}).get("selector"))
     assert pod(region)["metadata"]["labels"]["team"] == "platform"
 
 
-def test_claims_of_a_stateful_set_keep_their_labels_since_they_can_not_be_changed():
+def test_region_labels_are_not_added_to_immutable_pvc_templates():
     region = replace(LAB, labels={"team": "platform"})
-    claims = made(region, consensus)["StatefulSet"]["spec"]["volumeClaimTemplates"]
-    assert claims == made(LAB, consensus)["StatefulSet"]["spec"]["volumeClaimTemplates"]
+    pvc_templates = objects_by_kind(region, consensus)["StatefulSet"]["spec"]["volumeClaimTemplates"]
+    assert pvc_templates == objects_by_kind(LAB, consensus)["StatefulSet"]["spec"]["volumeClaimTemplates"]
 
 
-def test_what_one_workload_gets_comes_on_top_of_what_all_get():
+def test_workload_pod_settings_are_merged_over_shared_pod_settings():
     dedicated, gpu = {"key": "dedicated", "operator": "Exists"}, {"key": "gpu", "operator": "Exists"}
     region = replace(
         LAB,
@@ -63,30 +63,30 @@ def test_what_one_workload_gets_comes_on_top_of_what_all_get():
     ]
 
 
-def test_a_patch_changes_the_one_object_that_it_names():
+def test_patch_changes_only_the_object_that_it_names():
     region = replace(LAB, patches={f"Service/{names.API}": {"spec": {"type": "NodePort"}}})
-    changed = {kind for kind, each in made(region).items() if each != made(LAB)[kind]}
+    changed = {kind for kind, each in objects_by_kind(region).items() if each != objects_by_kind(LAB)[kind]}
     assert changed == {"Service"}
-    assert made(region)["Service"]["spec"]["type"] == "NodePort"
+    assert objects_by_kind(region)["Service"]["spec"]["type"] == "NodePort"
 
 
 @pytest.mark.parametrize(
-    ("given", "direct"),
+    ("extra_env", "no_proxy"),
     [
         ({}, "$(KUBERNETES_SERVICE_HOST)"),
         ({"NO_PROXY": "lab"}, "lab,$(KUBERNETES_SERVICE_HOST)"),
         ({"no_proxy": "lab"}, "lab,$(KUBERNETES_SERVICE_HOST)"),
     ],
 )
-def test_pods_of_postgresql_reach_the_api_server_past_a_proxy(given, direct):
-    env = {"HTTPS_PROXY": "http://proxy", **given}
-    objects = made(replace(LAB, pods=Pods(env=env), postgresql=Postgresql()), postgresql)
+def test_postgresql_pods_bypass_the_proxy_for_the_api_server(extra_env, no_proxy):
+    env = {"HTTPS_PROXY": "http://proxy", **extra_env}
+    objects = objects_by_kind(replace(LAB, pods=Pods(env=env), postgresql=Postgresql()), postgresql)
     (pooler,) = objects["Pooler"]["spec"]["template"]["spec"]["containers"]
     for variables in (objects["Cluster"]["spec"]["env"], pooler["env"]):
-        assert {each["name"]: each["value"] for each in variables} == {**env, "NO_PROXY": direct}
+        assert {each["name"]: each["value"] for each in variables} == {**env, "NO_PROXY": no_proxy}
 
 
-def test_variables_that_cloudnativepg_keeps_to_itself_are_left_out():
+def test_variables_reserved_by_cloudnativepg_are_dropped():
     env = {"PGHOST": "db", "pod_name": "x", "CNPG_A": "1", "TZ": "UTC"}
-    objects = made(replace(LAB, pods=Pods(env=env), postgresql=Postgresql()), postgresql)
+    objects = objects_by_kind(replace(LAB, pods=Pods(env=env), postgresql=Postgresql()), postgresql)
     assert objects["Cluster"]["spec"]["env"] == [{"name": "TZ", "value": "UTC"}]

@@ -10,21 +10,24 @@ from charts_py.contract.manifest import Manifest
 from charts_py.resources.objects import manifest
 
 
-def writes(
-    api_version: str, *resources: str, by: Sequence[str] = ("CREATE", "UPDATE"), only: Sequence[str] = ()
+def match_writes(
+    api_version: str,
+    *resources: str,
+    operations: Sequence[str] = ("CREATE", "UPDATE"),
+    resource_names: Sequence[str] = (),
 ) -> dict[str, Any]:
     """The requests that a policy looks at. only: names of the objects; all without any."""
     group, _, version = api_version.rpartition("/")
     rule: dict[str, Any] = {
         "apiGroups": [group],
         "apiVersions": [version],
-        "operations": list(by),
+        "operations": list(operations),
         "resources": list(resources),
     }
-    return {"resourceRules": [{**rule, "resourceNames": list(only)} if only else rule]}
+    return {"resourceRules": [{**rule, "resourceNames": list(resource_names)} if resource_names else rule]}
 
 
-def denying(
+def validating_policy(
     name: str,
     *,
     component: str,
@@ -43,11 +46,11 @@ def denying(
         **_expressions(matchConditions=conditions, variables=variables),
         "validations": list(validations),
     }
-    binding = {"validationActions": ["Deny"], "matchResources": _inside(namespaces)}
+    binding = {"validationActions": ["Deny"], "matchResources": _match_namespaces(namespaces)}
     return _with_binding("Validating", name, app, component, annotations, policy, binding)
 
 
-def mutating(
+def mutating_policy(
     name: str,
     *,
     app: str,
@@ -68,12 +71,12 @@ def mutating(
         "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": f"[JSONPatch{{{patch}}}]"}}],
     }
     reference = {"paramRef": param_ref} if param_ref else {}
-    binding = {**reference, "matchResources": _inside([names.NAMESPACE])}
+    binding = {**reference, "matchResources": _match_namespaces([names.NAMESPACE])}
     return _with_binding("Mutating", name, app, component, None, policy, binding)
 
 
 def _with_binding(
-    verb: str,
+    kind_prefix: str,
     name: str,
     app: str,
     component: str,
@@ -85,7 +88,7 @@ def _with_binding(
     return [
         manifest(
             "admissionregistration.k8s.io/v1",
-            f"{verb}Admission{kind}",
+            f"{kind_prefix}Admission{kind}",
             name,
             app=app,
             component=component,
@@ -105,8 +108,8 @@ def _expressions(**fields: Mapping[str, str] | None) -> dict[str, list[dict[str,
     }
 
 
-def _inside(namespaces: Sequence[str]) -> dict[str, Any]:
+def _match_namespaces(namespaces: Sequence[str]) -> dict[str, Any]:
     if len(namespaces) == 1:
         return {"namespaceSelector": {"matchLabels": {labels.NAMESPACE_NAME: namespaces[0]}}}
-    chosen = {"key": labels.NAMESPACE_NAME, "operator": "In", "values": list(namespaces)}
-    return {"namespaceSelector": {"matchExpressions": [chosen]}}
+    expression = {"key": labels.NAMESPACE_NAME, "operator": "In", "values": list(namespaces)}
+    return {"namespaceSelector": {"matchExpressions": [expression]}}

@@ -15,12 +15,12 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Issuer
 from charts_py.resources.objects import add_on, manifest
 
-SIGNER_GROUP: Final = "cert-manager.io"
+ISSUER_GROUP: Final = "cert-manager.io"
 
 _PRIVATE_KEY: Final = {"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"}
 
 
-def requested(region: Region, *requests: CertificateRequest, component: str) -> list[Manifest]:
+def for_requests(region: Region, *requests: CertificateRequest, component: str) -> list[Manifest]:
     """The Certificates for these requests; none where the operator issues.
 
     Every renewal has a new key. One certificate serves both sides of a connection, hence both usages.
@@ -31,12 +31,12 @@ def requested(region: Region, *requests: CertificateRequest, component: str) -> 
     return [_certificate(request, issuer, component) for request in requests]
 
 
-def of(region: Region, app: str, *, component: str) -> list[Manifest]:
+def for_app(region: Region, app: str, *, component: str) -> list[Manifest]:
     """The same for that of `app`."""
-    return requested(region, certificates.request_of(region, app), component=component)
+    return for_requests(region, certificates.workload_certificate(region, app), component=component)
 
 
-def of_gateway(secret: str, hosts: Sequence[str], issuer: Issuer, *, component: str) -> Manifest:
+def for_gateway(secret: str, hosts: Sequence[str], issuer: Issuer, *, component: str) -> Manifest:
     """The Certificate of public hosts, which the mesh's gateway serves. How long it holds is the issuer's
     choice: public ones have their own. It comes with the gateway's own objects, because nothing else waits
     for it."""
@@ -82,9 +82,9 @@ def _certificate(request: CertificateRequest, issuer: Issuer, component: str) ->
 
 
 def _reference(issuer: Issuer) -> dict[str, str]:
-    return {"group": SIGNER_GROUP, "kind": issuer.kind, "name": issuer.name}
+    return {"group": ISSUER_GROUP, "kind": issuer.kind, "name": issuer.name}
 
 
-def _hours(time: timedelta) -> str:
+def _hours(duration: timedelta) -> str:
     """In the spelling that cert-manager stores."""
-    return f"{time // timedelta(hours=1)}h0m0s"
+    return f"{duration // timedelta(hours=1)}h0m0s"

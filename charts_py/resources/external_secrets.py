@@ -10,18 +10,18 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.external import External, SecretContent
+from charts_py.contract.external import ExternalObject, SecretContent
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Secrets
 from charts_py.resources.objects import add_on
-from charts_py.resources.prerequisites.externals import filled_by_people
+from charts_py.resources.prerequisites.externals import user_provided_secrets
 
 API_VERSION: Final = "external-secrets.io/v1"
-REFRESH: Final = "1h"
+REFRESH_INTERVAL: Final = "1h"
 """After this time a changed entry has arrived."""
 
-REGISTRY: Final = "kubernetes.io/dockerconfigjson"
+REGISTRY_SECRET_TYPE: Final = "kubernetes.io/dockerconfigjson"
 """The type of Secrets that open a registry. Clouds' providers don't find their key in a JSON object, because
 it begins with a dot."""
 
@@ -30,18 +30,18 @@ def manifests(region: Region) -> list[Manifest]:
     settings = region.secrets
     if settings is None:
         return []
-    found = filled_by_people(region)
-    made = [] if settings.store is not None else [_store(region, settings, found)]
-    return [*made, *(_external_secret(region, settings, each) for each in found)]
+    secrets = user_provided_secrets(region)
+    stores = [] if settings.store is not None else [_store(region, settings, secrets)]
+    return [*stores, *(_external_secret(region, settings, each) for each in secrets)]
 
 
-def entry(region: Region, name: str) -> str:
+def remote_key(region: Region, name: str) -> str:
     """What the entry of a Secret is called. A Secret's name may have dots, and Google's entries may not."""
     prefix = region.secrets.prefix if region.secrets is not None else None
     return f"{prefix or f'{names.PRODUCT}_{region.environment}_{region.name}_'}{name.replace('.', '_')}"
 
 
-def place(region: Region, settings: Secrets) -> str:
+def describe_store(region: Region, settings: Secrets) -> str:
     """Where the entries are, for people."""
     if settings.aws is not None:
         return f"AWS Secrets Manager in {settings.aws.region or region.name}"
@@ -52,10 +52,10 @@ def place(region: Region, settings: Secrets) -> str:
     return f"ClusterSecretStore {settings.store}"
 
 
-def _store(region: Region, settings: Secrets, found: tuple[External, ...]) -> Manifest:
+def _store(region: Region, settings: Secrets, secrets: tuple[ExternalObject, ...]) -> Manifest:
     """It serves the namespaces that need it, and no others."""
     spec = {
-        "conditions": [{"namespaces": sorted({each.namespace for each in found})}],
+        "conditions": [{"namespaces": sorted({each.namespace for each in secrets})}],
         "provider": _provider(region, settings),
     }
     return add_on(API_VERSION, "ClusterSecretStore", names.SECRET_STORE, component="secrets", spec=spec)
@@ -81,11 +81,11 @@ def _provider(region: Region, settings: Secrets) -> dict[str, Any]:
     }
 
 
-def _external_secret(region: Region, settings: Secrets, wanted: External) -> Manifest:
-    content = wanted.content or SecretContent()
-    key = entry(region, wanted.name)
+def _external_secret(region: Region, settings: Secrets, secret: ExternalObject) -> Manifest:
+    content = secret.content or SecretContent()
+    key = remote_key(region, secret.name)
     spec: dict[str, Any] = {
-        "refreshInterval": REFRESH,
+        "refreshInterval": REFRESH_INTERVAL,
         "secretStoreRef": {"kind": "ClusterSecretStore", "name": settings.store or names.SECRET_STORE},
     }
     # The store has them, and a backup would show them to whoever reads its bucket.
@@ -93,7 +93,7 @@ def _external_secret(region: Region, settings: Secrets, wanted: External) -> Man
     if content.type != SecretContent.type:
         template["type"] = content.type
     spec["target"] = {"template": template}
-    if content.type == REGISTRY:
+    if content.type == REGISTRY_SECRET_TYPE:
         spec["data"] = [{"secretKey": each, "remoteRef": {"key": key}} for each in content.keys]
     elif content.keys:
         spec["data"] = [
@@ -102,5 +102,5 @@ def _external_secret(region: Region, settings: Secrets, wanted: External) -> Man
     else:
         spec["dataFrom"] = [{"extract": {"key": key}}]
     return add_on(
-        API_VERSION, "ExternalSecret", wanted.name, namespace=wanted.namespace, component="secrets", spec=spec
+        API_VERSION, "ExternalSecret", secret.name, namespace=secret.namespace, component="secrets", spec=spec
     )

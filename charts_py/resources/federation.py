@@ -24,7 +24,7 @@ from charts_py.resources.objects import manifest
 
 _object: Final = partial(manifest, namespace=names.NAMESPACE, app=names.API, component="federation")
 
-_INITIAL: Final = f"{names.API}-0-initial"
+_INITIAL_PREFIX: Final = f"{names.API}-0-initial"
 """Prefix of the OverridePolicies that give a region its own pod template from the moment it joins.
 
 Karmada applies policies in the order of their names, and region names begin with a letter. So as soon as a
@@ -36,23 +36,25 @@ def manifests(region: Region) -> list[Manifest]:
     if region.federation is None:
         return []
     if not region.federated:
-        return [_own_pods(region, f"{names.API}-{region.name}")]
+        return [_override_policy(region, f"{names.API}-{region.name}")]
     return [
         _namespace(),
-        *(_own_pods(other, f"{_INITIAL}-{other.name}") for other in region.federated_others),
+        *(_override_policy(other, f"{_INITIAL_PREFIX}-{other.name}") for other in region.federated_others),
         _template(region),
-        _spread(region.federated),
+        _propagation_policy(region.federated),
         _autoscaler(region),
     ]
 
 
-def in_cluster(region: Region, parts: Mapping[str, Sequence[Manifest]]) -> list[Manifest]:
+def member_cluster_objects(region: Region, layers: Mapping[str, Sequence[Manifest]]) -> list[Manifest]:
     """What the region's own cluster gets: all parts but this one, and what Karmada makes of that."""
-    own = [manifest for part, held in parts.items() if part != names.FEDERATION for manifest in held]
-    return own if region.federation is None else [*own, _arriving(region)]
+    direct = [
+        manifest for layer, objects in layers.items() if layer != names.FEDERATION for manifest in objects
+    ]
+    return direct if region.federation is None else [*direct, _propagated_deployment(region)]
 
 
-def _arriving(region: Region) -> Manifest:
+def _propagated_deployment(region: Region) -> Manifest:
     (deployment,) = with_additions(region, [api.workload(region)])
     return deployment
 
@@ -85,14 +87,14 @@ def _namespace() -> Manifest:
     )
 
 
-def _spread(regions: Sequence[FederatedRegion]) -> Manifest:
+def _propagation_policy(regions: Sequence[FederatedRegion]) -> Manifest:
     """Each region gets pods in proportion to its `minReplicas`."""
     weights = [
         {"targetCluster": {"clusterNames": [region.cluster]}, "weight": region.min_replicas}
         for region in regions
     ]
     spec = {
-        "resourceSelectors": [_selected()],
+        "resourceSelectors": [_resource_selector()],
         # The pods of a region that joins, and of one that leaves, go on running.
         "conflictResolution": "Overwrite",
         "preserveResourcesOnDeletion": True,
@@ -109,9 +111,9 @@ def _spread(regions: Sequence[FederatedRegion]) -> Manifest:
     return _object("policy.karmada.io/v1alpha1", "PropagationPolicy", names.API, wave=Wave.API, spec=spec)
 
 
-def _own_pods(region: Region, name: str) -> Manifest:
+def _override_policy(region: Region, name: str) -> Manifest:
     """The region's Deployment in place of the first one's, all but the selector, which can't change."""
-    deployment = _arriving(region)
+    deployment = _propagated_deployment(region)
     overriders = {
         "labelsOverrider": [{"operator": "add", "value": deployment["metadata"]["labels"]}],
         "plaintext": [
@@ -121,7 +123,7 @@ def _own_pods(region: Region, name: str) -> Manifest:
         ],
     }
     spec = {
-        "resourceSelectors": [_selected()],
+        "resourceSelectors": [_resource_selector()],
         "overrideRules": [{"targetCluster": {"clusterNames": [region.cluster]}, "overriders": overriders}],
     }
     return _object("policy.karmada.io/v1alpha1", "OverridePolicy", name, spec=spec)
@@ -132,7 +134,7 @@ def _autoscaler(region: Region) -> Manifest:
     spec = {
         **api.autoscaler(region)["spec"],
         "minReplicas": _min_replicas(region.federated),
-        "maxReplicas": most_replicas(region.federated),
+        "maxReplicas": max_replicas(region.federated),
     }
     # Early, so that the total is raised before a region that joins is given its share of it.
     return _object(
@@ -140,15 +142,15 @@ def _autoscaler(region: Region) -> Manifest:
     )
 
 
-def most_replicas(regions: Sequence[FederatedRegion]) -> int:
+def max_replicas(regions: Sequence[FederatedRegion]) -> int:
     """The most pods of which no region gets more than its `maxReplicas`.
 
     Karmada gives each its part, rounded down, and then one more to some until all are given.
     """
-    least = _min_replicas(regions)
-    most = min((region.max_replicas * least - 1) // region.min_replicas for region in regions)
-    return max(least, most)
+    total_min = _min_replicas(regions)
+    total_max = min((region.max_replicas * total_min - 1) // region.min_replicas for region in regions)
+    return max(total_min, total_max)
 
 
-def _selected() -> dict[str, Any]:
+def _resource_selector() -> dict[str, Any]:
     return {**DEPLOYMENT, "namespace": names.NAMESPACE}

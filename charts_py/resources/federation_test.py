@@ -7,12 +7,12 @@ from dataclasses import replace
 from charts_py.contract.labels import SYNC_WAVE
 from charts_py.contract.settings.platform import FederatedRegion, Federation
 from charts_py.contract.settings.workloads import Api
-from charts_py.fleet.check import check
+from charts_py.fleet.check import check_document
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.resources import federation
 from charts_py.resources.additions import with_additions
 from charts_py.resources.api import api
-from charts_py.resources.argocd.applications import application_set, rolled_out
+from charts_py.resources.argocd.applications import application_set, rollout_applications
 from tests.lab import lab
 
 FIRST = lab(
@@ -27,14 +27,14 @@ FIRST = lab(
 SECOND = replace(FIRST, name="us", cluster="lab-us", federated=(), api=Api(min_replicas=10, max_replicas=30))
 
 
-def of(region, kind):
-    (found,) = (each for each in federation.manifests(region) if each["kind"] == kind)
-    return found
+def only_of_kind(region, kind):
+    (manifest,) = (each for each in federation.manifests(region) if each["kind"] == kind)
+    return manifest
 
 
 def set_at(manifest, path, value):
-    *above, last = path.removeprefix("/").split("/")
-    for step in above:
+    *parents, last = path.removeprefix("/").split("/")
+    for step in parents:
         manifest = manifest[step]
     manifest[last] = value
 
@@ -42,20 +42,20 @@ def set_at(manifest, path, value):
 def divided(total, regions):
     """As Karmada divides: parts rounded down, then one more for each of the first until all are given."""
     weights = sum(region.min_replicas for region in regions)
-    parts = [total * region.min_replicas // weights for region in regions]
-    return [part + (position < total - sum(parts)) for position, part in enumerate(parts)]
+    shares = [total * region.min_replicas // weights for region in regions]
+    return [share + (position < total - sum(shares)) for position, share in enumerate(shares)]
 
 
-def test_without_a_federation_karmada_gets_nothing_and_the_region_scales_its_own_api():
+def test_region_without_federation_has_its_own_deployment_and_no_karmada_objects():
     alone = replace(FIRST, federation=None, federated=())
     assert federation.manifests(alone) == []
     assert {"Deployment", "HorizontalPodAutoscaler"} <= {each["kind"] for each in api.manifests(alone)}
     assert not {"Deployment", "HorizontalPodAutoscaler"} & {each["kind"] for each in api.manifests(FIRST)}
 
 
-def test_a_region_turns_the_first_ones_deployment_into_its_own():
-    deployment = of(FIRST, "Deployment")
-    (rule,) = of(SECOND, "OverridePolicy")["spec"]["overrideRules"]
+def test_override_policy_turns_the_shared_deployment_into_the_regional_one():
+    deployment = only_of_kind(FIRST, "Deployment")
+    (rule,) = only_of_kind(SECOND, "OverridePolicy")["spec"]["overrideRules"]
     for change in rule["overriders"]["plaintext"]:
         set_at(deployment, change["path"], change["value"])
 
@@ -64,27 +64,29 @@ def test_a_region_turns_the_first_ones_deployment_into_its_own():
     assert deployment != api.workload(FIRST)
 
 
-def test_a_patch_of_the_fleet_reaches_the_pods_of_a_federated_region():
+def test_fleet_patch_is_included_in_the_override_policy():
     patch = {"spec": {"template": {"spec": {"dnsPolicy": "Default"}}}}
     region = replace(SECOND, patches={"Deployment/novacron-api": patch})
-    (rule,) = of(region, "OverridePolicy")["spec"]["overrideRules"]
+    (rule,) = only_of_kind(region, "OverridePolicy")["spec"]["overrideRules"]
     (template,) = (
         each["value"] for each in rule["overriders"]["plaintext"] if each["path"] == "/spec/template"
     )
     assert template["spec"]["dnsPolicy"] == "Default"
 
 
-def test_no_region_gets_fewer_pods_than_it_wants_or_more_than_it_has_room_for():
-    dice = random.Random(18)
+def test_every_region_stays_within_its_min_and_max_replicas():
+    rng = random.Random(18)
     for _ in range(300):
         regions = [
-            FederatedRegion(cluster=str(position), min_replicas=least, max_replicas=dice.randint(least, 100))
-            for position, least in enumerate(dice.choices(range(1, 101), k=dice.randint(1, 6)))
+            FederatedRegion(
+                cluster=str(position), min_replicas=minimum, max_replicas=rng.randint(minimum, 100)
+            )
+            for position, minimum in enumerate(rng.choices(range(1, 101), k=rng.randint(1, 6)))
         ]
-        least, most = sum(region.min_replicas for region in regions), federation.most_replicas(regions)
-        for total in (least, dice.randint(least, most), most):
-            for part, region in zip(divided(total, regions), regions, strict=True):
-                assert region.min_replicas <= part <= region.max_replicas, (total, regions)
+        minimum, maximum = sum(region.min_replicas for region in regions), federation.max_replicas(regions)
+        for total in (minimum, rng.randint(minimum, maximum), maximum):
+            for share, region in zip(divided(total, regions), regions, strict=True):
+                assert region.min_replicas <= share <= region.max_replicas, (total, regions)
 
 
 FLEET = """\
@@ -99,7 +101,7 @@ regions:
 
 
 def environment(text=FLEET):
-    return check(read_yaml(text.encode(), "lab.yaml"), "lab").environment
+    return check_document(read_yaml(text.encode(), "lab.yaml"), "lab").environment
 
 
 def propagated(objects, cluster):
@@ -121,21 +123,23 @@ def unfederated(region):
 
 def test_new_federation_starts_at_the_sum_of_the_minimums_and_argo_cd_then_keeps_the_live_count():
     fleet = environment()
-    assert of(fleet.regions[0], "Deployment")["spec"]["replicas"] == 25
+    assert only_of_kind(fleet.regions[0], "Deployment")["spec"]["replicas"] == 25
     for by_region in (True, False):
         argocd = replace(fleet.argocd, region_by_region=by_region)
-        made = (
-            rolled_out("federation", argocd, fleet.regions, "novacron")[0]
+        application = (
+            rollout_applications("federation", argocd, fleet.regions, "novacron")[0]
             if by_region
             else application_set("federation", argocd, fleet.regions, "novacron")["spec"]["template"]
         )
-        assert "RespectIgnoreDifferences=true" in made["spec"]["syncPolicy"]["syncOptions"]
-        assert [each["jsonPointers"] for each in made["spec"]["ignoreDifferences"]] == [["/spec/replicas"]]
+        assert "RespectIgnoreDifferences=true" in application["spec"]["syncPolicy"]["syncOptions"]
+        assert [each["jsonPointers"] for each in application["spec"]["ignoreDifferences"]] == [
+            ["/spec/replicas"]
+        ]
 
 
 def test_replica_count_is_omitted_for_tools_that_would_reapply_it():
     first, _ = environment(FLEET.replace("mode: hub", "mode: none")).regions
-    assert "replicas" not in of(first, "Deployment")["spec"]
+    assert "replicas" not in only_of_kind(first, "Deployment")["spec"]
 
 
 def test_region_has_its_own_pod_template_before_its_own_policy_is_synced():

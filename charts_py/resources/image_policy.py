@@ -13,7 +13,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
-from charts_py.resources.admission import denying, writes
+from charts_py.resources.admission import match_writes, validating_policy
 
 NAMESPACES: Final = (names.NAMESPACE, names.SYSTEM_NAMESPACE)
 
@@ -28,11 +28,11 @@ _IMAGES: Final = (
 def manifests(region: Region) -> list[Manifest]:
     if region.image_policy is None:
         return []
-    return denying(
+    return validating_policy(
         names.IMAGE_POLICY,
         component="security",
         namespaces=NAMESPACES,
-        requests=writes("v1", "pods", "pods/ephemeralcontainers"),
+        requests=match_writes("v1", "pods", "pods/ephemeralcontainers"),
         variables={
             "registries": json.dumps(list(region.image_policy.registries)),
             "before": f"oldObject == null ? [] : {_IMAGES.format('oldObject')}",

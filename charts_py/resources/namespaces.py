@@ -25,8 +25,8 @@ from charts_py.resources.objects import manifest
 from charts_py.resources.postgresql import archive as postgresql_archive
 from charts_py.resources.postgresql import postgresql
 
-QUOTA: Final = "novacron-quota"
-LIMITS: Final = "novacron-defaults"
+QUOTA_NAME: Final = "novacron-quota"
+LIMIT_RANGE_NAME: Final = "novacron-defaults"
 
 HEADROOM: Final = Fraction(1, 10)
 """Share of the quota beyond the sum of all workloads: for pods that are shutting down, and for debug pods."""
@@ -37,12 +37,12 @@ SURGE: Final = 1
 SYSTEM_PODS: Final = 10
 """Quota of `novacron-system`: the operator's two pods, their successors in an update, and debug pods."""
 
-_KEEP: Final = {labels.SYNC_OPTIONS: "Prune=confirm,Delete=confirm"}
+_CONFIRM_DELETION: Final = {labels.SYNC_OPTIONS: "Prune=confirm,Delete=confirm"}
 """Argo CD asks before it deletes a namespace, because all that is in it would go, too, even volume claims."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Share:
+class QuotaShare:
     """What one kind of container may take of a quota."""
 
     name: str
@@ -50,113 +50,126 @@ class Share:
     """How many there are at most."""
     resources: Resources
     """Of each."""
-    pods: bool = True
+    is_pod: bool = True
     """Whether each is a pod of its own; a sidecar is not."""
 
 
 def manifests(region: Region) -> list[Manifest]:
     """`novacron` and `novacron-system`, `monitoring` where there is Prometheus or Jaeger, and that of the
     drills. Argo CD, Velero and Istio bring namespaces of their own."""
-    made = [
+    objects = [
         _namespace(
             names.NAMESPACE,
-            _pod_security(region, enforce=host_network.enforced_level(region)),
-            host_network.explanation(region),
+            _pod_security_labels(region, enforce=host_network.enforced_level(region)),
+            host_network.explanation_annotation(region),
         ),
         *host_network.manifests(region),
-        _quota(names.NAMESPACE, quota(region), {labels.EXPLANATION: _arithmetic(region)}),
+        _quota(names.NAMESPACE, quota(region), {labels.EXPLANATION: _quota_explanation(region)}),
         _limit_range(names.NAMESPACE),
-        _namespace(names.SYSTEM_NAMESPACE, _pod_security(region, enforce="restricted"), {}),
+        _namespace(names.SYSTEM_NAMESPACE, _pod_security_labels(region, enforce="restricted"), {}),
         _quota(names.SYSTEM_NAMESPACE, {"pods": str(SYSTEM_PODS)}, {}),
         _limit_range(names.SYSTEM_NAMESPACE),
     ]
     if region.drill is not None:
-        made.append(_namespace(names.DRILL_NAMESPACE, _pod_security(region, enforce="restricted"), {}))
-    if region.monitoring.prometheus or traces.runs_here(region):
+        objects.append(
+            _namespace(names.DRILL_NAMESPACE, _pod_security_labels(region, enforce="restricted"), {})
+        )
+    if region.monitoring.prometheus or traces.runs_jaeger(region):
         # Node exporters mount their host: a stricter level would keep the monitoring stack from starting.
-        levels = _pod_security(region, enforce="privileged", advise="baseline")
-        made.append(_namespace(region.monitoring.namespace, levels, {}))
-    return made
+        levels = _pod_security_labels(region, enforce="privileged", warn="baseline")
+        objects.append(_namespace(region.monitoring.namespace, levels, {}))
+    return objects
 
 
-def shares(region: Region) -> list[Share]:
+def shares(region: Region) -> list[QuotaShare]:
     """Everything that may run in `novacron`, each workload at its upper bound."""
-    found = [
-        Share(name=names.API, count=_api_pods(region), resources=region.api.resources),
-        Share(name=names.CONSENSUS, count=max(CONSENSUS_SIZES), resources=region.consensus.resources),
+    result = [
+        QuotaShare(name=names.API, count=_api_pods(region), resources=region.api.resources),
+        QuotaShare(name=names.CONSENSUS, count=max(CONSENSUS_SIZES), resources=region.consensus.resources),
     ]
     if region.dwcp.enabled:
-        found.append(Share(name=names.DWCP, count=region.agent.max_nodes, resources=region.agent.resources))
-        found.append(Share(name=names.DWCP_STORE, count=1, resources=region.store.resources))
-    if spare := spare_capacity.count(region):
-        found.append(Share(name="spare capacity", count=spare, resources=region.api.resources))
+        result.append(
+            QuotaShare(name=names.DWCP, count=region.agent.max_nodes, resources=region.agent.resources)
+        )
+        result.append(QuotaShare(name=names.DWCP_STORE, count=1, resources=region.store.resources))
+    if spare := spare_capacity.pod_count(region):
+        result.append(QuotaShare(name="spare capacity", count=spare, resources=region.api.resources))
     if region.backup.enabled:
-        found.append(Share(name=names.CONSENSUS_BACKUP, count=1, resources=consensus_backup.RESOURCES))
+        result.append(QuotaShare(name=names.CONSENSUS_BACKUP, count=1, resources=consensus_backup.RESOURCES))
     if region.postgresql is not None:
-        found += _database_shares(region.postgresql)
+        result += _database_shares(region.postgresql)
     if region.redis is not None:
         servers = 2 * region.redis.masters
-        found += [
-            Share(name="redis", count=servers, resources=region.redis.resources),
-            Share(name="redis sidecars", count=2 * servers, resources=redis.BESIDE, pods=False),
+        result += [
+            QuotaShare(name="redis", count=servers, resources=region.redis.resources),
+            QuotaShare(
+                name="redis sidecars", count=2 * servers, resources=redis.SIDECAR_RESOURCES, is_pod=False
+            ),
         ]
-    meshed = sum(share.count for share in found if sidecar.in_mesh(region, share.name))
+    meshed = sum(share.count for share in result if sidecar.in_mesh(region, share.name))
     if meshed:
-        found.append(Share(name="sidecars", count=meshed, resources=sidecar.RESOURCES, pods=False))
-    return found
+        result.append(QuotaShare(name="sidecars", count=meshed, resources=sidecar.RESOURCES, is_pod=False))
+    return result
 
 
 def _api_pods(region: Region) -> int:
     """A new version that is judged has as many pods as the old one, which stays until the end."""
-    most = region.api.max_replicas
-    return 2 * most if region.api.is_judged else most + SURGE
+    maximum = region.api.max_replicas
+    return 2 * maximum if region.api.is_judged else maximum + SURGE
 
 
-def _database_shares(settings: Postgresql) -> list[Share]:
+def _database_shares(settings: Postgresql) -> list[QuotaShare]:
     """PostgreSQL's servers and the job that makes a new one, each with its archiver, and the poolers."""
     servers = 1 + settings.replicas + 1
     poolers = postgresql.POOLER_COUNT + 1
     return [
-        Share(name="postgresql", count=servers, resources=settings.resources),
-        Share(name="archivers", count=servers, resources=postgresql_archive.SIDECAR, pods=False),
-        Share(name="poolers", count=poolers, resources=postgresql.POOLER_RESOURCES),
+        QuotaShare(name="postgresql", count=servers, resources=settings.resources),
+        QuotaShare(
+            name="archivers", count=servers, resources=postgresql_archive.SIDECAR_RESOURCES, is_pod=False
+        ),
+        QuotaShare(name="poolers", count=poolers, resources=postgresql.POOLER_RESOURCES),
     ]
 
 
 def quota(region: Region) -> dict[str, str]:
     """The `hard` limits of `novacron`: the sum of all shares and the headroom."""
-    parts = shares(region)
+    all_shares = shares(region)
     return {
-        "pods": str(math.ceil(sum(share.count for share in parts if share.pods) * (1 + HEADROOM))),
-        "requests.cpu": _sum(parts, lambda resources: resources["requests"]["cpu"]),
-        "requests.memory": _sum(parts, lambda resources: resources["requests"]["memory"]),
-        "limits.memory": _sum(parts, lambda resources: resources["limits"]["memory"]),
+        "pods": str(math.ceil(sum(share.count for share in all_shares if share.is_pod) * (1 + HEADROOM))),
+        "requests.cpu": _sum(all_shares, lambda resources: resources["requests"]["cpu"]),
+        "requests.memory": _sum(all_shares, lambda resources: resources["requests"]["memory"]),
+        "limits.memory": _sum(all_shares, lambda resources: resources["limits"]["memory"]),
     }
 
 
-def _sum(parts: list[Share], amount: Callable[[dict[str, dict[str, str]]], str]) -> str:
-    each = (parse(amount(share.resources.manifest())).times(share.count) for share in parts)
-    return str(total(each).times(1 + HEADROOM).rounded_up())
+def _sum(all_shares: list[QuotaShare], amount: Callable[[dict[str, dict[str, str]]], str]) -> str:
+    amounts = (parse(amount(share.resources.manifest())).times(share.count) for share in all_shares)
+    return str(total(amounts).times(1 + HEADROOM).rounded_up())
 
 
-def _arithmetic(region: Region) -> str:
+def _quota_explanation(region: Region) -> str:
     counted = " + ".join(f"{share.count} {share.name}" for share in shares(region))
     return f"Sized for {counted} (each at its maximum), plus {int(HEADROOM * 100)}% headroom"
 
 
-def _pod_security(region: Region, *, enforce: str, advise: str = "restricted") -> dict[str, str]:
+def _pod_security_labels(region: Region, *, enforce: str, warn: str = "restricted") -> dict[str, str]:
     """Pinned to the cluster's version, so that an upgrade of the cluster changes what is enforced only when
     the fleet says so."""
-    found = {}
-    for mode, level in (("enforce", enforce), ("audit", advise), ("warn", advise)):
-        found[f"pod-security.kubernetes.io/{mode}"] = level
-        found[f"pod-security.kubernetes.io/{mode}-version"] = f"v{region.kubernetes}"
-    return found
+    result = {}
+    for mode, level in (("enforce", enforce), ("audit", warn), ("warn", warn)):
+        result[f"pod-security.kubernetes.io/{mode}"] = level
+        result[f"pod-security.kubernetes.io/{mode}-version"] = f"v{region.kubernetes}"
+    return result
 
 
-def _namespace(name: str, more: Mapping[str, str], annotations: Mapping[str, str]) -> Manifest:
+def _namespace(name: str, extra_labels: Mapping[str, str], annotations: Mapping[str, str]) -> Manifest:
     return manifest(
-        "v1", "Namespace", name, component="namespace", labels=more, annotations={**_KEEP, **annotations}
+        "v1",
+        "Namespace",
+        name,
+        component="namespace",
+        labels=extra_labels,
+        annotations={**_CONFIRM_DELETION, **annotations},
     )
 
 
@@ -164,7 +177,7 @@ def _quota(namespace: str, hard: Mapping[str, str], annotations: Mapping[str, st
     return manifest(
         "v1",
         "ResourceQuota",
-        QUOTA,
+        QUOTA_NAME,
         namespace=namespace,
         component="namespace",
         annotations=annotations,
@@ -184,4 +197,6 @@ def _limit_range(namespace: str) -> Manifest:
             }
         ]
     }
-    return manifest("v1", "LimitRange", LIMITS, namespace=namespace, component="namespace", spec=spec)
+    return manifest(
+        "v1", "LimitRange", LIMIT_RANGE_NAME, namespace=namespace, component="namespace", spec=spec
+    )

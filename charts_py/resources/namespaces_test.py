@@ -10,26 +10,26 @@ from charts_py.resources.mesh import sidecar
 from tests.lab import lab
 
 LAB = lab()
-HOST = replace(LAB, dwcp=Dwcp(networking=Networking(host_network=True)))
+HOST_NETWORK = replace(LAB, dwcp=Dwcp(networking=Networking(host_network=True)))
 
 
-def made(region: Region = LAB) -> dict[tuple[str, str], Manifest]:
+def objects_by_namespace(region: Region = LAB) -> dict[tuple[str, str], Manifest]:
     return {
         (m["kind"], m["metadata"].get("namespace", m["metadata"]["name"])): m
         for m in namespaces.manifests(region)
     }
 
 
-def test_host_mode_lowers_one_namespace_only_and_says_why_on_it():
-    host = made(HOST)
-    novacron, system = (host["Namespace", name]["metadata"] for name in ("novacron", "novacron-system"))
+def test_host_network_relaxes_pod_security_in_one_namespace_and_explains_why():
+    objects = objects_by_namespace(HOST_NETWORK)
+    novacron, system = (objects["Namespace", name]["metadata"] for name in ("novacron", "novacron-system"))
     assert novacron["labels"]["pod-security.kubernetes.io/enforce"] == "privileged"
     assert novacron["labels"]["pod-security.kubernetes.io/warn"] == "restricted"
     assert "hostNetwork" in novacron["annotations"]["novacron.io/explanation"]
     assert system["labels"]["pod-security.kubernetes.io/enforce"] == "restricted"
 
 
-def test_sidecars_count_where_there_is_a_mesh():
+def test_quota_includes_sidecar_resources_with_a_mesh():
     meshed = replace(LAB, service_mesh=ServiceMesh(enabled=True))
     assert parse(namespaces.quota(meshed)["requests.cpu"]) > parse(namespaces.quota(LAB)["requests.cpu"])
     assert namespaces.quota(meshed)["pods"] == namespaces.quota(LAB)["pods"]
@@ -37,6 +37,6 @@ def test_sidecars_count_where_there_is_a_mesh():
     assert annotations["sidecar.istio.io/proxyCPU"] == sidecar.RESOURCES.requests.cpu
 
 
-def test_every_amount_is_spelled_as_the_api_server_stores_it():
+def test_quota_quantities_are_in_canonical_form():
     for amount in namespaces.quota(LAB).values():
         assert amount == canonical(amount)

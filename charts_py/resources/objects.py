@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.labels import SYNC_WAVE, pods_of, standard
+from charts_py.contract.labels import SYNC_WAVE, match_labels, standard
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.waves import Wave
 
@@ -15,7 +15,7 @@ MAY_BE_MISSING: Final = {"argocd.argoproj.io/sync-options": "SkipDryRunOnMissing
 
 _EARLY, _LATE = min(Wave), max(Wave)
 
-_FIRST: Final = frozenset(
+_EARLY_KINDS: Final = frozenset(
     {
         *("Namespace", "ResourceQuota", "LimitRange", "PriorityClass", "StorageClass", "ConfigMap"),
         *("ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"),
@@ -53,8 +53,8 @@ def manifest(
     metadata["labels"] = {**standard(app, component=component, version=version), **(labels or {})}
     if wave is None:
         # Velero's namespace may be missing, and then nothing else may wait for it.
-        first = kind in _FIRST and namespace != names.VELERO_NAMESPACE
-        wave = _EARLY if first else _LATE
+        is_early = kind in _EARLY_KINDS and namespace != names.VELERO_NAMESPACE
+        wave = _EARLY if is_early else _LATE
     metadata["annotations"] = {SYNC_WAVE: str(int(wave)), **(annotations or {})}
     return {"apiVersion": api_version, "kind": kind, "metadata": metadata, **body}
 
@@ -66,20 +66,20 @@ def add_on(
     return manifest(api_version, kind, name, annotations={**MAY_BE_MISSING, **(annotations or {})}, **rest)
 
 
-def budget(
+def disruption_budget(
     app: str,
     *,
     component: str,
     namespace: str = names.NAMESPACE,
-    broken: str | None = "AlwaysAllow",
+    unhealthy_eviction: str | None = "AlwaysAllow",
     **limit: int | str,
 ) -> Manifest:
     """How many pods of `app` a drain may take: `limit` is `minAvailable` or `maxUnavailable`. broken: when it
     may take those that aren't ready."""
     spec: dict[str, Any] = {**limit}
-    if broken is not None:
-        spec["unhealthyPodEvictionPolicy"] = broken
-    spec["selector"] = pods_of(app)
+    if unhealthy_eviction is not None:
+        spec["unhealthyPodEvictionPolicy"] = unhealthy_eviction
+    spec["selector"] = match_labels(app)
     return manifest(
         "policy/v1",
         "PodDisruptionBudget",

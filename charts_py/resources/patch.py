@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from charts_py.contract.schema.exclusive_fields import ALTERNATIVES, DISRUPTIONS
+from charts_py.contract.schema.exclusive_fields import EXCLUSIVE_PDB_FIELDS, EXCLUSIVE_POD_FIELDS
 
 MERGE_KEYS: Final[Mapping[str, tuple[str, ...]]] = {
     "containers": ("name",),
@@ -36,13 +36,13 @@ MERGE_KEYS: Final[Mapping[str, tuple[str, ...]]] = {
 """By which key the entries of a list are told apart: `x-kubernetes-patch-merge-key` of Kubernetes' OpenAPI.
 Of several, it is the one that the entries have."""
 
-FURTHER_KEYS: Final[Mapping[str, tuple[str, str | None]]] = {
+SECONDARY_KEYS: Final[Mapping[str, tuple[str, str | None]]] = {
     "ports": ("protocol", "TCP"),
     "topologySpreadConstraints": ("whenUnsatisfiable", None),
 }
 """What else tells the entries of a list apart (`x-kubernetes-list-map-keys`), and its default."""
 
-REPLACED: Final = frozenset(
+ATOMIC_LISTS: Final = frozenset(
     [
         ("EndpointSlice", "ports"),
         ("MutatingAdmissionPolicy", "variables"),
@@ -51,14 +51,14 @@ REPLACED: Final = frozenset(
 )
 """Lists of such a name that a kind doesn't merge."""
 
-_ONE_SOURCE: Final = frozenset(["resourceClaims", "volumes"])
+_SINGLE_SOURCE_LISTS: Final = frozenset(["resourceClaims", "volumes"])
 """Lists whose entries have a name and one thing more (`retainKeys` in `x-kubernetes-patch-strategy`)."""
 
-_BY_TYPE: Final = frozenset(["appArmorProfile", "seccompProfile", "strategy", "updateStrategy"])
+_TYPED_UNIONS: Final = frozenset(["appArmorProfile", "seccompProfile", "strategy", "updateStrategy"])
 """Mappings whose `type` says which other fields they may have."""
 
 DIRECTIVE: Final = "$patch"
-_RETAINED: Final = "$retainKeys"
+_RETAIN_KEYS: Final = "$retainKeys"
 
 
 def patched(value: Any, change: Any) -> Any:
@@ -69,70 +69,72 @@ def patched(value: Any, change: Any) -> Any:
 
 def _patched(value: Any, change: Any, field: str, kind: object) -> Any:
     if isinstance(change, Mapping):
-        return _mapping(value if isinstance(value, Mapping) else {}, change, field, kind)
-    if isinstance(change, list) and isinstance(value, list) and (kind, field) not in REPLACED:
+        return _merge_mapping(value if isinstance(value, Mapping) else {}, change, field, kind)
+    if isinstance(change, list) and isinstance(value, list) and (kind, field) not in ATOMIC_LISTS:
         for key in MERGE_KEYS.get(field, ()):
-            named = [entry for entry in change if entry != {DIRECTIVE: "replace"}]
-            if all(isinstance(entry, Mapping) and key in entry for entry in (*value, *named)):
-                return _entries([] if len(named) < len(change) else value, named, key, field, kind)
+            entries = [entry for entry in change if entry != {DIRECTIVE: "replace"}]
+            if all(isinstance(entry, Mapping) and key in entry for entry in (*value, *entries)):
+                return _merge_list([] if len(entries) < len(change) else value, entries, key, field, kind)
     return change
 
 
-def _mapping(value: Mapping[str, Any], change: Mapping[str, Any], field: str, kind: object) -> dict[str, Any]:
+def _merge_mapping(
+    value: Mapping[str, Any], change: Mapping[str, Any], field: str, kind: object
+) -> dict[str, Any]:
     directive = change.get(DIRECTIVE)
     if directive == "delete":
         return {}
     if directive == "replace":
         value = {}
-    result = {key: entry for key, entry in value.items() if not _excluded(key, value, change, field, kind)}
+    result = {key: entry for key, entry in value.items() if not _conflicts(key, value, change, field, kind)}
     for key, entry in change.items():
         if entry is None:
             result.pop(key, None)
-        elif key not in (DIRECTIVE, _RETAINED):
+        elif key not in (DIRECTIVE, _RETAIN_KEYS):
             result[key] = _patched(result.get(key), entry, key, kind)
     return result
 
 
-def _excluded(
+def _conflicts(
     key: str, value: Mapping[str, Any], change: Mapping[str, Any], field: str, kind: object
 ) -> bool:
     """Whether `key` of `value` can't stay beside what the change of the mapping at `field` names."""
     if key in change:
         return False
-    if _RETAINED in change:
-        return key not in change[_RETAINED]
-    named = {name for name, entry in change.items() if entry is not None}
-    if field in _ONE_SOURCE:
-        return key != "name" and bool(named - {"name"})
-    if field in _BY_TYPE:
-        return "type" in named and change["type"] != value.get("type")
-    rivals = ALTERNATIVES.get(field, frozenset())
+    if _RETAIN_KEYS in change:
+        return key not in change[_RETAIN_KEYS]
+    set_keys = {name for name, entry in change.items() if entry is not None}
+    if field in _SINGLE_SOURCE_LISTS:
+        return key != "name" and bool(set_keys - {"name"})
+    if field in _TYPED_UNIONS:
+        return "type" in set_keys and change["type"] != value.get("type")
+    alternatives = EXCLUSIVE_POD_FIELDS.get(field, frozenset())
     if (kind, field) == ("PodDisruptionBudget", "spec"):
-        rivals = DISRUPTIONS
-    return key in rivals and bool(named & rivals)
+        alternatives = EXCLUSIVE_PDB_FIELDS
+    return key in alternatives and bool(set_keys & alternatives)
 
 
-def _entries(entries: list[Any], changes: list[Any], key: str, field: str, kind: object) -> list[Any]:
+def _merge_list(entries: list[Any], changes: list[Any], key: str, field: str, kind: object) -> list[Any]:
     result = list(entries)
     for change in changes:
-        place = _place(result, change, key, field)
+        index = _find_entry(result, change, key, field)
         if change.get(DIRECTIVE) == "delete":
-            if place is not None:
-                del result[place]
-        elif place is None:
+            if index is not None:
+                del result[index]
+        elif index is None:
             result.append(_patched({}, change, field, kind))
         else:
-            result[place] = _patched(result[place], change, field, kind)
+            result[index] = _patched(result[index], change, field, kind)
     return result
 
 
-def _place(entries: list[Any], change: Mapping[str, Any], key: str, field: str) -> int | None:
+def _find_entry(entries: list[Any], change: Mapping[str, Any], key: str, field: str) -> int | None:
     """Where the entry is that `change` means. With another protocol it is another port; a constraint stays
     the same one."""
-    same = [place for place, entry in enumerate(entries) if entry[key] == change[key]]
-    if field in FURTHER_KEYS:
-        further, default = FURTHER_KEYS[field]
-        wanted = change.get(further, default)
-        exact = [place for place in same if entries[place].get(further, default) == wanted]
-        same = exact if exact or (field == "ports" and further in change) else same
-    return same[0] if same else None
+    matches = [index for index, entry in enumerate(entries) if entry[key] == change[key]]
+    if field in SECONDARY_KEYS:
+        secondary, default = SECONDARY_KEYS[field]
+        value = change.get(secondary, default)
+        exact = [index for index in matches if entries[index].get(secondary, default) == value]
+        matches = exact if exact or (field == "ports" and secondary in change) else matches
+    return matches[0] if matches else None

@@ -5,7 +5,7 @@ from importlib.resources import files
 import pytest
 import yaml
 
-from charts_py.resources.patch import FURTHER_KEYS, MERGE_KEYS, REPLACED, patched
+from charts_py.resources.patch import ATOMIC_LISTS, MERGE_KEYS, SECONDARY_KEYS, patched
 
 POD = "{containers: [{name: api, env: [{name: A, value: x}]}, {name: proxy}]}"
 
@@ -95,7 +95,7 @@ POD = "{containers: [{name: api, env: [{name: A, value: x}]}, {name: proxy}]}"
         ),
     ],
 )
-def test_a_patch_changes_what_it_names_and_nothing_else(value, change, expected):
+def test_patch_changes_only_the_fields_that_it_names(value, change, expected):
     assert patched(yaml.safe_load(value), yaml.safe_load(change)) == yaml.safe_load(expected)
 
 
@@ -105,24 +105,24 @@ def merged_lists(definitions) -> Iterator[tuple[str, str, str | None, list[str]]
     for root in definitions.values():
         kinds = {each["kind"] for each in root.get("x-kubernetes-group-version-kind", ())}
         for kind in kinds - {"ComponentStatus"}:
-            pending, seen = [root], []
+            pending, visited = [root], []
             while pending:
                 node = pending.pop()
                 for name, field in node.get("properties", {}).items():
                     key = field.get("x-kubernetes-patch-merge-key")
                     if "items" in field:
                         yield kind, name, key, field.get("x-kubernetes-list-map-keys", [])
-                    below = field.get("items", {}) if key else field
-                    reference = below.get("$ref", "").rpartition("/")[2]
-                    if reference and reference not in seen and name != "status":
-                        seen.append(reference)
+                    child = field.get("items", {}) if key else field
+                    reference = child.get("$ref", "").rpartition("/")[2]
+                    if reference and reference not in visited and name != "status":
+                        visited.append(reference)
                         pending.append(definitions[reference])
 
 
-def test_the_merge_keys_are_those_of_kubernetes():
+def test_merge_keys_match_the_kubernetes_openapi_schema():
     bundle = files("kubernetes_validate") / "kubernetes-json-schema/v1.37.0-local-strict/_definitions.json"
     for kind, name, key, keys in merged_lists(json.loads(bundle.read_text())["$defs"]):
-        known = () if (kind, name) in REPLACED else MERGE_KEYS.get(name, ())
-        assert key in known if key else not known, (kind, name, key)
+        declared = () if (kind, name) in ATOMIC_LISTS else MERGE_KEYS.get(name, ())
+        assert key in declared if key else not declared, (kind, name, key)
         if key:
-            assert keys == [key, *FURTHER_KEYS.get(name, ())[:1]], (kind, name, keys)
+            assert keys == [key, *SECONDARY_KEYS.get(name, ())[:1]], (kind, name, keys)

@@ -48,10 +48,10 @@ def spec(
     token: bool = False,
     priority: str | None = None,
     restart: str | None = None,
-    grace: int | None = None,
+    grace_seconds: int | None = None,
     security: Mapping[str, Any] | None = None,
     volumes: Sequence[dict[str, Any]] = (),
-    **more: Any,
+    **extra: Any,
 ) -> dict[str, Any]:
     """Of a pod. token: whether its processes speak to the API server as `account`. grace: seconds from the
     order to end until the kubelet kills it. security: fields in the place of the usual securityContext.
@@ -62,28 +62,30 @@ def spec(
         "enableServiceLinks": False,
         "priorityClassName": priority,
         "restartPolicy": restart,
-        "terminationGracePeriodSeconds": grace,
+        "terminationGracePeriodSeconds": grace_seconds,
         **(security or {"securityContext": pod_security()}),
-        **more,
+        **extra,
         "containers": [*containers],
         "volumes": [*volumes] or None,
     }
     return {key: value for key, value in fields.items() if value is not None}
 
 
-def container(name: str, image: str, *, mounts: Sequence[dict[str, Any]] = (), **more: Any) -> dict[str, Any]:
+def container(
+    name: str, image: str, *, mounts: Sequence[dict[str, Any]] = (), **extra: Any
+) -> dict[str, Any]:
     """more: fields in the order in which people read them."""
     return {
         "name": name,
         "image": image,
         "imagePullPolicy": "IfNotPresent",
-        **more,
+        **extra,
         "securityContext": container_security(),
         **({"volumeMounts": [*mounts]} if mounts else {}),
     }
 
 
-ONE_MORE: Final = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
+SURGE_STRATEGY: Final = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
 """The strategy of a Deployment that takes no pod away before there is another one."""
 
 
@@ -101,7 +103,7 @@ def deployment(
     """Of the pods that have these `metadata` and the spec `pod`."""
     spec = {
         "replicas": replicas,
-        "selector": labels.pods_of(app),
+        "selector": labels.match_labels(app),
         **({"strategy": strategy} if strategy else {}),
         "template": {"metadata": metadata, "spec": pod},
     }
@@ -132,26 +134,26 @@ def service_port(port: Port, *, number: int | None = None) -> dict[str, Any]:
     return {**entry, "port": number or port.number, "targetPort": port.name}
 
 
-def service_spec(app: str, *listed: Port, headless: bool = False) -> dict[str, Any]:
+def service_spec(app: str, *target_ports: Port, headless: bool = False) -> dict[str, Any]:
     """Of a Service inside of the cluster. headless: with an address for each pod, ready or not."""
-    each_pod = {"clusterIP": "None", "publishNotReadyAddresses": True} if headless else {}
-    found = [service_port(port) for port in listed]
-    return {"type": "ClusterIP", **each_pod, "selector": labels.selector(app), "ports": found}
+    headless_fields = {"clusterIP": "None", "publishNotReadyAddresses": True} if headless else {}
+    entries = [service_port(port) for port in target_ports]
+    return {"type": "ClusterIP", **headless_fields, "selector": labels.selector(app), "ports": entries}
 
 
 def metadata(
     region: Region, app: str, *, component: str, annotations: Mapping[str, str] | None = None
 ) -> dict[str, Any]:
     """The metadata of the pod template of `app`, with what the mesh reads there. annotations: its own."""
-    found: dict[str, Any] = {
+    result: dict[str, Any] = {
         "labels": {**standard(app, component=component), **sidecar.pod_labels(region, app)}
     }
-    if notes := {**(annotations or {}), **sidecar.pod_annotations(region, app)}:
-        found["annotations"] = notes
-    return found
+    if all_annotations := {**(annotations or {}), **sidecar.pod_annotations(region, app)}:
+        result["annotations"] = all_annotations
+    return result
 
 
-def movable() -> dict[str, str]:
+def safe_to_evict() -> dict[str, str]:
     """The annotation of pods that keep nothing. Their scratch space, and the sidecar's, would else make the
     cluster autoscaler keep every node that runs one. Disruption budgets still hold."""
     return {SAFE_TO_EVICT: "true"}
@@ -196,7 +198,7 @@ def spread_over_zones(region: Region, app: str) -> dict[str, Any]:
         # Zones count only where a pod could run. A zone that is down, drained or tainted would else be the
         # emptiest one, and its lack of pods would keep those of the healthy zones from coming back.
         "nodeTaintsPolicy": "Honor",
-        "labelSelector": labels.pods_of(app),
+        "labelSelector": labels.match_labels(app),
     }
 
 
@@ -206,7 +208,7 @@ def spread_over_hosts(app: str) -> dict[str, Any]:
         "maxSkew": 1,
         "topologyKey": HOSTNAME,
         "whenUnsatisfiable": "ScheduleAnyway",
-        "labelSelector": labels.pods_of(app),
+        "labelSelector": labels.match_labels(app),
     }
 
 
@@ -217,7 +219,7 @@ def environment(region: Region) -> list[dict[str, Any]]:
     ]
 
 
-def downward(*variables: str) -> list[dict[str, Any]]:
+def downward_api_env(*variables: str) -> list[dict[str, Any]]:
     """What the process is told of its pod: `POD_NAME_VARIABLE` and the like of `commands`."""
     return [
         {"name": name, "valueFrom": {"fieldRef": {"apiVersion": "v1", "fieldPath": _FIELD_PATHS[name]}}}
@@ -231,12 +233,12 @@ _FIELD_PATHS: Final = {
 }
 
 
-def with_disk(resources: Resources, space: str) -> dict[str, dict[str, str]]:
+def with_ephemeral_storage(resources: Resources, size: str) -> dict[str, dict[str, str]]:
     """As the container's `resources`, with `space` on the node's disk: the scheduler counts requests, and not
     the limits of `emptyDir` volumes."""
-    found = resources.manifest()
-    found["requests"]["ephemeral-storage"] = canonical(space)
-    return found
+    result = resources.manifest()
+    result["requests"]["ephemeral-storage"] = canonical(size)
+    return result
 
 
 def tmp_mount() -> dict[str, Any]:

@@ -13,14 +13,14 @@ Neighbors = Iterable[Mapping[str, Any]]
 """The user's objects in the same namespace. A container can load variables from them with `envFrom`."""
 
 
-def gaps(defaults: Mapping[str, Any], written: Mapping[str, Any], neighbors: Neighbors) -> dict[str, Any]:
+def gaps(defaults: Mapping[str, Any], existing: Mapping[str, Any], neighbors: Neighbors) -> dict[str, Any]:
     """The part of the patch `defaults` that changes no value in `written`."""
     result: dict[str, Any] = {}
     for key, default in defaults.items():
-        value = written.get(key)
+        value = existing.get(key)
         if key == "env" and isinstance(default, list):
             # Kubernetes gives `env` precedence over `envFrom`.
-            loaded = set(_loaded_variables(written, neighbors))
+            loaded = set(_loaded_variables(existing, neighbors))
             default = [variable for variable in default if variable["name"] not in loaded]
         if value is None:
             result[key] = default
@@ -31,14 +31,17 @@ def gaps(defaults: Mapping[str, Any], written: Mapping[str, Any], neighbors: Nei
     return {key: entry for key, entry in result.items() if entry not in ({}, [])}
 
 
-def _list_gaps(field: str, defaults: list[Any], written: list[Any], neighbors: Neighbors) -> list[Any]:
+def _list_gaps(field: str, defaults: list[Any], existing: list[Any], neighbors: Neighbors) -> list[Any]:
     if field == "tolerations":
         # A patch replaces this list, so it has to repeat the manifest's entries.
-        taints = [(each.get("key"), each.get("effect")) for each in written]
-        return [*written, *(each for each in defaults if (each.get("key"), each.get("effect")) not in taints)]
-    if not all(isinstance(each.get("name"), str) for each in written):
+        taints = [(each.get("key"), each.get("effect")) for each in existing]
+        return [
+            *existing,
+            *(each for each in defaults if (each.get("key"), each.get("effect")) not in taints),
+        ]
+    if not all(isinstance(each.get("name"), str) for each in existing):
         return []
-    by_name = {each["name"]: each for each in written}
+    by_name = {each["name"]: each for each in existing}
     if field in _CONTAINERS:
         return [{**gaps(each, by_name[each["name"]], neighbors), "name": each["name"]} for each in defaults]
     return [each for each in defaults if each["name"] not in by_name] if field in _NAMED_LISTS else []
@@ -47,13 +50,13 @@ def _list_gaps(field: str, defaults: list[Any], written: list[Any], neighbors: N
 def _loaded_variables(container: Mapping[str, Any], neighbors: Neighbors) -> Iterator[str]:
     sources = container.get("envFrom")
     for source in sources if isinstance(sources, list) and _is_list_of_mappings(sources) else ():
-        wanted = [
+        references = [
             (kind, source[field].get("name"))
             for field, kind in _SOURCES.items()
             if isinstance(source.get(field), Mapping)
         ]
         for neighbor in neighbors:
-            if (neighbor["kind"], neighbor["metadata"]["name"]) in wanted:
+            if (neighbor["kind"], neighbor["metadata"]["name"]) in references:
                 for values in (neighbor.get("data"), neighbor.get("stringData")):
                     if isinstance(values, Mapping):
                         yield from (f"{source.get('prefix', '')}{key}" for key in values)

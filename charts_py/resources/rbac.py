@@ -9,18 +9,18 @@ from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.objects import manifest
 
-LOOK: Final = ("get", "list", "watch")
+READ: Final = ("get", "list", "watch")
 
 _GROUP: Final = "rbac.authorization.k8s.io"
 
 Rule = dict[str, Any]
 
 
-def rule(group: str, resources: Sequence[str], verbs: Sequence[str], *only: str) -> Rule:
+def rule(group: str, resources: Sequence[str], verbs: Sequence[str], *resource_names: str) -> Rule:
     """`only`: the names of the objects that it is for; all without any. RBAC can't restrict `create` to a
     name, since the name is not yet known."""
-    found = {"apiGroups": [group], "resources": list(resources), "verbs": list(verbs)}
-    return {**found, "resourceNames": list(only)} if only else found
+    result = {"apiGroups": [group], "resources": list(resources), "verbs": list(verbs)}
+    return {**result, "resourceNames": list(resource_names)} if resource_names else result
 
 
 def account(name: str, namespace: str = names.NAMESPACE) -> dict[str, str]:
@@ -33,10 +33,10 @@ def group(name: str) -> dict[str, str]:
     return {"apiGroup": _GROUP, "kind": "Group", "name": name}
 
 
-def role(name: str, rules: Sequence[Rule], *, namespace: str | None = None, **head: Any) -> Manifest:
+def role(name: str, rules: Sequence[Rule], *, namespace: str | None = None, **metadata: Any) -> Manifest:
     """A Role, or a ClusterRole without a namespace. head: as of `manifest`."""
     kind = "Role" if namespace else "ClusterRole"
-    return manifest(f"{_GROUP}/v1", kind, name, namespace=namespace, rules=list(rules), **head)
+    return manifest(f"{_GROUP}/v1", kind, name, namespace=namespace, rules=list(rules), **metadata)
 
 
 def binding(
@@ -44,41 +44,52 @@ def binding(
     subjects: Sequence[dict[str, str]],
     *,
     namespace: str | None = None,
-    to: tuple[str, str] | None = None,
-    **head: Any,
+    role_ref: tuple[str, str] | None = None,
+    **metadata: Any,
 ) -> Manifest:
     """Gives a role to `subjects`, in one namespace or everywhere. to: its kind and name, where it isn't the
     `role` of the same name and namespace."""
-    kind, of = to or ("Role" if namespace else "ClusterRole", name)
+    kind, role_name = role_ref or ("Role" if namespace else "ClusterRole", name)
     return manifest(
         f"{_GROUP}/v1",
         "RoleBinding" if namespace else "ClusterRoleBinding",
         name,
         namespace=namespace,
-        roleRef={"apiGroup": _GROUP, "kind": kind, "name": of},
+        roleRef={"apiGroup": _GROUP, "kind": kind, "name": role_name},
         subjects=list(subjects),
-        **head,
+        **metadata,
     )
 
 
-def granted(
-    name: str, rules: Sequence[Rule], *subjects: dict[str, str], namespace: str | None = None, **head: Any
+def role_and_binding(
+    name: str, rules: Sequence[Rule], *subjects: dict[str, str], namespace: str | None = None, **metadata: Any
 ) -> list[Manifest]:
     return [
-        role(name, rules, namespace=namespace, **head),
-        binding(name, subjects, namespace=namespace, **head),
+        role(name, rules, namespace=namespace, **metadata),
+        binding(name, subjects, namespace=namespace, **metadata),
     ]
 
 
-def with_account(
-    name: str, rights: Mapping[str | None, Sequence[Rule]], *, component: str, home: str = names.NAMESPACE
+def service_account_with_roles(
+    name: str,
+    rules_by_namespace: Mapping[str | None, Sequence[Rule]],
+    *,
+    component: str,
+    account_namespace: str = names.NAMESPACE,
 ) -> list[Manifest]:
     """The ServiceAccount that the pods of `name` have in the namespace `home`, and what it may do in each
     namespace; with None in the whole cluster. Its token is only in pods that ask for it."""
-    head: dict[str, Any] = {"app": name, "component": component}
-    made = manifest("v1", "ServiceAccount", name, namespace=home, automountServiceAccountToken=False, **head)
-    given = (
-        granted(name, rules, account(name, home), namespace=namespace, **head)
-        for namespace, rules in rights.items()
+    metadata: dict[str, Any] = {"app": name, "component": component}
+    service_account = manifest(
+        "v1",
+        "ServiceAccount",
+        name,
+        namespace=account_namespace,
+        automountServiceAccountToken=False,
+        **metadata,
     )
-    return [made, *(each for both in given for each in both)]
+    pairs = (
+        role_and_binding(name, rules, account(name, account_namespace), namespace=namespace, **metadata)
+        for namespace, rules in rules_by_namespace.items()
+    )
+    return [service_account, *(each for pair in pairs for each in pair)]

@@ -13,7 +13,7 @@ from typing import Any, Final
 from charts_py.contract import labels, names, third_party
 from charts_py.contract.access import ports
 from charts_py.contract.access.flows import REDIS
-from charts_py.contract.external import External
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import parse
@@ -22,14 +22,14 @@ from charts_py.contract.settings.databases import Redis
 from charts_py.resources import certificates, pods
 from charts_py.resources.mesh import sidecar
 from charts_py.resources.network import policies as network_policies
-from charts_py.resources.objects import MAY_BE_MISSING, budget, manifest
+from charts_py.resources.objects import MAY_BE_MISSING, disruption_budget, manifest
 
 CONFIGURATION_FILE: Final = "redis-additional.conf"
 """What the operator's image includes at the end of its own configuration."""
 
 PASSWORD_KEY: Final = "password"
 
-BESIDE: Final[Resources] = compute("20m", "64Mi")
+SIDECAR_RESOURCES: Final[Resources] = compute("20m", "64Mi")
 """Of each of the small containers beside a server."""
 
 _COMPONENT: Final = "cache"
@@ -67,27 +67,27 @@ def manifests(region: Region) -> list[Manifest]:
     if settings is None:
         return []
     return [
-        network_policies.to_clients([REDIS], ports.REDIS, labels.USES_REDIS),
-        *certificates.of(region, names.REDIS, component=_COMPONENT),
+        network_policies.client_ingress_policy([REDIS], ports.REDIS, labels.USES_REDIS),
+        *certificates.for_app(region, names.REDIS, component=_COMPONENT),
         _object("v1", "ConfigMap", data={CONFIGURATION_FILE: configuration(settings)}),
         _cluster(region, settings),
         # One server at a time, master or replica: so no keys ever lose both of theirs to a drain.
-        budget(names.REDIS, component=_COMPONENT, broken=None, maxUnavailable=1),
+        disruption_budget(names.REDIS, component=_COMPONENT, unhealthy_eviction=None, maxUnavailable=1),
     ]
 
 
-def externals(region: Region) -> tuple[External, ...]:
+def externals(region: Region) -> tuple[ExternalObject, ...]:
     if region.redis is None:
         return ()
     return (
-        External.of(
+        ExternalObject.create(
             "StatefulSet.apps",
             f"{names.REDIS}-leader",
             "the Opstree Redis operator",
             namespace=names.NAMESPACE,
             labels=labels.selector(names.REDIS),
         ),
-        External.secret(names.REDIS, "you, with a password of your choice", PASSWORD_KEY),
+        ExternalObject.secret(names.REDIS, "you, with a password of your choice", PASSWORD_KEY),
     )
 
 
@@ -163,15 +163,15 @@ def _cluster(region: Region, settings: Redis) -> Manifest:
         spec["redisExporter"] = {
             "enabled": True,
             "image": region.images.of_others(third_party.REDIS_EXPORTER),
-            "resources": BESIDE.manifest(),
+            "resources": SIDECAR_RESOURCES.manifest(),
             "securityContext": pods.container_security(),
         }
-    read = hashlib.sha256(configuration(settings).encode()).hexdigest()[:16]
+    config_hash = hashlib.sha256(configuration(settings).encode()).hexdigest()[:16]
     return _object(
         "redis.redis.opstreelabs.in/v1beta2",
         "RedisCluster",
         labels={labels.NO_BACKUP: "true", **sidecar.pod_labels(region, names.REDIS)},
-        annotations={**MAY_BE_MISSING, labels.CONFIGURATION: read},
+        annotations={**MAY_BE_MISSING, labels.CONFIGURATION: config_hash},
         spec=spec,
     )
 
@@ -183,6 +183,6 @@ def _certificate_reloader(image: str, secret: dict[str, str]) -> dict[str, Any]:
         "command": ["sh", "-c", _SIDECAR_SCRIPT],
         "env": [{"name": "REDISCLI_AUTH", "valueFrom": {"secretKeyRef": secret}}],
         "mountPath": [{"name": "tls-certs", "mountPath": _TLS, "readOnly": True}],
-        "resources": BESIDE.manifest(),
+        "resources": SIDECAR_RESOURCES.manifest(),
         "securityContext": pods.container_security(),
     }

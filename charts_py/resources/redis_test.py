@@ -11,13 +11,15 @@ from tests.lab import lab
 LAB = lab(redis=Redis(), security=Security(certificates="cert-manager", issuer=Issuer(name="ca")))
 
 
-def of(kind: str, region: Region = LAB) -> dict[str, Any]:
-    (found,) = (one for one in redis.manifests(region) if one["kind"] == kind)
-    return found
+def only_of_kind(kind: str, region: Region = LAB) -> dict[str, Any]:
+    (manifest,) = (each for each in redis.manifests(region) if each["kind"] == kind)
+    return manifest
 
 
-def test_another_configuration_makes_new_pods() -> None:
+def test_configuration_change_updates_the_annotation_that_restarts_pods() -> None:
     larger = replace(LAB, redis=Redis(resources=compute("1", "20Gi")))
     key = "novacron.io/configuration"
-    before, after = (of("RedisCluster", region)["metadata"]["annotations"][key] for region in (LAB, larger))
+    before, after = (
+        only_of_kind("RedisCluster", region)["metadata"]["annotations"][key] for region in (LAB, larger)
+    )
     assert before != after

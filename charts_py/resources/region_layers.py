@@ -40,11 +40,11 @@ class Component(NamedTuple):
 
     manifests: Callable[[Region], list[Manifest]]
     """The objects of one region; none where its fleet file doesn't want them."""
-    what: str = ""
+    description: str = ""
     """In words, as Markdown. Without any it has no row."""
-    lines: str = ""
+    enabled_by: str = ""
     """Those that turn it on in a fleet file."""
-    more: Mapping[str, str] = MappingProxyType({})
+    variants: Mapping[str, str] = MappingProxyType({})
     """What further lines add to it, each in a row of its own."""
 
 
@@ -80,7 +80,7 @@ CORE: Final[Components] = {
     "api": Component(
         api.manifests,
         "The regional API and its autoscaler",
-        more={
+        variants={
             f"api: {{requestsPerSecond: 1000}}\n{_PROMETHEUS}": (
                 "[Request rate](../guides/operations.md#autoscale-the-api-by-request-rate) as an HPA metric"
             ),
@@ -113,7 +113,7 @@ CORE: Final[Components] = {
         dns.manifests,
         "[Public DNS records](../guides/dns.md) and their certificates",
         f"dns: {{provider: route53, issuer: {{name: letsencrypt}}}}\n{_PUBLIC}",
-        more={
+        variants={
             "dns: {provider: route53, shared: {host: api.example.com, healthCheck: "
             f"0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01}}}}\n{_PUBLIC}": "One host name with DNS failover"
         },
@@ -139,7 +139,7 @@ CORE: Final[Components] = {
         "access: {operators: [novacron-operators]}",
     ),
     "image-policy": Component(image_policy.manifests),
-    additions.OWN: Component(additions.own_manifests),
+    additions.USER_COMPONENT: Component(additions.user_manifests),
 }
 """What the region's cluster needs to run NovaCron, and the control plane itself."""
 
@@ -158,7 +158,7 @@ MONITORING: Final[Components] = {
 }
 """What Prometheus scrapes, what it warns of, and what people see of it."""
 
-PARTS: Final[Mapping[str, Components]] = {
+LAYERS: Final[Mapping[str, Components]] = {
     "core": CORE,
     "dwcp": {
         "dwcp": Component(
@@ -182,13 +182,13 @@ PARTS: Final[Mapping[str, Components]] = {
 def manifests(region: Region) -> dict[str, dict[str, list[Manifest]]]:
     """The objects of a region by part and component; what has none is left out."""
     return {
-        part: held
-        for part, components in PARTS.items()
+        layer: by_component
+        for layer, components in LAYERS.items()
         if (
-            held := {
-                name: made
+            by_component := {
+                name: objects
                 for name, component in components.items()
-                if (made := additions.with_additions(region, component.manifests(region)))
+                if (objects := additions.with_additions(region, component.manifests(region)))
             }
         )
     }

@@ -10,48 +10,51 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.external import External
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import canonical
 from charts_py.contract.settings.workloads import Volume
 from charts_py.resources import pods
-from charts_py.resources.admission import mutating, writes
+from charts_py.resources.admission import match_writes, mutating_policy
 from charts_py.resources.objects import add_on, manifest
 
 VELERO_SNAPSHOT_CLASS: Final = "velero.io/csi-volumesnapshot-class"
 """The label by which Velero finds the VolumeSnapshotClass of a driver."""
 
-_CLASSES: Final = {"ext4": names.CONSENSUS_STORAGE_CLASS, "xfs": names.STORE_STORAGE_CLASS}
+_STORAGE_CLASSES: Final = {"ext4": names.CONSENSUS_STORAGE_CLASS, "xfs": names.STORE_STORAGE_CLASS}
 """Our classes by the file system of their volumes. Of these, xfs lets files share blocks."""
 
 
 def manifests(region: Region) -> list[Manifest]:
     """A StorageClass if a volume uses ours, and a VolumeSnapshotClass if the region is backed up."""
-    if not region.cloud.disks:
+    if not region.cloud.csi_driver:
         return []
     used = {storage_class(region, volume, file_system) for volume, file_system in _volumes(region)}
-    made = [_storage_class(region, name, kind) for kind, name in _CLASSES.items() if name in used]
-    return [*made, *([_snapshot_class(region.cloud.disks)] if region.backup.enabled else [])]
+    classes = [
+        _storage_class(region, name, fs_type) for fs_type, name in _STORAGE_CLASSES.items() if name in used
+    ]
+    return [*classes, *([_snapshot_class(region.cloud.csi_driver)] if region.backup.enabled else [])]
 
 
-def externals(region: Region) -> tuple[External, ...]:
+def externals(region: Region) -> tuple[ExternalObject, ...]:
     """The StorageClasses that the user named, which somebody else installs."""
-    named = {volume.storage_class for volume, _ in _volumes(region)}
+    class_names = {volume.storage_class for volume, _ in _volumes(region)}
     if region.dwcp.enabled:
-        named.add(region.agent.volume.storage_class)
+        class_names.add(region.agent.volume.storage_class)
     if region.postgresql is not None:
-        named.add(region.postgresql.volume.storage_class)
+        class_names.add(region.postgresql.volume.storage_class)
     return tuple(
-        External.of("StorageClass.storage.k8s.io", name, "you") for name in sorted(filter(None, named))
+        ExternalObject.create("StorageClass.storage.k8s.io", name, "you")
+        for name in sorted(filter(None, class_names))
     )
 
 
 def storage_class(region: Region, volume: Volume, file_system: str) -> str | None:
     """None is the cluster's default."""
-    if volume.storage_class is not None or not region.cloud.disks:
+    if volume.storage_class is not None or not region.cloud.csi_driver:
         return volume.storage_class
-    return _CLASSES[file_system]
+    return _STORAGE_CLASSES[file_system]
 
 
 def _volumes(region: Region) -> list[tuple[Volume, str]]:
@@ -68,8 +71,8 @@ def _storage_class(region: Region, name: str, file_system: str) -> Manifest:
         name,
         app=names.CONSENSUS if name == names.CONSENSUS_STORAGE_CLASS else names.DWCP_STORE,
         component="storage",
-        provisioner=region.cloud.disks,
-        parameters={**region.cloud.fast_disks, "csi.storage.k8s.io/fstype": file_system},
+        provisioner=region.cloud.csi_driver,
+        parameters={**region.cloud.ssd_parameters, "csi.storage.k8s.io/fstype": file_system},
         reclaimPolicy="Retain",
         volumeBindingMode="WaitForFirstConsumer",
         allowVolumeExpansion=True,
@@ -90,7 +93,7 @@ def _snapshot_class(driver: str) -> Manifest:
     )
 
 
-def claim_spec(*, size: str, storage_class: str | None) -> dict[str, Any]:
+def pvc_spec(*, size: str, storage_class: str | None) -> dict[str, Any]:
     """Of a volume for one pod."""
     spec: dict[str, Any] = {"accessModes": ["ReadWriteOnce"]}
     if storage_class is not None:
@@ -98,7 +101,7 @@ def claim_spec(*, size: str, storage_class: str | None) -> dict[str, Any]:
     return {**spec, "volumeMode": "Filesystem", "resources": {"requests": {"storage": canonical(size)}}}
 
 
-def stateful_set(
+def stateful_set_spec(
     region: Region,
     app: str,
     pod: dict[str, Any],
@@ -106,9 +109,9 @@ def stateful_set(
     *,
     component: str,
     service: str,
-    data: str,
+    pvc_name: str,
     file_system: str = "ext4",
-    steady_seconds: int | None = None,
+    min_ready_seconds: int | None = None,
 ) -> dict[str, Any]:
     """The spec of one. It says nothing of replicas: Git doesn't decide how many there are. `Parallel`, since
     Kubernetes else waits for a pod that can't get ready alone, or is broken, before it makes the next one or
@@ -118,37 +121,40 @@ def stateful_set(
         "serviceName": service,
         "podManagementPolicy": "Parallel",
         "revisionHistoryLimit": 5,
-        "minReadySeconds": steady_seconds,
+        "minReadySeconds": min_ready_seconds,
         "updateStrategy": {"type": "RollingUpdate"},
         "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain", "whenScaled": "Retain"},
-        "selector": labels.pods_of(app),
+        "selector": labels.match_labels(app),
         "template": {"metadata": pods.metadata(region, app, component=component), "spec": pod},
         # With their kind and mode spelled out, as they are stored.
         "volumeClaimTemplates": [
             {
                 "apiVersion": "v1",
                 "kind": "PersistentVolumeClaim",
-                "metadata": {"name": data, "labels": labels.standard(app, component=component)},
-                "spec": claim_spec(
-                    size=volume.size, storage_class=storage_class(region, volume, file_system)
-                ),
+                "metadata": {"name": pvc_name, "labels": labels.standard(app, component=component)},
+                "spec": pvc_spec(size=volume.size, storage_class=storage_class(region, volume, file_system)),
             }
         ],
     }
     return {key: value for key, value in spec.items() if value is not None}
 
 
-def growth_policy(region: Region) -> list[Manifest]:
+def pvc_template_policy(region: Region) -> list[Manifest]:
     """The policy and its binding to the `novacron` namespace. Kubernetes 1.35 has no such policies yet."""
     if region.kubernetes == "1.35":
         return []
     size = "spec.volumeClaimTemplates[0].spec.resources.requests.storage"
     path = "/spec/volumeClaimTemplates/0/spec/resources/requests/storage"
-    return mutating(
+    return mutating_policy(
         names.CONSENSUS_VOLUMES_POLICY,
         app=names.CONSENSUS,
         component="consensus",
-        requests=writes("apps/v1", "statefulsets", by=["UPDATE"], only=[names.CONSENSUS, names.DWCP_STORE]),
+        requests=match_writes(
+            "apps/v1",
+            "statefulsets",
+            operations=["UPDATE"],
+            resource_names=[names.CONSENSUS, names.DWCP_STORE],
+        ),
         conditions={"another-size": f"object.{size} != oldObject.{size}"},
         patch=f"op: 'replace', path: '{path}', value: oldObject.{size}",
     )

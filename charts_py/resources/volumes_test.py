@@ -11,17 +11,20 @@ LAB = lab()
 
 
 @pytest.mark.parametrize("provider", sorted({*CLOUDS} - {"none"}))
-def test_volumes_that_outlive_their_pods_survive_their_claim_and_can_grow(provider):
+def test_storage_classes_retain_volumes_and_allow_expansion(provider):
     region = replace(LAB, provider=provider, store=Store(file_system="xfs"))
-    made = {each["parameters"]["csi.storage.k8s.io/fstype"]: each for each in volumes.manifests(region)}
-    assert made.keys() == {"ext4", "xfs"}
-    for file_system, each in made.items():
-        assert each["metadata"]["name"] == volumes.storage_class(region, Volume(), file_system)
-        assert (each["reclaimPolicy"], each["allowVolumeExpansion"]) == ("Retain", True)
-        assert each["volumeBindingMode"] == "WaitForFirstConsumer"
+    classes = {
+        storage_class["parameters"]["csi.storage.k8s.io/fstype"]: storage_class
+        for storage_class in volumes.manifests(region)
+    }
+    assert classes.keys() == {"ext4", "xfs"}
+    for file_system, storage_class in classes.items():
+        assert storage_class["metadata"]["name"] == volumes.storage_class(region, Volume(), file_system)
+        assert (storage_class["reclaimPolicy"], storage_class["allowVolumeExpansion"]) == ("Retain", True)
+        assert storage_class["volumeBindingMode"] == "WaitForFirstConsumer"
 
 
-def test_a_class_that_the_user_names_is_used_and_ours_is_not_made():
+def test_user_storage_class_is_used_instead_of_a_generated_one():
     fast = Volume(storage_class="fast")
     region = replace(LAB, provider="aws", consensus=Consensus(volume=fast), store=Store(volume=fast))
     assert volumes.manifests(region) == []

@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 from charts_py.contract.manifest import Manifest
-from charts_py.review.fields import at
+from charts_py.review.fields import value_at
 
 
-def annotation(manifest: Manifest | None, name: str) -> set[str]:
+def annotation_values(manifest: Manifest | None, name: str) -> set[str]:
     """The comma-separated values of an annotation."""
-    value = at(manifest, ("metadata", "annotations", name))
+    value = value_at(manifest, ("metadata", "annotations", name))
     return {each.strip() for each in value.split(",")} if isinstance(value, str) else set()
 
 
 def sync_options(manifest: Manifest | None) -> set[str]:
-    return annotation(manifest, "argocd.argoproj.io/sync-options")
+    return annotation_values(manifest, "argocd.argoproj.io/sync-options")
 
 
 def is_hook(manifest: Manifest | None) -> bool:
     """Whether Argo CD runs the object as a hook. It treats Helm hooks as its own, except `crd-install`."""
-    if hooks := annotation(manifest, "argocd.argoproj.io/hook"):
+    if hooks := annotation_values(manifest, "argocd.argoproj.io/hook"):
         return hooks != {"Skip"}
-    return bool(annotation(manifest, "helm.sh/hook") - {"crd-install"})
+    return bool(annotation_values(manifest, "helm.sh/hook") - {"crd-install"})
 
 
 def is_recreated(manifest: Manifest | None) -> bool:

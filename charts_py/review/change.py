@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Final, Literal
 
-from charts_py.review.fields import amount, entry_names
+from charts_py.review.fields import entry_names, parse_quantity
 
 Operation = Literal["add", "remove", "replace"]
 
@@ -36,9 +36,12 @@ class Change:
     @property
     def is_same_quantity(self) -> bool:
         """Whether only the notation of a quantity changes, as from `1Gi` to `1024Mi`."""
-        return bool(_QUANTITY.fullmatch(self.path)) and amount(self.old) == amount(self.new) is not None
+        return (
+            bool(_QUANTITY.fullmatch(self.path))
+            and parse_quantity(self.old) == parse_quantity(self.new) is not None
+        )
 
-    def below(self, *paths: str) -> bool:
+    def is_under(self, *paths: str) -> bool:
         """Whether the value is at one of the paths or nested below it."""
         return any(self.path == path or self.path.startswith((f"{path}.", f"{path}[")) for path in paths)
 
@@ -52,17 +55,17 @@ _Steps = tuple[str | int, ...]
 
 
 def _changes(old: Any, new: Any, path: str, steps: _Steps) -> Iterator[Change]:
-    if _same(old, new):
+    if _strictly_equal(old, new):
         return
     if isinstance(old, dict) and isinstance(new, dict):
         for key in [*new, *(key for key in old if key not in new)]:
-            inner, below = f"{path}.{key}" if path else key, (*steps, key)
+            child_path, child_steps = f"{path}.{key}" if path else key, (*steps, key)
             if key not in old:
-                yield Change(path=inner, new=new[key], op="add", steps=below)
+                yield Change(path=child_path, new=new[key], op="add", steps=child_steps)
             elif key not in new:
-                yield Change(path=inner, old=old[key], op="remove", steps=below)
+                yield Change(path=child_path, old=old[key], op="remove", steps=child_steps)
             else:
-                yield from _changes(old[key], new[key], inner, below)
+                yield from _changes(old[key], new[key], child_path, child_steps)
     elif isinstance(old, list) and isinstance(new, list):
         yield from _list_changes(old, new, path, steps)
     else:
@@ -89,12 +92,12 @@ def _list_changes(old: list[Any], new: list[Any], path: str, steps: _Steps) -> I
             yield Change(path=f"{path}[{name}]", new=new[index], op="add", steps=(*steps, index))
 
 
-def _same(old: Any, new: Any) -> bool:
+def _strictly_equal(old: Any, new: Any) -> bool:
     """Equality that distinguishes `1` from `true`, which Python's `==` does not."""
     if old is new:
         return True
     if type(old) is not type(new) or old != new:
         return False
     if isinstance(old, dict):
-        return all(_same(value, new[key]) for key, value in old.items())
-    return not isinstance(old, list) or all(map(_same, old, new))
+        return all(_strictly_equal(value, new[key]) for key, value in old.items())
+    return not isinstance(old, list) or all(map(_strictly_equal, old, new))

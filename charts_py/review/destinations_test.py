@@ -14,12 +14,12 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd.argocd import files as argocd_files
-from charts_py.resources.argocd.argocd import programs
-from charts_py.review.destination_files import read_landing, with_moved
-from charts_py.review.destinations import Landing, Side, named_clusters
+from charts_py.resources.argocd.argocd import jsonnet_programs
+from charts_py.review.destination_files import read_destinations, with_moved_files
+from charts_py.review.destinations import Destinations, Revision, parse_fleet_clusters
 from charts_py.review.git_tree import ChangedFile, WorkingTree
 from charts_py.review.model import Effect
-from charts_py.review.review import verdicts
+from charts_py.review.review import review_files
 
 KINDS = {"core": ("Namespace", "ConfigMap", "Secret", "ClusterRole"), "dwcp": ("ConfigMap", "Service")}
 GROUPS = {"ClusterRole": "rbac.authorization.k8s.io"}
@@ -27,165 +27,167 @@ NAMES = ("one", "two", "three")
 
 
 @dataclass
-class Drawn:
+class RandomRegion:
     """A region: where it is, and what it holds, each object with a value that edits change."""
 
     name: str
     cluster: str
-    held: dict[tuple[str, str, str], int] = field(default_factory=dict)
+    objects: dict[tuple[str, str, str], int] = field(default_factory=dict)
     """By part, kind and name."""
 
 
-Fleet = dict[str, list[Drawn]]
+Fleet = dict[str, list[RandomRegion]]
 """The regions of each environment."""
 
 
-def manifest(part: str, kind: str, name: str, value: int) -> Manifest:
+def manifest(layer: str, kind: str, name: str, value: int) -> Manifest:
     group = GROUPS.get(kind)
     namespace = {} if kind in ("Namespace", "ClusterRole") else {"namespace": "novacron"}
     return {
         "apiVersion": f"{group}/v1" if group else "v1",
         "kind": kind,
-        "metadata": {"name": f"{part}-{name}", **namespace, "labels": {"value": str(value)}},
+        "metadata": {"name": f"{layer}-{name}", **namespace, "labels": {"value": str(value)}},
     }
 
 
-def held(region: Drawn) -> Iterator[tuple[str, str, Manifest]]:
+def region_objects(region: RandomRegion) -> Iterator[tuple[str, str, Manifest]]:
     """Part, file name and content of each object."""
-    for (part, kind, name), value in region.held.items():
-        yield part, f"{kind}_{name}.yaml", manifest(part, kind, name, value)
+    for (layer, kind, name), value in region.objects.items():
+        yield layer, f"{kind}_{name}.yaml", manifest(layer, kind, name, value)
 
 
-def draw_region(chance: random.Random, name: str, cluster: str) -> Drawn:
-    drawn = Drawn(name, cluster, {("core", "ConfigMap", "always"): 0})
-    for part, kinds in KINDS.items():
+def random_region(rng: random.Random, name: str, cluster: str) -> RandomRegion:
+    region = RandomRegion(name, cluster, {("core", "ConfigMap", "always"): 0})
+    for layer, kinds in KINDS.items():
         for kind in kinds:
-            for each in NAMES:
-                if chance.random() < 0.4:
-                    drawn.held[part, kind, each] = chance.randrange(3)
-    if any(part == "dwcp" for part, *_ in drawn.held):
-        drawn.held["dwcp", "ConfigMap", "always"] = 0
-    return drawn
+            for object_name in NAMES:
+                if rng.random() < 0.4:
+                    region.objects[layer, kind, object_name] = rng.randrange(3)
+    if any(layer == "dwcp" for layer, *_ in region.objects):
+        region.objects["dwcp", "ConfigMap", "always"] = 0
+    return region
 
 
-def draw_fleet(chance: random.Random) -> Fleet:
+def random_fleet(rng: random.Random) -> Fleet:
     return {
         environment: [
-            draw_region(chance, name, chance.choice((name, f"at-{name}")) + environment)
-            for name in "abcd"[: chance.randint(1, 4)]
+            random_region(rng, name, rng.choice((name, f"at-{name}")) + environment)
+            for name in "abcd"[: rng.randint(1, 4)]
         ]
-        for environment in ("x", "y")[: chance.randint(1, 2)]
+        for environment in ("x", "y")[: rng.randint(1, 2)]
     }
 
 
-def rename(chance: random.Random, regions: list[Drawn]) -> None:
-    chance.choice(regions).name = f"new-{chance.randrange(99)}"
+def rename(rng: random.Random, regions: list[RandomRegion]) -> None:
+    rng.choice(regions).name = f"new-{rng.randrange(99)}"
 
 
-def move(chance: random.Random, regions: list[Drawn]) -> None:
-    chance.choice(regions).cluster = f"far-{chance.randrange(10**9)}"
+def move(rng: random.Random, regions: list[RandomRegion]) -> None:
+    rng.choice(regions).cluster = f"far-{rng.randrange(10**9)}"
 
 
-def swap(chance: random.Random, regions: list[Drawn]) -> None:
-    one, other = (chance.choice(regions) for _ in range(2))
+def swap_clusters(rng: random.Random, regions: list[RandomRegion]) -> None:
+    one, other = (rng.choice(regions) for _ in range(2))
     one.cluster, other.cluster = other.cluster, one.cluster
 
 
-def exchange_names(chance: random.Random, regions: list[Drawn]) -> None:
-    one, other = (chance.choice(regions) for _ in range(2))
+def swap_names(rng: random.Random, regions: list[RandomRegion]) -> None:
+    one, other = (rng.choice(regions) for _ in range(2))
     one.name, other.name = other.name, one.name
 
 
-def add(chance: random.Random, regions: list[Drawn]) -> None:
-    name = f"more-{chance.randrange(10**9)}"
-    regions.insert(chance.randint(0, len(regions)), draw_region(chance, name, name))
+def add(rng: random.Random, regions: list[RandomRegion]) -> None:
+    name = f"more-{rng.randrange(10**9)}"
+    regions.insert(rng.randint(0, len(regions)), random_region(rng, name, name))
 
 
-def remove(chance: random.Random, regions: list[Drawn]) -> None:
+def remove(rng: random.Random, regions: list[RandomRegion]) -> None:
     if len(regions) > 1:
-        regions.remove(chance.choice(regions))
+        regions.remove(rng.choice(regions))
 
 
-def take_over(chance: random.Random, regions: list[Drawn]) -> None:
+def take_over_cluster(rng: random.Random, regions: list[RandomRegion]) -> None:
     """A region goes, and another one gets its cluster."""
     if len(regions) > 1:
-        gone, other = chance.sample(regions, 2)
-        regions.remove(gone)
-        other.cluster = gone.cluster
+        removed, other = rng.sample(regions, 2)
+        regions.remove(removed)
+        other.cluster = removed.cluster
 
 
-def change_objects(chance: random.Random, regions: list[Drawn]) -> None:
-    region = chance.choice(regions)
-    fresh = draw_region(chance, "", "").held
-    region.held = {key: region.held[key] for key in region.held if key in fresh or chance.random() < 0.7}
-    region.held |= {key: value for key, value in fresh.items() if chance.random() < 0.3}
-    region.held["core", "ConfigMap", "always"] = chance.randrange(2)
-    if any(part == "dwcp" for part, *_ in region.held):
-        region.held["dwcp", "ConfigMap", "always"] = 0
+def change_objects(rng: random.Random, regions: list[RandomRegion]) -> None:
+    region = rng.choice(regions)
+    fresh = random_region(rng, "", "").objects
+    region.objects = {
+        key: region.objects[key] for key in region.objects if key in fresh or rng.random() < 0.7
+    }
+    region.objects |= {key: value for key, value in fresh.items() if rng.random() < 0.3}
+    region.objects["core", "ConfigMap", "always"] = rng.randrange(2)
+    if any(layer == "dwcp" for layer, *_ in region.objects):
+        region.objects["dwcp", "ConfigMap", "always"] = 0
 
 
-def drop_part(chance: random.Random, regions: list[Drawn]) -> None:
-    region = chance.choice(regions)
-    region.held = {key: value for key, value in region.held.items() if key[0] != "dwcp"}
+def drop_layer(rng: random.Random, regions: list[RandomRegion]) -> None:
+    region = rng.choice(regions)
+    region.objects = {key: value for key, value in region.objects.items() if key[0] != "dwcp"}
 
 
-EDITS = (rename, move, swap, exchange_names, add, remove, take_over, change_objects, drop_part)
+EDITS = (rename, move, swap_clusters, swap_names, add, remove, take_over_cluster, change_objects, drop_layer)
 
 
 @dataclass(frozen=True)
-class Tree:
+class GeneratedTree:
     """A published tree, and what Argo CD reads of it."""
 
     files: dict[str, bytes]
     argocd: dict[str, list[Manifest]]
 
 
-def published(fleet: Fleet, *, in_order: bool) -> Tree:
+def generate(fleet: Fleet, *, in_order: bool) -> GeneratedTree:
     argocd = ArgoCd(mode="hub", repo_url="https://git.example/x.git", region_by_region=in_order)
-    environments, holds, files = [], {}, {}
-    for name, drawn in fleet.items():
+    environments, layer_objects, files = [], {}, {}
+    for name, random_regions in fleet.items():
         regions = tuple(
-            Region(environment=name, name=each.name, cluster=each.cluster, version="3.0.0", position=place)
-            for place, each in enumerate(drawn)
+            Region(environment=name, name=each.name, cluster=each.cluster, version="3.0.0", position=position)
+            for position, each in enumerate(random_regions)
         )
         environments.append(Environment(name=name, version="3.0.0", argocd=argocd, regions=regions))
-        for region in drawn:
-            for part, file, content in held(region):
-                holds.setdefault((name, region.name, part), []).append(ObjectId.of(content))
-                path = f"generated/{name}/{region.name}/{part}/component/{file}"
+        for region in random_regions:
+            for layer, file, content in region_objects(region):
+                layer_objects.setdefault((name, region.name, layer), []).append(ObjectId.of(content))
+                path = f"generated/{name}/{region.name}/{layer}/component/{file}"
                 files[path] = json.dumps(content).encode()
-    found = argocd_files(environments, holds)
-    texts = programs(found)
-    for path, manifests in found.items():
+    argocd_objects = argocd_files(environments, layer_objects)
+    texts = jsonnet_programs(argocd_objects)
+    for path, manifests in argocd_objects.items():
         files[f"argocd/{path}"] = (texts.get(path) or "\n---\n".join(map(json.dumps, manifests))).encode()
-    return Tree(files, {path: list(manifests) for path, manifests in found.items()})
+    return GeneratedTree(files, {path: list(manifests) for path, manifests in argocd_objects.items()})
 
 
-Live = dict[tuple[str, ObjectId], tuple[str, bytes]]
+LiveObjects = dict[tuple[str, ObjectId], tuple[str, bytes]]
 """The objects of all clusters: who tracks each, and its content."""
 
 
-def applications(tree: Tree) -> dict[str, Manifest]:
+def applications(tree: GeneratedTree) -> dict[str, Manifest]:
     """All Applications of regions, as an ApplicationSet makes them or a rollout holds them."""
-    found = {}
+    specs = {}
     for manifests in tree.argocd.values():
-        for each in manifests:
-            if each["kind"] == "Application" and "region" in str(each["metadata"]["labels"]):
-                found[each["metadata"]["name"]] = each["spec"]
-            if each["kind"] != "ApplicationSet":
+        for resource in manifests:
+            if resource["kind"] == "Application" and "region" in str(resource["metadata"]["labels"]):
+                specs[resource["metadata"]["name"]] = resource["spec"]
+            if resource["kind"] != "ApplicationSet":
                 continue
-            for element in each["spec"]["generators"][0]["list"]["elements"]:
-                text = json.dumps(each["spec"]["template"])
+            for element in resource["spec"]["generators"][0]["list"]["elements"]:
+                text = json.dumps(resource["spec"]["template"])
                 for key, value in element.items():
                     text = text.replace(f"{{{{.{key}}}}}", value)
-                made = json.loads(text)
+                application = json.loads(text)
                 if "region" in element:
-                    assert each["spec"]["syncPolicy"] == {"preserveResourcesOnDeletion": True}
-                    found[made["metadata"]["name"]] = made["spec"]
-    return found
+                    assert resource["spec"]["syncPolicy"] == {"preserveResourcesOnDeletion": True}
+                    specs[application["metadata"]["name"]] = application["spec"]
+    return specs
 
 
-def sync(live: Live, tree: Tree, chance: random.Random) -> Live:
+def sync(live: LiveObjects, tree: GeneratedTree, rng: random.Random) -> LiveObjects:
     """What each cluster holds once every Application has delivered the tree.
 
     An Application applies what its folder holds, and marks it as its own. It prunes what carries its mark in
@@ -193,63 +195,66 @@ def sync(live: Live, tree: Tree, chance: random.Random) -> Live:
     it leaves everything behind.
     """
     live = dict(live)
-    known = applications(tree)
+    specs = applications(tree)
     projects = {
         each["metadata"]["name"]: each["spec"]
         for manifests in tree.argocd.values()
         for each in manifests
         if each["kind"] == "AppProject"
     }
-    for name in sorted(known, key=lambda _: chance.random()):
-        spec = known[name]
+    for name in sorted(specs, key=lambda _: rng.random()):
+        spec = specs[name]
         assert "finalizers" not in spec and spec["syncPolicy"]["automated"]["prune"]
-        cluster, folder = spec["destination"]["name"], f"{spec['source']['path']}/"
-        wanted = {
+        cluster, directory = spec["destination"]["name"], f"{spec['source']['path']}/"
+        desired = {
             (cluster, ObjectId.of(json.loads(text))): (name, text)
             for path, text in tree.files.items()
-            if path.startswith(folder)
+            if path.startswith(directory)
         }
-        for spot, (owner, _) in list(live.items()):
-            own = owner == name and spot[0] == cluster and spot not in wanted
-            if own and permitted(projects[spec["project"]], *spot):
-                del live[spot]
-        live |= wanted
+        for key, (owner, _) in list(live.items()):
+            is_obsolete = owner == name and key[0] == cluster and key not in desired
+            if is_obsolete and is_permitted(projects[spec["project"]], *key):
+                del live[key]
+        live |= desired
     return live
 
 
-def permitted(project: Manifest, cluster: str, one: ObjectId) -> bool:
+def is_permitted(project: Manifest, cluster: str, identity: ObjectId) -> bool:
     """`IsLiveResourcePermitted` of Argo CD, for the fields that our projects have."""
-    if one.namespace:
+    if identity.namespace:
         kinds = [(each["group"], each["kind"]) for each in project["namespaceResourceWhitelist"]]
-        places = [(each["name"], each["namespace"]) for each in project["destinations"]]
-        return (one.group, one.kind) in kinds and (cluster, one.namespace) in places
+        destinations = [(each["name"], each["namespace"]) for each in project["destinations"]]
+        return (identity.group, identity.kind) in kinds and (cluster, identity.namespace) in destinations
     return any(
-        (each["group"], each["kind"]) == (one.group, one.kind) and fnmatchcase(one.name, each["name"])
+        (each["group"], each["kind"]) == (identity.group, identity.kind)
+        and fnmatchcase(identity.name, each["name"])
         for each in project.get("clusterResourceWhitelist", ())
     )
 
 
-def happened(before: Live, after: Live, tree: Tree) -> dict[tuple[str, ObjectId], str]:
-    found = {}
-    delivered = {
+def observed_effects(
+    before: LiveObjects, after: LiveObjects, tree: GeneratedTree
+) -> dict[tuple[str, ObjectId], str]:
+    effects = {}
+    synced = {
         (spec["destination"]["name"], ObjectId.of(json.loads(text)))
         for spec in applications(tree).values()
         for path, text in tree.files.items()
         if path.startswith(f"{spec['source']['path']}/")
     }
-    for spot in before.keys() | after.keys():
-        if spot not in before:
-            found[spot] = "created"
-        elif spot not in after:
-            found[spot] = "pruned"
-        elif spot not in delivered:
-            found[spot] = "left"
-        elif before[spot][1] != after[spot][1]:
-            found[spot] = "changed"
-    return found
+    for key in before.keys() | after.keys():
+        if key not in before:
+            effects[key] = "created"
+        elif key not in after:
+            effects[key] = "pruned"
+        elif key not in synced:
+            effects[key] = "left"
+        elif before[key][1] != after[key][1]:
+            effects[key] = "changed"
+    return effects
 
 
-WORDS = {
+EFFECT_LABELS = {
     Effect.CREATED: "created",
     Effect.PRUNED: "pruned",
     Effect.LEFT: "left",
@@ -259,7 +264,9 @@ WORDS = {
 }
 
 
-def foretold(before: Tree, after: Tree, root: Path) -> dict[tuple[str, ObjectId], str]:
+def predicted_effects(
+    before: GeneratedTree, after: GeneratedTree, root: Path
+) -> dict[tuple[str, ObjectId], str]:
     for path, content in after.files.items():
         (root / path).parent.mkdir(parents=True, exist_ok=True)
         (root / path).write_bytes(content)
@@ -268,36 +275,39 @@ def foretold(before: Tree, after: Tree, root: Path) -> dict[tuple[str, ObjectId]
         for path in sorted(before.files.keys() | after.files.keys())
         if before.files.get(path) != after.files.get(path)
     ]
-    landing = read_landing(root, files, lambda _: None, lambda _: None)
-    told = verdicts(with_moved(root, files, landing), WorkingTree(Path("/nonexistent")), landing)
+    destinations = read_destinations(root, files, lambda _: None, lambda _: None)
+    verdicts = review_files(
+        with_moved_files(root, files, destinations), WorkingTree(Path("/nonexistent")), destinations
+    )
     return {
-        (place, verdict.object): WORDS[verdict.effect]
-        for verdict in told
-        for place in verdict.places
-        if place
+        (cluster, verdict.object): EFFECT_LABELS[verdict.effect]
+        for verdict in verdicts
+        for cluster in verdict.argocd_clusters
+        if cluster
     }
 
 
 @pytest.mark.parametrize("seed", range(80))
-def test_what_is_foretold_of_each_cluster_is_what_argo_cd_does_there(seed: int, tmp_path: Path) -> None:
-    chance = random.Random(seed)
-    fleet = draw_fleet(chance)
-    before = published(fleet, in_order=chance.random() < 0.5)
+def test_predicted_effects_match_simulated_argo_cd_sync(seed: int, tmp_path: Path) -> None:
+    rng = random.Random(seed)
+    fleet = random_fleet(rng)
+    before = generate(fleet, in_order=rng.random() < 0.5)
     changed = {
-        name: [replace(each, held=dict(each.held)) for each in regions] for name, regions in fleet.items()
+        name: [replace(each, objects=dict(each.objects)) for each in regions]
+        for name, regions in fleet.items()
     }
-    edits = [chance.choice(EDITS) for _ in range(chance.randint(1, 3))]
+    edits = [rng.choice(EDITS) for _ in range(rng.randint(1, 3))]
     for edit in edits:
-        edit(chance, chance.choice(list(changed.values())))
-    after = published(changed, in_order=chance.random() < 0.5)
-    there = sync({}, before, chance)
-    then = sync(there, after, chance)
-    assert foretold(before, after, tmp_path) == happened(there, then, after), [
+        edit(rng, rng.choice(list(changed.values())))
+    after = generate(changed, in_order=rng.random() < 0.5)
+    live_before = sync({}, before, rng)
+    live_after = sync(live_before, after, rng)
+    assert predicted_effects(before, after, tmp_path) == observed_effects(live_before, live_after, after), [
         each.__name__ for each in edits
     ]
 
 
-def root(region: str) -> ChangedFile:
+def root_application_file(region: str) -> ChangedFile:
     """What people apply to a region's own Argo CD."""
     text = (
         "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {name: novacron-core, "
@@ -306,20 +316,23 @@ def root(region: str) -> ChangedFile:
     return ChangedFile(path=f"argocd/lab/{region}/novacron-core.yaml", old=None, new=text.encode())
 
 
-def test_what_people_apply_stays_until_they_apply_or_delete_it() -> None:
-    old, new = replace(root("old"), old=root("old").new, new=None), root("new")
-    clusters = Side(named={"lab/old": "c", "lab/new": "c"})
-    landing = Landing(before=clusters, after=clusters)
-    (changed,) = verdicts([old, new], WorkingTree(Path("/nonexistent")), landing)
-    assert (changed.effect, changed.words) == (Effect.PATCHED, "after you apply it again with kubectl")
-    (gone,) = verdicts([old], WorkingTree(Path("/nonexistent")), landing)
-    assert gone.effect is Effect.LEFT
+def test_manually_applied_object_stays_until_it_is_reapplied_or_deleted() -> None:
+    old, new = (
+        replace(root_application_file("old"), old=root_application_file("old").new, new=None),
+        root_application_file("new"),
+    )
+    clusters = Revision(fleet_clusters={"lab/old": "c", "lab/new": "c"})
+    destinations = Destinations(before=clusters, after=clusters)
+    (changed,) = review_files([old, new], WorkingTree(Path("/nonexistent")), destinations)
+    assert (changed.effect, changed.detail) == (Effect.PATCHED, "after you apply it again with kubectl")
+    (removed,) = review_files([old], WorkingTree(Path("/nonexistent")), destinations)
+    assert removed.effect is Effect.LEFT
 
 
-def test_a_region_s_own_argo_cd_stays_in_its_cluster_whatever_the_fleet_calls_that() -> None:
+def test_per_cluster_argo_cd_keeps_its_cluster_when_the_cluster_setting_changes() -> None:
     sides = [
         {"argocd": {"mode": "per-cluster"}, "regions": [{"name": "a", "cluster": name}]} for name in "xy"
     ]
-    assert named_clusters("lab", *sides) == ({"lab/a": "x"}, {"lab/a": "x"})
+    assert parse_fleet_clusters("lab", *sides) == ({"lab/a": "x"}, {"lab/a": "x"})
     sides[0]["argocd"] = sides[1]["argocd"] = None
-    assert named_clusters("lab", *sides) == ({"lab/a": "x"}, {"lab/a": "y"})
+    assert parse_fleet_clusters("lab", *sides) == ({"lab/a": "x"}, {"lab/a": "y"})

@@ -23,16 +23,16 @@ def is_manifest_file(path: str) -> bool:
 
 
 @cache
-def objects(content: bytes | None) -> Mapping[ObjectId, Manifest] | None:
+def parse_objects(content: bytes | None) -> Mapping[ObjectId, Manifest] | None:
     """The objects in a file; None if it contains anything else, or contains an object twice."""
     if content is None:
         return {}
     try:
         documents = [as_json(each, len(content)) for each in yaml.load_all(content, _Loader) if each]
-        found = {_identity(each): each for each in documents}
+        by_identity = {_identity(each): each for each in documents}
     except (yaml.YAMLError, AttributeError, KeyError, TypeError, ValueError, RecursionError):
         return None
-    return found if len(found) == len(documents) else None
+    return by_identity if len(by_identity) == len(documents) else None
 
 
 def _identity(manifest: Manifest) -> ObjectId:

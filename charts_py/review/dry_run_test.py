@@ -1,30 +1,34 @@
-from charts_py.review.dry_run import missing, refusal, served
+from charts_py.review.dry_run import parse_rejection, pending_crd_reason, served_kinds
 
-OWN = {("novacron.io", "NovaCronRegion"): "novacronregions.novacron.io"}
+GENERATED_CRDS = {("novacron.io", "NovaCronRegion"): "novacronregions.novacron.io"}
 GROUPS = {"apps", "batch", "external-secrets.io"}
 
 
-def test_a_kind_that_an_add_on_or_the_tree_itself_brings_may_still_come():
-    assert "their CRD is in the generated manifests" in missing(
-        ("novacron.io", "NovaCronRegion"), OWN, GROUPS
+def test_kind_from_generated_crd_or_missing_add_on_is_pending():
+    assert "their CRD is in the generated manifests" in pending_crd_reason(
+        ("novacron.io", "NovaCronRegion"), GENERATED_CRDS, GROUPS
     )
-    assert "novacron doctor --cluster" in missing(("velero.io", "Schedule"), OWN, GROUPS)
+    assert "novacron doctor --cluster" in pending_crd_reason(
+        ("velero.io", "Schedule"), GENERATED_CRDS, GROUPS
+    )
 
 
-def test_a_version_that_the_api_server_has_left_behind_never_comes():
+def test_unserved_version_of_built_in_or_installed_group_is_not_pending():
     for kind in (("batch", "CronJob"), ("extensions", "Ingress"), ("external-secrets.io", "ExternalSecret")):
-        assert missing(kind, OWN, GROUPS) == ""
+        assert pending_crd_reason(kind, GENERATED_CRDS, GROUPS) == ""
 
 
-def test_parts_of_resources_are_no_kinds_of_their_own():
+def test_served_kinds_exclude_subresources():
     scale = {"name": "deployments/scale", "kind": "Scale", "namespaced": True}
-    found = served({"resources": [{"name": "deployments", "kind": "Deployment", "namespaced": True}, scale]})
-    assert list(found) == ["Deployment"]
-    assert served(None) == {}
+    kinds = served_kinds(
+        {"resources": [{"name": "deployments", "kind": "Deployment", "namespaced": True}, scale]}
+    )
+    assert list(kinds) == ["Deployment"]
+    assert served_kinds(None) == {}
 
 
-def test_a_refusal_names_its_field_where_there_is_one():
+def test_rejection_has_a_field_only_if_its_causes_name_exactly_one():
     causes = [{"field": "spec.schedule"}, {"field": "spec.suspend"}]
-    assert refusal({"message": "no", "details": {"causes": causes[:1]}}) == ("spec.schedule", "no")
-    assert refusal({"message": "no", "details": {"causes": causes}}) == ("", "no")
-    assert refusal({"reason": "Forbidden"}) == ("", "Forbidden")
+    assert parse_rejection({"message": "no", "details": {"causes": causes[:1]}}) == ("spec.schedule", "no")
+    assert parse_rejection({"message": "no", "details": {"causes": causes}}) == ("", "no")
+    assert parse_rejection({"reason": "Forbidden"}) == ("", "Forbidden")

@@ -11,37 +11,37 @@ _KEYS: Final = ("name", "key", "topologyKey", "mountPath", "containerPort", "por
 """The fields that identify list entries, in order of preference."""
 
 
-def at(value: Any, path: str | Sequence[str]) -> Any:
+def value_at(value: Any, path: str | Sequence[str]) -> Any:
     """The value at a dotted path, or None."""
     for step in path.split(".") if isinstance(path, str) else path:
         value = value.get(step) if isinstance(value, dict) else None
     return value
 
 
-def items(value: Any, path: str) -> list[Any]:
+def list_at(value: Any, path: str) -> list[Any]:
     """The list at a dotted path, or an empty list."""
-    found = at(value, path)
-    return found if isinstance(found, list) else []
+    result = value_at(value, path)
+    return result if isinstance(result, list) else []
 
 
-def texts(value: Any, path: str) -> set[str]:
+def strings_at(value: Any, path: str) -> set[str]:
     """The entries of the list at a dotted path, as strings."""
-    return {str(each) for each in items(value, path)}
+    return {str(each) for each in list_at(value, path)}
 
 
-def mapping(value: Any, path: str) -> dict[str, Any]:
+def mapping_at(value: Any, path: str) -> dict[str, Any]:
     """The mapping at a dotted path, or an empty mapping."""
-    found = at(value, path)
-    return found if isinstance(found, dict) else {}
+    result = value_at(value, path)
+    return result if isinstance(result, dict) else {}
 
 
-def number(value: Any, path: str, default: int) -> int:
+def int_at(value: Any, path: str, default: int) -> int:
     """The integer at a dotted path, or the default."""
-    found = at(value, path)
-    return found if type(found) is int else default
+    result = value_at(value, path)
+    return result if type(result) is int else default
 
 
-def amount(value: Any) -> int | None:
+def parse_quantity(value: Any) -> int | None:
     """A Kubernetes quantity in billionths of its unit; None if the value is not a quantity."""
     try:
         return parse(str(value)).nano
@@ -51,7 +51,7 @@ def amount(value: Any) -> int | None:
 
 def is_smaller(new: Any, old: Any) -> bool:
     """Whether both values are quantities and the new one is smaller."""
-    after, before = amount(new), amount(old)
+    after, before = parse_quantity(new), parse_quantity(old)
     return after is not None and before is not None and after < before
 
 
@@ -60,7 +60,7 @@ def entry_names(*sides: Sequence[Any]) -> list[list[str]] | None:
     if not any(sides) or not all(isinstance(entry, dict) for side in sides for entry in side):
         return None
     for key in (*_KEYS, "metadata.name"):
-        values = [[at(entry, key) for entry in side] for side in sides]
+        values = [[value_at(entry, key) for entry in side] for side in sides]
         if all(type(name) in (str, int) for side in values for name in side):
             names = [[str(name) for name in side] for side in values]
             if all(len(set(side)) == len(side) for side in names):
@@ -68,19 +68,19 @@ def entry_names(*sides: Sequence[Any]) -> list[list[str]] | None:
     return None
 
 
-def labelled(entries: Sequence[Any]) -> Iterator[tuple[str, Any]]:
+def named_entries(entries: Sequence[Any]) -> Iterator[tuple[str, Any]]:
     """Each entry of a list with its name, or with its index if the entries have no names."""
     (names,) = entry_names(entries) or [[str(index) for index in range(len(entries))]]
     return zip(names, entries, strict=True)
 
 
-def mappings(value: Any, path: str = "") -> Iterator[tuple[str, dict[str, Any]]]:
+def walk_mappings(value: Any, path: str = "") -> Iterator[tuple[str, dict[str, Any]]]:
     """Every mapping inside a value, with a path such as `spec.template.spec.containers[api]`."""
     if isinstance(value, dict):
         yield path, value
         for key, entry in value.items():
             if isinstance(entry, dict | list):
-                yield from mappings(entry, f"{path}.{key}" if path else key)
+                yield from walk_mappings(entry, f"{path}.{key}" if path else key)
     elif isinstance(value, list):
-        for name, entry in labelled(value):
-            yield from mappings(entry, f"{path}[{name}]")
+        for name, entry in named_entries(value):
+            yield from walk_mappings(entry, f"{path}[{name}]")

@@ -3,7 +3,7 @@ import subprocess
 import pytest
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.review.git_tree import Comparison, base_of
+from charts_py.review.git_tree import GitComparison, resolve_base
 
 
 @pytest.fixture
@@ -20,49 +20,49 @@ def repository(tmp_path):
     return root
 
 
-def git(folder, *words):
-    subprocess.run(["git", *words], cwd=folder, check=True, capture_output=True)
+def git(directory, *args):
+    subprocess.run(["git", *args], cwd=directory, check=True, capture_output=True)
 
 
-def commit(folder):
-    git(folder, "add", "-A")
-    git(folder, "-c", "user.name=x", "-c", "user.email=x@x", "commit", "-q", "-m", "x")
+def commit(directory):
+    git(directory, "add", "-A")
+    git(directory, "-c", "user.name=x", "-c", "user.email=x@x", "commit", "-q", "-m", "x")
 
 
-def seen(root, base):
-    return {file.path: (file.old, file.new) for file in Comparison(root, base).files()}
+def changed_files(root, base):
+    return {file.path: (file.old, file.new) for file in GitComparison(root, base).files()}
 
 
-def test_commits_edits_and_new_files_of_a_branch_are_changes_to_where_it_left_main(repository):
-    folder = repository / "generated/a"
-    (folder / "goes.yaml").unlink()
+def test_comparison_covers_commits_edits_and_untracked_files_since_the_merge_base(repository):
+    directory = repository / "generated/a"
+    (directory / "goes.yaml").unlink()
     commit(repository)
-    (folder / "changes.yaml").write_text("changed")
-    (folder / "new é.yaml").write_text("new")
-    assert seen(repository, base_of(repository, None)) == {
+    (directory / "changes.yaml").write_text("changed")
+    (directory / "new é.yaml").write_text("new")
+    assert changed_files(repository, resolve_base(repository, None)) == {
         "generated/a/changes.yaml": (b"changes", b"changed"),
         "generated/a/goes.yaml": (b"goes", None),
         "generated/a/new é.yaml": (None, b"new"),
     }
 
 
-def test_a_commit_that_is_not_there_is_named(repository):
+def test_unknown_base_commit_is_named_in_the_error(repository):
     with pytest.raises(UserError, match="no such commit: nowhere"):
-        base_of(repository, "nowhere")
+        resolve_base(repository, "nowhere")
 
 
-def test_a_folder_outside_of_git_is_told_so(tmp_path):
+def test_directory_outside_git_is_rejected(tmp_path):
     with pytest.raises(UserError, match="is not in a Git repository, or the repository has no commits"):
-        base_of(tmp_path, None)
+        resolve_base(tmp_path, None)
 
 
-def test_a_repository_without_a_main_branch_needs_a_commit_by_name(repository):
+def test_repository_without_main_branch_requires_an_explicit_base(repository):
     git(repository, "branch", "-D", "main")
     with pytest.raises(UserError, match="name a commit"):
-        base_of(repository, None)
+        resolve_base(repository, None)
 
 
-def test_a_folder_beside_the_fleet_is_not_taken_for_an_unchanged_one(repository):
+def test_root_without_a_fleet_is_rejected_instead_of_reported_unchanged(repository):
     (repository / "generated/a/changes.yaml").write_text("changed")
     with pytest.raises(UserError, match="--root"):
-        seen(repository.parent, base_of(repository, None))
+        changed_files(repository.parent, resolve_base(repository, None))

@@ -16,7 +16,7 @@ from charts_py.contract.risks import Severity
 from charts_py.review import grouping
 from charts_py.review.markup import cell, code, diff_block, html_code, prose
 from charts_py.review.model import Effect, Report, Verdict
-from charts_py.review.report_formats import counted, few, git_command, totals
+from charts_py.review.report_formats import git_command, join_truncated, pluralize, totals
 
 HEADING: Final = "### What this changes in the clusters"
 """Users' workflows find their previous comment by this first line, so it must not change."""
@@ -24,19 +24,19 @@ MAX_COMMENT: Final = 65_536
 MAX_JOB_SUMMARY: Final = 1024 * 1024
 """GitHub's limits. They are applied to bytes here, which is never less than characters."""
 
-_RESERVED: Final = 1024
+_RESERVED_BYTES: Final = 1024
 """For the last line, the final line break, and the headings of sections."""
 _MAX_NAMES: Final = 3
 _MAX_LISTED: Final = 20
 _MAX_OPEN: Final = 6
 """With more entries than this, only the risky ones start expanded."""
 _ICONS: Final = {0: "", Severity.NOTICE: "", Severity.WARNING: "🟠 ", Severity.DANGER: "🔴 "}
-_REFUSED: Final = "⛔ "
+_REFUSED_ICON: Final = "⛔ "
 _DIGEST: Final = re.compile(r"(?<=sha256:[0-9a-f]{12})[0-9a-f]{52}")
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Names:
+class _NameFormatter:
     """Formats lists of names, and shortens them unless the report is the full one."""
 
     full: bool
@@ -46,7 +46,7 @@ class _Names:
     def codes(
         self, names: Sequence[str], as_code: Callable[[str], str] = code, limit: int = _MAX_NAMES
     ) -> str:
-        return few([as_code(name) for name in names], None if self.full else limit)
+        return join_truncated([as_code(name) for name in names], None if self.full else limit)
 
     def regions(self, regions: Sequence[str], as_code: Callable[[str], str] = code) -> str:
         listed = [each for each in self.all_regions if each != ARGOCD]
@@ -63,24 +63,24 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
         full: Use the size limit of a job summary, and list every name.
         url: The address of the full report.
     """
-    space = (MAX_JOB_SUMMARY if full else MAX_COMMENT) - _RESERVED - _size(url)
-    names = _Names(full=full, all_regions=grouping.regions(report.verdicts))
+    space = (MAX_JOB_SUMMARY if full else MAX_COMMENT) - _RESERVED_BYTES - _size(url)
+    names = _NameFormatter(full=full, all_regions=grouping.regions(report.verdicts))
     head = [HEADING]
-    if report.remark:
-        head.append(f"> [!WARNING]\n> {_remark(report.remark)}")
+    if report.warning:
+        head.append(f"> [!WARNING]\n> {_format_warning(report.warning)}")
     head.append(f"**{totals(report)[:1].upper()}{totals(report)[1:]}.**")
     space -= _size(*head)
-    risks = _risks(report.verdicts, names, space)
+    risks = _risks_section(report.verdicts, names, space)
     space -= _size(risks)
-    effects = _effects(report.verdicts, names, space // 3)
-    images = _images(report.verdicts, names, space // 3)
-    changes, omitted = _changes(report, names, space - _size(effects, images))
-    where = f"the [full report]({url})" if url else "the output of `novacron diff --full`"
+    effects = _effects_table(report.verdicts, names, space // 3)
+    images = _images_section(report.verdicts, names, space // 3)
+    changes, omitted = _changes_section(report, names, space - _size(effects, images))
+    full_report = f"the [full report]({url})" if url else "the output of `novacron diff --full`"
     if omitted:
-        footer = f"The diffs of {omitted} do not fit in GitHub's size limit. See {where}."
+        footer = f"The diffs of {omitted} do not fit in GitHub's size limit. See {full_report}."
     else:
         is_shortened = re.search(r"(`|</code>) and \d+ more", effects + risks + images + changes)
-        footer = f"Long lists are shortened. See {where}." if is_shortened and not full else ""
+        footer = f"Long lists are shortened. See {full_report}." if is_shortened and not full else ""
     return "\n\n".join(filter(None, (*head, effects, risks, images, changes, footer)))
 
 
@@ -88,7 +88,7 @@ def _size(*blocks: str) -> int:
     return sum(len(block.encode()) + 2 for block in blocks)
 
 
-def _remark(text: str) -> str:
+def _format_warning(text: str) -> str:
     return re.sub(r"novacron synth( --check)?", r"`\g<0>`", prose(text).replace("`--check`", "--check")) + "."
 
 
@@ -105,12 +105,12 @@ def _table(header: Sequence[str], alignment: str, rows: Sequence[Sequence[str]],
     for shown, row in enumerate(rows):
         text = f"| {' | '.join(map(cell, row))} |"
         if (space := space - _size(text)) < 0:
-            return "\n".join([*lines, f"| {counted(len(rows) - shown, 'more row')} in the full report |"])
+            return "\n".join([*lines, f"| {pluralize(len(rows) - shown, 'more row')} in the full report |"])
         lines.append(text)
     return "\n".join(lines) if rows else ""
 
 
-def _effects(verdicts: Sequence[Verdict], names: _Names, space: int) -> str:
+def _effects_table(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:
     columns = [effect for effect in Effect if any(verdict.effect is effect for verdict in verdicts)]
     rows = [
         [
@@ -122,7 +122,7 @@ def _effects(verdicts: Sequence[Verdict], names: _Names, space: int) -> str:
     return _table(["Region", *(each[:1].upper() + each[1:] for each in columns)], "--:", rows, space)
 
 
-def _images(verdicts: Sequence[Verdict], names: _Names, space: int) -> str:
+def _images_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:
     """Digests are abbreviated here as Git abbreviates commits. The diffs have them in full."""
     rows = [
         [
@@ -136,14 +136,14 @@ def _images(verdicts: Sequence[Verdict], names: _Names, space: int) -> str:
     return f"#### Images\n\n{_table(['Image', 'From', 'To', 'Regions'], '---', rows, space)}" if rows else ""
 
 
-def _risks(verdicts: Sequence[Verdict], names: _Names, space: int) -> str:
+def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:
     """Every risk. If they do not fit one by one, the mildest rules are reduced to one line each."""
-    refused = grouping.grouped(
-        (each for each in verdicts if each.effect is Effect.REFUSED), lambda each: each.words
+    refused = grouping.group_by(
+        (each for each in verdicts if each.effect is Effect.REFUSED), lambda each: each.detail
     )
     items = [
-        (f"{_REFUSED}**Refused by the API server**", "The sync will fail.", f"{prose(words)}.", group)
-        for words, group in refused.items()
+        (f"{_REFUSED_ICON}**Refused by the API server**", "The sync will fail.", f"{prose(detail)}.", group)
+        for detail, group in refused.items()
     ]
     items += [
         (
@@ -155,20 +155,24 @@ def _risks(verdicts: Sequence[Verdict], names: _Names, space: int) -> str:
         for risk, group in grouping.risks(verdicts).items()
     ]
     long, short = [], []
-    for (label, description), group in grouping.grouped(items, lambda item: item[:2]).items():
-        long.append("\n".join(f"- {label}: {_affected(found, names)}<br>{text}" for *_, text, found in group))
-        found = [verdict for *_, affected in group for verdict in affected]
-        count = sum(len(each.clusters) for each in {id(each): each for each in found}.values())
-        short.append(f"- {label}: {counted(count, 'object')}, listed in the full report<br>{description}")
+    for (label, description), group in grouping.group_by(items, lambda item: item[:2]).items():
+        long.append(
+            "\n".join(
+                f"- {label}: {_affected(verdict_group, names)}<br>{text}" for *_, text, verdict_group in group
+            )
+        )
+        verdict_group = [verdict for *_, affected in group for verdict in affected]
+        count = sum(len(each.clusters) for each in {id(each): each for each in verdict_group}.values())
+        short.append(f"- {label}: {pluralize(count, 'object')}, listed in the full report<br>{description}")
     lines = list(short)
     space -= _size(*short)
     for index, text in enumerate(long):
-        if (more := _size(text) - _size(short[index])) <= space:
-            lines[index], space = text, space - more
+        if (extra_bytes := _size(text) - _size(short[index])) <= space:
+            lines[index], space = text, space - extra_bytes
     return "#### Risks\n\n" + "\n".join(lines) if lines else ""
 
 
-def _affected(verdicts: Sequence[Verdict], names: _Names) -> str:
+def _affected(verdicts: Sequence[Verdict], names: _NameFormatter) -> str:
     return f"{names.codes(grouping.objects(verdicts))} in {names.regions(grouping.regions(verdicts))}"
 
 
@@ -185,10 +189,10 @@ class _Block:
     text: str = ""
 
 
-def _changes(report: Report, names: _Names, space: int) -> tuple[str, str]:
+def _changes_section(report: Report, names: _NameFormatter, space: int) -> tuple[str, str]:
     """The section with the diffs, and a count of the objects and files whose diffs did not fit."""
     blocks = list(_blocks(report, names))
-    groups = grouping.grouped(blocks, lambda block: block.group)
+    groups = grouping.group_by(blocks, lambda block: block.group)
     space -= _size(*(_details(summary, "") for summary in groups))
     if space >= _size(*(block.long for block in blocks)):
         for block in blocks:
@@ -201,90 +205,92 @@ def _changes(report: Report, names: _Names, space: int) -> tuple[str, str]:
     for summary, group in groups.items():
         if body := "\n\n".join(block.text for block in group if block.text):
             parts.append(_details(summary, body) if summary else body)
-    missing = grouping.grouped(
+    missing = grouping.group_by(
         (block for block in blocks if block.text != block.long), lambda block: block.noun
     )
     omitted = " and ".join(
-        counted(sum(each.count for each in group), noun) for noun, group in missing.items()
+        pluralize(sum(each.count for each in group), noun) for noun, group in missing.items()
     )
     return "\n\n".join(["#### Changes", *parts]) if parts else "", omitted
 
 
-def _fill(blocks: Sequence[_Block], form: Callable[[_Block], str], space: int) -> int:
+def _fill(blocks: Sequence[_Block], render: Callable[[_Block], str], space: int) -> int:
     """Give each block this form, in order, if it fits. Returns the remaining space."""
     for block in blocks:
-        if (more := _size(form(block)) - (_size(block.text) if block.text else 0)) <= space:
-            block.text, space = form(block), space - more
+        if (extra_bytes := _size(render(block)) - (_size(block.text) if block.text else 0)) <= space:
+            block.text, space = render(block), space - extra_bytes
     return space
 
 
-def _blocks(report: Report, names: _Names) -> Iterator[_Block]:
+def _blocks(report: Report, names: _NameFormatter) -> Iterator[_Block]:
     entries = grouping.entries(report.verdicts)
     ordinary = [entry for entry in entries if not entry.is_routine]
     for entry in ordinary:
         is_notable = entry.severity >= Severity.WARNING or entry.first.effect is Effect.REFUSED
-        is_open = not entry.is_whole and (is_notable or len(ordinary) <= _MAX_OPEN)
-        yield _entry(entry, "", _title(entry, names), _notes(entry, names), is_open=is_open)
-    for diff, files in grouping.grouped(report.other_files, lambda file: file.diff).items():
+        is_open = not entry.is_whole_object and (is_notable or len(ordinary) <= _MAX_OPEN)
+        yield _entry_block(entry, "", _title(entry, names), _notes(entry, names), is_open=is_open)
+    for diff, files in grouping.group_by(report.other_files, lambda file: file.diff).items():
         paths = [file.path for file in files]
         if diff:
             title, body = names.codes(paths, html_code), diff_block(diff)
         else:
-            title = f"{counted(len(paths), 'other file')} changed without changing an object"
+            title = f"{pluralize(len(paths), 'other file')} changed without changing an object"
             body = f"{names.codes(paths)}\n\nTo see them, run {code(git_command(report))}."
         yield _Block(
             group="", short=f"<p>{title}</p>", long=_details(title, body), count=len(files), noun="file"
         )
     routine = (entry for entry in entries if entry.is_routine)
-    for effect, group in grouping.grouped(routine, lambda entry: entry.first.effect).items():
-        whole = grouping.Entry([verdict for entry in group for verdict in entry.verdicts])
-        regions = grouping.regions(whole.verdicts)
-        where = names.regions(regions, html_code)
-        summary = f"{counted(whole.count, 'built-in object')}: <b>{effect}</b> in {where}"
+    for effect, group in grouping.group_by(routine, lambda entry: entry.first.effect).items():
+        combined = grouping.Entry([verdict for entry in group for verdict in entry.verdicts])
+        regions = grouping.regions(combined.verdicts)
+        region_list = names.regions(regions, html_code)
+        summary = f"{pluralize(combined.count, 'built-in object')}: <b>{effect}</b> in {region_list}"
         for entry in group:
             is_everywhere = (
                 grouping.regions(entry.verdicts) == regions and len(grouping.objects(entry.verdicts)) == 1
             )
             title = html_code(str(entry.first.object)) if is_everywhere else _title(entry, names)
-            yield _entry(entry, summary, title, _notes(entry, names), is_open=False)
+            yield _entry_block(entry, summary, title, _notes(entry, names), is_open=False)
 
 
-def _entry(entry: grouping.Entry, group: str, title: str, notes: Sequence[str], *, is_open: bool) -> _Block:
+def _entry_block(
+    entry: grouping.Entry, group: str, title: str, notes: Sequence[str], *, is_open: bool
+) -> _Block:
     diff = diff_block(entry.first.diff) if entry.first.diff else "The manifest itself does not change."
     body = "\n\n".join(filter(None, ("\n".join(f"- {note}" for note in notes), diff)))
     long = _details(title, body, is_open=is_open)
     return _Block(group=group, short=f"<div>{title}</div>", long=long, count=entry.count, noun="object")
 
 
-def _title(entry: grouping.Entry, names: _Names) -> str:
+def _title(entry: grouping.Entry, names: _NameFormatter) -> str:
     objects = grouping.objects(entry.verdicts)
-    icon = _REFUSED if entry.first.effect is Effect.REFUSED else _ICONS[entry.severity]
+    icon = _REFUSED_ICON if entry.first.effect is Effect.REFUSED else _ICONS[entry.severity]
     kinds = list(dict.fromkeys(verdict.object.kind for verdict in entry.verdicts))
     name = (
         html_code(objects[0])
         if len(objects) == 1
         else f"{len(objects)} objects ({names.codes(kinds, html_code)})"
     )
-    where = names.regions(grouping.regions(entry.verdicts), html_code)
-    return f"{icon}{name}: <b>{entry.first.effect}</b> in {where}"
+    region_list = names.regions(grouping.regions(entry.verdicts), html_code)
+    return f"{icon}{name}: <b>{entry.first.effect}</b> in {region_list}"
 
 
-def _notes(entry: grouping.Entry, names: _Names) -> list[str]:
+def _notes(entry: grouping.Entry, names: _NameFormatter) -> list[str]:
     regions = grouping.regions(entry.verdicts)
     notes = [
-        _sentence(words) if where == regions else f"{names.codes(where)}: {prose(words)}."
-        for words, where in entry.details.items()
+        _sentence(detail) if subset == regions else f"{names.codes(subset)}: {prose(detail)}."
+        for detail, subset in entry.details.items()
         if entry.first.effect is not Effect.REFUSED  # already among the risks
     ]
-    by_object = grouping.grouped(entry.verdicts, lambda verdict: str(verdict.object))
+    by_object = grouping.group_by(entry.verdicts, lambda verdict: str(verdict.object))
     if len(by_object) > 1:
-        for where, objects in grouping.grouped(
+        for subset, objects in grouping.group_by(
             by_object, lambda name: grouping.regions(by_object[name])
         ).items():
-            scope = "Objects" if where == regions else f"In {names.codes(where)}"
+            scope = "Objects" if subset == regions else f"In {names.codes(subset)}"
             notes.append(f"{scope}: {names.codes(objects, limit=_MAX_LISTED)}")
     if entry.names_differ:
-        notes.append(f"Shown for {code(entry.first.where[0])}. Each other region has its own name here.")
+        notes.append(f"Shown for {code(entry.first.locations[0])}. Each other region has its own name here.")
     if entry.hides_secrets:
         notes.append(f"Secret values are hidden. They are in {code(entry.first.files[0])}.")
     if entry.causes:

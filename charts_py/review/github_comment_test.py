@@ -10,14 +10,14 @@ import pytest
 import yaml
 
 from charts_py.contract.risks import RiskRule
-from charts_py.review.console import lines
+from charts_py.review.console import console_lines
 from charts_py.review.git_tree import ChangedFile
 from charts_py.review.github_comment import HEADING, MAX_COMMENT, MAX_JOB_SUMMARY, markdown
 from charts_py.review.markup import cell, code, prose
 from charts_py.review.model import Report, Risk
-from charts_py.review.report_formats import data, page, summary
-from charts_py.review.review import verdicts
-from charts_py.review.risks_test import beside
+from charts_py.review.report_formats import summary, to_html, to_json
+from charts_py.review.review import review_files
+from charts_py.review.risks_test import lookup
 from tests.review.picture import rendered
 
 URL = "https://github.example/runs/1"
@@ -29,7 +29,7 @@ def manifest(name="web", kind="Deployment", **pod):
     return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": "shop"}, **body}
 
 
-def report(*pairs):
+def make_report(*pairs):
     """pairs: the old object, the new object, and optionally a region."""
     files = [
         ChangedFile(
@@ -39,14 +39,14 @@ def report(*pairs):
         )
         for number, (old, new, *region) in enumerate(pairs)
     ]
-    return Report(verdicts=verdicts(files, beside))
+    return Report(verdicts=review_files(files, lookup))
 
 
-def terminal(found):
-    return "\n".join(text for _, text in lines(found))
+def terminal_text(report):
+    return "\n".join(text for _, text in console_lines(report))
 
 
-class Rendered(HTMLParser):
+class RenderedMarkdown(HTMLParser):
     """The tags of rendered Markdown, all of its text, and the text that GitHub would scan for mentions."""
 
     def __init__(self, text):
@@ -66,16 +66,16 @@ class Rendered(HTMLParser):
         self.outside_code += "" if self._depth else data
 
 
-def test_no_change_is_one_line():
-    assert terminal(Report()) == "nothing changes in the clusters"
+def test_empty_report_is_one_line():
+    assert terminal_text(Report()) == "nothing changes in the clusters"
     assert markdown(Report()) == f"{HEADING}\n\n**Nothing changes in the clusters.**"
 
 
 def test_table_risks_and_images_come_before_the_diffs_and_each_risk_appears_once():
     old = manifest(containers=[{"name": "web", "image": "web:1.0"}])
     new = manifest(containers=[{"name": "web", "image": "web:1.1"}], hostPID=True)
-    found = report((old, new, "a"), (old, new, "b"))
-    text = markdown(found)
+    report = make_report((old, new, "a"), (old, new, "b"))
+    text = markdown(report)
     parts = (
         "| `lab/a`, `lab/b` (each) | 1 |",
         "`pod-nearer-to-node`",
@@ -84,17 +84,17 @@ def test_table_risks_and_images_come_before_the_diffs_and_each_risk_appears_once
     )
     assert [text.count(part) for part in parts] == [1] * 4
     assert sorted(parts, key=text.index) == list(parts)
-    assert summary(found) == "2 objects: 2 rolling restart; 2 dangerous"
+    assert summary(report) == "2 objects: 2 rolling restart; 2 dangerous"
 
 
 def test_long_values_are_not_truncated():
     old, new = (manifest(kind="ConfigMap", data={"text": "x" * 5000 + end}) for end in "ab")
-    assert f"-  text: {'x' * 5000}a\n+  text: {'x' * 5000}b\n" in markdown(report((old, new)))
+    assert f"-  text: {'x' * 5000}a\n+  text: {'x' * 5000}b\n" in markdown(make_report((old, new)))
 
 
-def test_created_and_deleted_objects_show_their_content_folded():
+def test_created_and_deleted_objects_show_their_content_collapsed():
     one, other = (manifest(name, "ConfigMap", data={"key": name}) for name in ("one", "other"))
-    text = markdown(report((None, one), (other, None)))
+    text = markdown(make_report((None, one), (other, None)))
     assert "+  key: one\n" in text
     assert "-  key: other\n" in text
     assert (text.count("<details>"), text.count("<details open>")) == (2, 0)
@@ -108,22 +108,22 @@ def test_change_that_differs_only_by_the_region_name_is_shown_once():
         return old, new, region
 
     same = [pair(f"region-{number}", f"api.region-{number}.example") for number in range(40)]
-    assert markdown(report(*same)).count("```diff") == 1
-    assert "Each other region has its own name here" in markdown(report(*same))
-    assert markdown(report(*same, pair("region-40", "api.region-1.example"))).count("```diff") == 2
+    assert markdown(make_report(*same)).count("```diff") == 1
+    assert "Each other region has its own name here" in markdown(make_report(*same))
+    assert markdown(make_report(*same, pair("region-40", "api.region-1.example"))).count("```diff") == 2
 
 
 def test_same_patch_of_several_objects_is_shown_once_with_all_names():
     pairs = [[manifest(f"n-{n}", "ConfigMap", data={"team": team}) for team in "ab"] for n in range(9)]
-    for text in (markdown(report(*pairs)), terminal(report(*pairs))):
+    for text in (markdown(make_report(*pairs)), terminal_text(make_report(*pairs))):
         assert text.count("+  team: b") == 1
         assert all(f"ConfigMap shop/n-{n}" in text for n in range(9))
 
 
 def test_diffs_that_do_not_fit_are_counted_and_risks_are_kept():
     large = [(None, manifest(f"n-{n}", "ConfigMap", data={"text": f"{n}é" * 400})) for n in range(150)]
-    found = report(*large, (None, manifest("last", hostPID=True)))
-    text = markdown(found, url=URL)
+    report = make_report(*large, (None, manifest("last", hostPID=True)))
+    text = markdown(report, url=URL)
     assert MAX_COMMENT * 0.9 < len(text.encode()) < MAX_COMMENT
     assert "`pod-nearer-to-node`" in text
     assert "+      hostPID: true" in text
@@ -131,15 +131,15 @@ def test_diffs_that_do_not_fit_are_counted_and_risks_are_kept():
         rf"The diffs of (\d+) objects do not fit .* See the \[full report\]\({URL}\)\.$", text
     )
     assert int(omitted[1]) + text.count("```diff") == 151
-    whole = markdown(found, full=True)
-    assert whole.count("```diff") == 151
-    assert len(whole.encode()) < MAX_JOB_SUMMARY
+    full_text = markdown(report, full=True)
+    assert full_text.count("```diff") == 151
+    assert len(full_text.encode()) < MAX_JOB_SUMMARY
 
 
 def test_every_rule_is_listed_even_if_the_risks_alone_exceed_the_limit():
-    (one,) = report((None, manifest())).verdicts
+    (verdict,) = make_report((None, manifest())).verdicts
     many = [
-        replace(one, clusters=(f"lab/r-{n}",), risks=(Risk(rule, f"{n} {'long ' * 30}", "fix it"),))
+        replace(verdict, clusters=(f"lab/r-{n}",), risks=(Risk(rule, f"{n} {'long ' * 30}", "fix it"),))
         for rule in RiskRule
         for n in range(12)
     ]
@@ -147,7 +147,7 @@ def test_every_rule_is_listed_even_if_the_risks_alone_exceed_the_limit():
     assert len(text.encode()) < MAX_COMMENT
     counts = {rule: re.search(rf"`{rule.id}`: (\d+) objects", text) for rule in RiskRule}
     assert all(
-        (int(found[1]) if found else text.count(f"`{rule.id}`")) == 12 for rule, found in counts.items()
+        (int(match[1]) if match else text.count(f"`{rule.id}`")) == 12 for rule, match in counts.items()
     )
     assert any(counts.values())
 
@@ -155,7 +155,7 @@ def test_every_rule_is_listed_even_if_the_risks_alone_exceed_the_limit():
 HOSTILE = "```[data]</details><img src=x>|@team #12 **b** &amp; :+1: https://a.example www.b.example \\|"
 
 
-def test_names_and_values_stay_text():
+def test_hostile_names_and_values_are_not_rendered_as_markup():
     volumes = [{"name": "v", "hostPath": {"path": HOSTILE}}]
     new = manifest(
         HOSTILE,
@@ -163,24 +163,24 @@ def test_names_and_values_stay_text():
         volumes=volumes,
         text="a\n```\n<b>",
     )
-    found = report((None, new))
-    shown = Rendered(
-        markdown(replace(found, verdicts=[replace(found.verdicts[0], causes=(f"{HOSTILE}:1:1",))]))
+    report = make_report((None, new))
+    shown = RenderedMarkdown(
+        markdown(replace(report, verdicts=[replace(report.verdicts[0], causes=(f"{HOSTILE}:1:1",))]))
     )
     assert not shown.tags & {"a", "img", "em"}
     assert not re.search(r"[@#|&]|:\+1:|example", shown.outside_code)
     # In the title, the cause, the risk's object and its text, and twice in the diff.
     assert shown.text.count(HOSTILE) == 6
-    assert page(found).count("<script") == 2
+    assert to_html(report).count("<script") == 2
 
 
 def test_random_text_survives_the_markdown_parser():
-    chance = random.Random(1)
+    rng = random.Random(1)
     pieces = [*"`\\|*_[]()<>&#@!~:.- a1", "``", "&amp;", "www.a.b", "http://a.b", "a@b.c", "<b>"]
     for _ in range(400):
-        text = f"x{''.join(chance.choices(pieces, k=8))}x"
+        text = f"x{''.join(rng.choices(pieces, k=8))}x"
         for markup in (f"- {prose(text)}", code(text), f"| {cell(code(text))} |\n|---|"):
-            shown = Rendered(markup)
+            shown = RenderedMarkdown(markup)
             assert shown.text.strip() == text, markup
             assert not shown.tags & {"a", "b", "em", "strong", "del"}, markup
 
@@ -215,8 +215,8 @@ def secrets(value):
     ("old", "new"), list(zip(secrets("0ldS3cretValue"), secrets("n3wS3cretValue"), strict=True))
 )
 def test_secret_values_are_never_printed_but_their_change_is(old, new):
-    for found in (report((old, new)), report((None, new)), report((old, None))):
-        for text in (markdown(found), terminal(found), json.dumps(data(found)), page(found)):
+    for report in (make_report((old, new)), make_report((None, new)), make_report((old, None))):
+        for text in (markdown(report), terminal_text(report), json.dumps(to_json(report)), to_html(report)):
             assert "S3cretValue" not in text
             assert "(hidden value " in text
 
@@ -226,4 +226,4 @@ def test_references_to_secrets_stay_visible():
     new = manifest(
         containers=[{"name": "web", "env": env, "args": ["--password=$(PASSWORD)"]}], existingSecret="db"
     )
-    assert "hidden" not in markdown(report((None, new)))
+    assert "hidden" not in markdown(make_report((None, new)))

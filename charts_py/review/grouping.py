@@ -15,10 +15,10 @@ from charts_py.review.unified_diff import Line
 
 _T = TypeVar("_T")
 _K = TypeVar("_K", bound=Hashable)
-_OWN_NAME: Final = "\0"
+_REGION_PLACEHOLDER: Final = "\0"
 
 
-def grouped(values: Iterable[_T], key: Callable[[_T], _K]) -> dict[_K, list[_T]]:
+def group_by(values: Iterable[_T], key: Callable[[_T], _K]) -> dict[_K, list[_T]]:
     """The values by key, in the order of their first appearance."""
     groups: dict[_K, list[_T]] = {}
     for value in values:
@@ -27,7 +27,7 @@ def grouped(values: Iterable[_T], key: Callable[[_T], _K]) -> dict[_K, list[_T]]
 
 
 def regions(verdicts: Iterable[Verdict]) -> tuple[str, ...]:
-    return tuple(sorted({region for verdict in verdicts for region in verdict.where}))
+    return tuple(sorted({region for verdict in verdicts for region in verdict.locations}))
 
 
 def objects(verdicts: Iterable[Verdict]) -> tuple[str, ...]:
@@ -58,14 +58,14 @@ class Entry:
         return tuple(dict.fromkeys(cause for verdict in self.verdicts for cause in verdict.causes))
 
     @property
-    def is_whole(self) -> bool:
+    def is_whole_object(self) -> bool:
         """Whether the diff is a whole object that is added or removed."""
         return self.first.old is None or self.first.new is None
 
     @property
     def is_routine(self) -> bool:
         """Whether it is one of the many built-in objects that come or go with a region or a component."""
-        return self.is_whole and self.first.built_in and self.first.effect is not Effect.PRUNED
+        return self.is_whole_object and self.first.built_in and self.first.effect is not Effect.PRUNED
 
     @property
     def names_differ(self) -> bool:
@@ -79,22 +79,22 @@ class Entry:
     @property
     def details(self) -> dict[str, tuple[str, ...]]:
         """The regions for each description of the effect. Pod counts, for example, differ by region."""
-        groups = grouped(self.verdicts, lambda verdict: verdict.words)
-        return {words: regions(group) for words, group in groups.items() if words}
+        groups = group_by(self.verdicts, lambda verdict: verdict.detail)
+        return {detail: regions(group) for detail, group in groups.items() if detail}
 
 
 def entries(verdicts: Sequence[Verdict]) -> list[Entry]:
     """Fold across regions, and fold plain patches across objects too. Routine entries come last."""
-    found = [Entry(group) for group in grouped(verdicts, _key).values()]
-    return sorted(found, key=lambda entry: entry.is_routine)
+    merged = [Entry(group) for group in group_by(verdicts, _key).values()]
+    return sorted(merged, key=lambda entry: entry.is_routine)
 
 
 def _key(verdict: Verdict) -> Hashable:
     name, edits = str(verdict.object), "\n".join(f"{each.path} {each}" for each in _edits(verdict))
     if len(set(verdict.clusters)) == 1 and "/" in verdict.clusters[0]:
-        own = re.compile(rf"(?<!\w){re.escape(verdict.clusters[0].rpartition('/')[2])}(?!\w)")
-        name, edits = own.sub(_OWN_NAME, name), own.sub(_OWN_NAME, edits)
-    is_plain = verdict.effect is Effect.PATCHED and verdict.changes and not verdict.words
+        region_name = re.compile(rf"(?<!\w){re.escape(verdict.clusters[0].rpartition('/')[2])}(?!\w)")
+        name, edits = region_name.sub(_REGION_PLACEHOLDER, name), region_name.sub(_REGION_PLACEHOLDER, edits)
+    is_plain = verdict.effect is Effect.PATCHED and verdict.changes and not verdict.detail
     return verdict.risks if is_plain else name, verdict.effect, edits
 
 
@@ -107,16 +107,18 @@ def risks(verdicts: Iterable[Verdict]) -> dict[Risk, list[Verdict]]:
     pairs = sorted(
         ((risk, each) for each in verdicts for risk in each.risks), key=lambda pair: -pair[0].severity
     )
-    return {risk: [each for _, each in group] for risk, group in grouped(pairs, lambda pair: pair[0]).items()}
+    return {
+        risk: [each for _, each in group] for risk, group in group_by(pairs, lambda pair: pair[0]).items()
+    }
 
 
 def effects_by_region(verdicts: Iterable[Verdict]) -> list[tuple[list[str], Counter[Effect]]]:
     """The number of objects for each effect. Regions with equal numbers share a row."""
     counts: dict[str, Counter[Effect]] = {}
     for verdict in verdicts:
-        for region in verdict.where:
+        for region in verdict.locations:
             counts.setdefault(region, Counter())[verdict.effect] += 1
-    rows = grouped(sorted(counts), lambda region: frozenset(counts[region].items()))
+    rows = group_by(sorted(counts), lambda region: frozenset(counts[region].items()))
     return [(names, counts[names[0]]) for names in rows.values()]
 
 
@@ -137,13 +139,13 @@ def images(verdicts: Iterable[Verdict]) -> list[ImageChange]:
         if verdict.changes or (not verdict.built_in and verdict.effect is not Effect.LEFT)
         for pair in image_changes(configuration(verdict.old), configuration(verdict.new))
     )
-    groups = grouped(pairs, lambda each: each[0])
-    where = {pair: regions(verdict for _, verdict in group) for pair, group in groups.items()}
+    groups = group_by(pairs, lambda each: each[0])
+    regions_by_change = {pair: regions(verdict for _, verdict in group) for pair, group in groups.items()}
     # An image that one object drops and another adds, as in a rename, has not changed.
     return sorted(
         ImageChange(*_columns(*pair), names)
-        for pair, names in where.items()
-        if None not in pair or where.get((pair[1], pair[0])) != names
+        for pair, names in regions_by_change.items()
+        if None not in pair or regions_by_change.get((pair[1], pair[0])) != names
     )
 
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from charts_py.review.fields import at
+from charts_py.review.fields import value_at
 
 
 class Image(NamedTuple):
@@ -27,8 +27,8 @@ class Image(NamedTuple):
     @property
     def version(self) -> tuple[int, ...]:
         """The leading numbers of the tag. Empty if the tag is not a version, such as a commit or a date."""
-        found = re.match(r"v?(\d{1,3}(?:\.\d{1,9})+|\d{1,3}(?=$|-))(?![\w])", self.tag)
-        return tuple(map(int, found[1].split("."))) if found else ()
+        match = re.match(r"v?(\d{1,3}(?:\.\d{1,9})+|\d{1,3}(?=$|-))(?![\w])", self.tag)
+        return tuple(map(int, match[1].split("."))) if match else ()
 
     @property
     def revision(self) -> str:
@@ -48,15 +48,17 @@ def image_changes(old: Configuration, new: Configuration) -> Iterator[tuple[Imag
 
 
 def _images(configuration: Configuration) -> dict[str, Image]:
-    found = {}
+    images = {}
     for path, fields in configuration.items():
         image = fields.get("image") or fields.get("imageName")
         if isinstance(image, str):
-            found[path] = Image.parse(image)
-        elif isinstance(repository := at(image, "repository"), str):  # the convention of Helm values
-            name = "/".join(filter(None, (str(at(image, "registry") or ""), repository)))
-            found[path] = Image(name, str(at(image, "tag") or ""), str(at(image, "digest") or ""))
+            images[path] = Image.parse(image)
+        elif isinstance(repository := value_at(image, "repository"), str):  # the convention of Helm values
+            name = "/".join(filter(None, (str(value_at(image, "registry") or ""), repository)))
+            images[path] = Image(
+                name, str(value_at(image, "tag") or ""), str(value_at(image, "digest") or "")
+            )
         elif isinstance(fields.get("chart"), str) and "targetRevision" in fields:
             name = f"{str(fields.get('repoURL', '')).rpartition('://')[2].rstrip('/')}/{fields['chart']}"
-            found[path] = Image(name, str(fields["targetRevision"]), is_chart=True)
-    return found
+            images[path] = Image(name, str(fields["targetRevision"]), is_chart=True)
+    return images

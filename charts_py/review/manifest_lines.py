@@ -12,7 +12,7 @@ import yaml
 from charts_py.contract.manifest import ObjectId
 from charts_py.review.change import Change, changes
 from charts_py.review.documents import as_json
-from charts_py.review.fields import at
+from charts_py.review.fields import value_at
 from charts_py.tree.finding import Cause
 
 _Loader: Final[Any] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -25,14 +25,16 @@ class _Document(NamedTuple):
 
 def edited_lines(file: str, old: bytes | None, new: bytes | None, identity: ObjectId) -> list[Cause]:
     """The lines that changed for one object. For a removed object, its first line in the old file."""
-    before, after = _find(old, identity), _find(new, identity)
+    before, after = _find_document(old, identity), _find_document(new, identity)
     if before is None or after is None:
-        found = after or before
-        return [] if found is None else [_cause(file, found.node.start_mark, "" if after else "removed")]
-    return [_changed(file, after.node, change) for change in changes(before.value, after.value)]
+        document = after or before
+        return (
+            [] if document is None else [_cause(file, document.node.start_mark, "" if after else "removed")]
+        )
+    return [_locate_change(file, after.node, change) for change in changes(before.value, after.value)]
 
 
-def _changed(file: str, node: yaml.Node, change: Change) -> Cause:
+def _locate_change(file: str, node: yaml.Node, change: Change) -> Cause:
     """The line of a changed value; for a removed value, the line of its parent."""
     mark = node.start_mark
     for step in change.steps[:-1] if change.op == "remove" else change.steps:
@@ -43,7 +45,7 @@ def _changed(file: str, node: yaml.Node, change: Change) -> Cause:
     cause = _cause(file, mark, change.path)
     if getattr(node, "style", None) == "|" and isinstance(change.old, str) and isinstance(change.new, str):
         pairs = enumerate(zip(change.old.split("\n"), change.new.split("\n"), strict=False))
-        offset = next((index for index, (one, other) in pairs if one != other), 0)
+        offset = next((index for index, (old_line, new_line) in pairs if old_line != new_line), 0)
         return Cause(file=file, line=node.start_mark.line + 2 + offset, column=1, path=change.path)
     return cause
 
@@ -60,38 +62,44 @@ def _cause(file: str, mark: Any, path: str) -> Cause:
     return Cause(file=file, line=mark.line + 1, column=mark.column + 1, path=path)
 
 
-def _find(content: bytes | None, identity: ObjectId) -> _Document | None:
+def _find_document(content: bytes | None, identity: ObjectId) -> _Document | None:
     """`novacron synth` can fill in the namespace, and derives a hook's name from `generateName`."""
-    for document in _documents(content or b""):
-        name, prefix = at(document.value, "metadata.name"), at(document.value, "metadata.generateName")
-        is_named = (
+    for document in _parse_documents(content or b""):
+        name, prefix = (
+            value_at(document.value, "metadata.name"),
+            value_at(document.value, "metadata.generateName"),
+        )
+        name_matches = (
             name == identity.name
             if name
             else bool(prefix) and identity.name.startswith(str(prefix).rstrip("-"))
         )
-        is_there = (
-            at(document.value, "metadata.namespace") in (None, identity.namespace) or not identity.namespace
+        namespace_matches = (
+            value_at(document.value, "metadata.namespace") in (None, identity.namespace)
+            or not identity.namespace
         )
-        if at(document.value, "kind") == identity.kind and is_named and is_there:
+        if value_at(document.value, "kind") == identity.kind and name_matches and namespace_matches:
             return document
     return None
 
 
 @cache
-def _documents(content: bytes) -> tuple[_Document, ...]:
+def _parse_documents(content: bytes) -> tuple[_Document, ...]:
     """The documents up to the first error, which `novacron synth` reports."""
-    found: list[_Document] = []
+    documents: list[_Document] = []
     with suppress(yaml.YAMLError, ValueError, TypeError, RecursionError):
         loader = _Loader(content)
         while loader.check_node():
             node = loader.get_node()
-            found += _objects(_Document(node, as_json(loader.construct_document(node), len(content))))
-    return tuple(found)
+            documents += _flatten_list(
+                _Document(node, as_json(loader.construct_document(node), len(content)))
+            )
+    return tuple(documents)
 
 
-def _objects(document: _Document) -> Iterator[_Document]:
-    _, listed = _child(document.node, "items")
-    if at(document.value, "kind") == "List" and isinstance(listed, yaml.SequenceNode):
-        yield from map(_Document, listed.value, document.value["items"])
+def _flatten_list(document: _Document) -> Iterator[_Document]:
+    _, items_node = _child(document.node, "items")
+    if value_at(document.value, "kind") == "List" and isinstance(items_node, yaml.SequenceNode):
+        yield from map(_Document, items_node.value, document.value["items"])
     else:
         yield document

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 
 _WORD: Final = re.compile(r"\(?(?:[A-Za-z0-9]+(?:['-][A-Za-z0-9]+)*|v?\d+(?:\.\d+)+)%?\)?[.,;:]?")
 _TRAILING: Final = re.compile(r"(.+?)([.,;:]?)")
@@ -18,7 +18,7 @@ _TRAILING: Final = re.compile(r"(.+?)([.,;:]?)")
 
 def code(text: str) -> str:
     """An inline code span."""
-    text = line(text)
+    text = escape_line(text)
     fence = _fence(text, 1)
     padding = " " if text.strip(" ") and (text[0] in "` " or text[-1] in "` ") else ""
     return f"{fence}{padding}{text}{padding}{fence}" if text else ""
@@ -31,12 +31,12 @@ def cell(markdown: str) -> str:
 
 def html_code(text: str) -> str:
     """A code element for an HTML block such as `<summary>`, where Markdown is not interpreted."""
-    return f"<code>{line(text).replace('&', '&amp;').replace('<', '&lt;').replace('>', '&gt;')}</code>"
+    return f"<code>{escape_line(text).replace('&', '&amp;').replace('<', '&lt;').replace('>', '&gt;')}</code>"
 
 
 def prose(text: str) -> str:
     """A sentence in which every token that is not a plain word is a code span."""
-    return " ".join(map(_token, line(text).split(" ")))
+    return " ".join(map(_token, escape_line(text).split(" ")))
 
 
 def _token(token: str) -> str:

@@ -11,7 +11,7 @@ from typing import Any, Final
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.change import Change, Operation
-from charts_py.review.fields import at, mappings
+from charts_py.review.fields import value_at, walk_mappings
 from charts_py.review.unified_diff import Line, object_diff
 
 
@@ -34,18 +34,18 @@ class Risk:
     """What happens, as a clause without a final period."""
     fix: str
     """What to do about it, or what to check first."""
-    milder: Severity | None = None
+    reduced_severity: Severity | None = None
     """The severity, if it is lower than the rule's."""
 
     @property
     def severity(self) -> Severity:
-        return self.milder or self.rule.severity
+        return self.reduced_severity or self.rule.severity
 
 
 POSTGRESQL: Final = "Cluster.postgresql.cnpg.io"
 REDIS: Final = "RedisCluster.redis.redis.opstreelabs.in"
 WORKLOADS: Final = ("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", "Rollout.argoproj.io")
-_WITH_VOLUMES: Final = ("PersistentVolumeClaim", "StatefulSet.apps", POSTGRESQL, REDIS)
+_KINDS_WITH_VOLUMES: Final = ("PersistentVolumeClaim", "StatefulSet.apps", POSTGRESQL, REDIS)
 
 _NOT_CONFIGURATION: Final = ("ConfigMap", "CustomResourceDefinition.apiextensions.k8s.io", "Secret")
 """Kinds in which a field named `image` or `hostPath` does not configure a pod."""
@@ -63,13 +63,13 @@ def configuration(manifest: Manifest | None) -> dict[str, dict[str, Any]]:
     """
     if manifest is None or kind_of(ObjectId.of(manifest)) in _NOT_CONFIGURATION:
         return {}
-    if at(manifest, "spec.management") == "GitOps":
+    if value_at(manifest, "spec.management") == "GitOps":
         return {}  # NovaCron's custom resources only repeat the settings of the generated workloads
-    return dict(mappings({key: value for key, value in manifest.items() if key != "metadata"}))
+    return dict(walk_mappings({key: value for key, value in manifest.items() if key != "metadata"}))
 
 
 @dataclass(frozen=True, kw_only=True)
-class Reviewed:
+class ObjectReview:
     """An object before and after the change, without secrets. One side is None if it is added or removed."""
 
     cluster: str
@@ -78,33 +78,33 @@ class Reviewed:
     old: Manifest | None
     new: Manifest | None
     changes: tuple[Change, ...] = ()
-    beside: Callable[[str], Sequence[Manifest]] = field(default=lambda kind: (), compare=False)
+    region_objects: Callable[[str], Sequence[Manifest]] = field(default=lambda kind: (), compare=False)
     """The objects of a kind that the same region has after the change."""
-    undelivered: bool = False
+    no_longer_synced: bool = False
     """Whether Argo CD stops syncing the object to this cluster, because its layer is empty or its region was
     removed, renamed or moved to another cluster."""
-    by_hand: bool = False
+    applied_manually: bool = False
     """Whether an administrator applies it with kubectl."""
-    unseen: bool = False
+    unprunable: bool = False
     """Whether Argo CD loses its permission to prune the object in the same change that removes the object."""
     built_in: bool = False
     """Whether one of NovaCron's own components generates it."""
-    established: Callable[[], bool] = field(default=lambda: False, compare=False)
+    exists_in_other_region: Callable[[], bool] = field(default=lambda: False, compare=False)
     """Whether another region of the environment already has an identical object."""
-    place: str = ""
+    argocd_cluster: str = ""
     """The name of the cluster in Argo CD; "" for Argo CD itself."""
-    other_place: str = ""
+    other_cluster: str = ""
     """The cluster that the region moves to or from, if it moves."""
-    taken_from: str = ""
+    previous_region: str = ""
     """The region that had the object in this cluster before it moved to another cluster."""
     layers: tuple[str, str] | None = None
     """The old and the new layer, if the object moves from one Argo CD Application to another."""
 
     def changed(self, *paths: str) -> Iterator[Change]:
         """The changes at or below the dotted paths, including those made by a change of a parent."""
-        yield from (change for change in self.changes if change.below(*paths))
+        yield from (change for change in self.changes if change.is_under(*paths))
         for path in paths:
-            old, new = self.both(path)
+            old, new = self.old_and_new(path)
             if old != new and any(path.startswith(f"{change.path}.") for change in self.changes):
                 op: Operation = "add" if old is None else "remove" if new is None else "replace"
                 yield Change(path=path, old=old, new=new, op=op, steps=tuple(path.split(".")))
@@ -113,9 +113,9 @@ class Reviewed:
         """Whether the object has one of these kinds, each written as `kind_of` returns it."""
         return kind_of(self.object) in kinds
 
-    def both(self, path: str | Sequence[str]) -> tuple[Any, Any]:
+    def old_and_new(self, path: str | Sequence[str]) -> tuple[Any, Any]:
         """The old and the new value at a path."""
-        return at(self.old, path), at(self.new, path)
+        return value_at(self.old, path), value_at(self.new, path)
 
     @property
     def updated(self) -> bool:
@@ -123,9 +123,9 @@ class Reviewed:
         return self.old is not None and self.new is not None
 
     @property
-    def holds_data(self) -> bool:
+    def has_volumes(self) -> bool:
         """Whether the object has volumes, which stay in their cluster when the region moves."""
-        return self.is_a(*_WITH_VOLUMES)
+        return self.is_a(*_KINDS_WITH_VOLUMES)
 
     @cached_property
     def configurations(self) -> tuple[dict[str, dict[str, Any]], dict[str, dict[str, Any]]]:
@@ -141,13 +141,13 @@ class Verdict:
     """The regions, as `<environment>/<region>`, or `argocd`."""
     object: ObjectId
     effect: Effect
-    words: str
+    detail: str
     """Details of the effect, such as how many pods restart at a time."""
     changes: tuple[Change, ...]
     risks: tuple[Risk, ...] = ()
     causes: tuple[str, ...] = ()
     """Every source line that contributed, as `file:line:column: path`, or a cause outside the fleet."""
-    places: tuple[str, ...] = ()
+    argocd_clusters: tuple[str, ...] = ()
     """The names of these clusters in Argo CD, in the same order; "" for Argo CD itself."""
     files: tuple[str, ...] = ()
     """The object's file for each of these clusters."""
@@ -158,12 +158,12 @@ class Verdict:
     new: Manifest | None = None
 
     @property
-    def where(self) -> tuple[str, ...]:
+    def locations(self) -> tuple[str, ...]:
         """The clusters, for display."""
         if not self.moves:
             return self.clusters
-        pairs = zip(self.clusters, self.places, strict=True)
-        return tuple(f"{region} (cluster {place})" for region, place in pairs)
+        pairs = zip(self.clusters, self.argocd_clusters, strict=True)
+        return tuple(f"{region} (cluster {cluster})" for region, cluster in pairs)
 
     @property
     def severity(self) -> int:
@@ -190,7 +190,7 @@ class Report:
 
     verdicts: Sequence[Verdict] = ()
     other_files: Sequence[OtherFile] = ()
-    remark: str = ""
+    warning: str = ""
     """A warning that the generated manifests are out of date."""
     base: str = "BASE"
     """The commit that was compared with."""

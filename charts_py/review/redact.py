@@ -7,21 +7,21 @@ from typing import Any, Final
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.names import API_GROUP
-from charts_py.tree.checks.credential_patterns import WORDS, has_credential
+from charts_py.tree.checks.credential_patterns import CREDENTIAL_WORDS, has_credential
 
 _CREDENTIAL: Final = (
-    rf"(?:(?<![a-z])(?:{WORDS}|pwd)|pass(?:word|wd|phrase)|[_.-]pass|token|authorization"
+    rf"(?:(?<![a-z])(?:{CREDENTIAL_WORDS}|pwd)|pass(?:word|wd|phrase)|[_.-]pass|token|authorization"
     r"|(?:api|app|client|cookie|hmac|jwt|shared|signing|webhook)[_.-]?secret"
     r"|(?:api|access|account|private|license|encryption|routing|secret)[_.-]?key"
     r"|connection[_.-]?string|(?:webhook|slack[_.-]?api)[_.-]?url)"
 )
 """How a credential's name ends. Wider than in validation, where a false match fails."""
 _CREDENTIAL_NAME: Final = re.compile(rf"{_CREDENTIAL}$", re.IGNORECASE)
-_CONTAINERS: Final = frozenset({"secretContents", "stringData", "secureJsonData"})
+_SECRET_FIELDS: Final = frozenset({"secretContents", "stringData", "secureJsonData"})
 """Fields of Helm values in which every value is a secret."""
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 
-_IN_TEXT: Final = (
+_INLINE_SECRET_PATTERNS: Final = (
     r"(?s)-----BEGIN [A-Z ]*PRIVATE KEY[A-Z ]*-----\s*(?P<value>.+?)(?:-----END|\Z)",
     r"://[^\s/:@]*:(?P<value>[^\s/]+)@",
     r"https?://(?P<value>[^\s/:@]+)@",
@@ -46,7 +46,7 @@ def redacted(old: Manifest | None, new: Manifest | None) -> tuple[Manifest | Non
     number does not help anyone to guess the value.
     """
     redactor = _Redactor()
-    return redactor.value(old), redactor.value(new)
+    return redactor.redact(old), redactor.redact(new)
 
 
 def has_placeholder(text: str) -> bool:
@@ -62,59 +62,63 @@ class _Redactor:
     def __init__(self) -> None:
         self._numbers: dict[str, int] = {}
 
-    def value(self, value: Any) -> Any:
+    def redact(self, value: Any) -> Any:
         if isinstance(value, dict):
-            return {key: self._field(value, key, entry) for key, entry in value.items()}
+            return {key: self._redact_field(value, key, entry) for key, entry in value.items()}
         if isinstance(value, list):
             pairs = zip([None, *value], value, strict=False)
             return [
-                self._hidden(each) if _is_flag_value(flag, each) else self.value(each) for flag, each in pairs
+                self._hide(each) if _is_flag_value(flag, each) else self.redact(each) for flag, each in pairs
             ]
-        return self._text(value) if isinstance(value, str) else value
+        return self._redact_text(value) if isinstance(value, str) else value
 
-    def _field(self, holder: dict[str, Any], key: str, value: Any) -> Any:
-        if key in _CONTAINERS or key == _LAST_APPLIED or (key == "data" and holder.get("kind") == "Secret"):
-            return self._hidden(value)
+    def _redact_field(self, parent: dict[str, Any], key: str, value: Any) -> Any:
+        if (
+            key in _SECRET_FIELDS
+            or key == _LAST_APPLIED
+            or (key == "data" and parent.get("kind") == "Secret")
+        ):
+            return self._hide(value)
         if key == "fake" and isinstance(value, dict):  # the SecretStore provider that holds values inline
-            return self._hidden(value)
-        if key == "secretKey" and "remoteRef" in holder:  # an ExternalSecret names a key here
+            return self._hide(value)
+        if key == "secretKey" and "remoteRef" in parent:  # an ExternalSecret names a key here
             return value
         if key.startswith(f"{API_GROUP}/"):  # NovaCron's annotations name Secrets and never hold values
-            return self.value(value)
-        name = holder.get("name") if key == "value" else key
+            return self.redact(value)
+        name = parent.get("name") if key == "value" else key
         if type(value) in (str, int) and isinstance(name, str) and _CREDENTIAL_NAME.search(name):
-            return value if _REFERENCE.fullmatch(str(value)) else self._hidden(value)
-        return self.value(value)
+            return value if _REFERENCE.fullmatch(str(value)) else self._hide(value)
+        return self.redact(value)
 
-    def _hidden(self, value: Any) -> Any:
+    def _hide(self, value: Any) -> Any:
         if isinstance(value, dict):
-            return {key: self._hidden(entry) for key, entry in value.items()}
+            return {key: self._hide(entry) for key, entry in value.items()}
         if isinstance(value, list):
-            return [self._hidden(entry) for entry in value]
+            return [self._hide(entry) for entry in value]
         if value is None or value == "":
             return value
         number = self._numbers.setdefault(repr(value), len(self._numbers) + 1)
         return f"({'encrypted' if str(value).startswith('ENC[') else 'hidden'} value {number})"
 
-    def _text(self, text: str) -> str:
+    def _redact_text(self, text: str) -> str:
         if _HINT.search(text.lower()) and (":" in text or "=" in text or " " in text):
-            for pattern in _IN_TEXT:
-                text = re.sub(pattern, self._in_match, text)
-        return "\n".join(map(self._line, text.split("\n"))) if has_credential(text) else text
+            for pattern in _INLINE_SECRET_PATTERNS:
+                text = re.sub(pattern, self._redact_match, text)
+        return "\n".join(map(self._redact_line, text.split("\n"))) if has_credential(text) else text
 
-    def _line(self, line: str) -> str:
+    def _redact_line(self, line: str) -> str:
         """Hide a whole line if it still has something that is a credential under any name."""
         if not has_credential(line) or line.strip().startswith("-----BEGIN"):
             return line
-        return line.replace(line.strip(), self._hidden(line.strip()))
+        return line.replace(line.strip(), self._hide(line.strip()))
 
-    def _in_match(self, found: re.Match[str]) -> str:
-        value = found["value"].rstrip()
+    def _redact_match(self, match: re.Match[str]) -> str:
+        value = match["value"].rstrip()
         if _PLACEHOLDER.fullmatch(value.strip("\"'")) or _REFERENCE.fullmatch(value.strip("\"'")):
-            return found[0]
-        start = found.start("value") - found.start()
+            return match[0]
+        start = match.start("value") - match.start()
         end = start + len(value)
-        return f"{found[0][:start]}{self._hidden(value)}{found[0][end:]}"
+        return f"{match[0][:start]}{self._hide(value)}{match[0][end:]}"
 
 
 def _is_flag_value(flag: Any, value: Any) -> bool:

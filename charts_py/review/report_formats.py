@@ -8,18 +8,18 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.risks import Severity
 from charts_py.review.model import Effect, Report, Verdict
 
 _TEMPLATE: Final = Path(__file__).with_name("page.html")
 
 
-def counted(count: int, noun: str) -> str:
+def pluralize(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
-def few(names: Sequence[str], limit: int | None) -> str:
+def join_truncated(names: Sequence[str], limit: int | None) -> str:
     """The names up to a limit, and the number of the rest."""
     if limit is None or len(names) <= limit + 1:
         return ", ".join(names)
@@ -30,21 +30,21 @@ def totals(report: Report) -> str:
     """The number of objects for each effect, in one line."""
     if not report.verdicts:
         files = len(report.other_files)
-        if report.remark and not files:
+        if report.warning and not files:
             return "the generated manifests are unchanged"
         if not files:
             return "nothing changes in the clusters"
-        return f"{counted(files, 'file')} changed, but no manifest of an object did"
+        return f"{pluralize(files, 'file')} changed, but no manifest of an object did"
     effects = Counter[str]()
     for verdict in report.verdicts:
         effects[verdict.effect.value] += len(verdict.clusters)
     listed = ", ".join(f"{count} {effect}" for effect, count in effects.items())
     dangers = sum(len(verdict.clusters) for verdict in report.verdicts if verdict.severity == Severity.DANGER)
-    return f"{counted(effects.total(), 'object')}: {listed}" + (f"; {dangers} dangerous" if dangers else "")
+    return f"{pluralize(effects.total(), 'object')}: {listed}" + (f"; {dangers} dangerous" if dangers else "")
 
 
 def summary(report: Report) -> str:
-    return f"{totals(report)}. Warning: {report.remark}" if report.remark else totals(report)
+    return f"{totals(report)}. Warning: {report.warning}" if report.warning else totals(report)
 
 
 def git_command(report: Report) -> str:
@@ -52,41 +52,41 @@ def git_command(report: Report) -> str:
     return f"git diff {report.base[:12]} -- generated argocd"
 
 
-def warnings(verdicts: Sequence[Verdict]) -> list[str]:
+def warning_lines(verdicts: Sequence[Verdict]) -> list[str]:
     """One line for each rejected update and each dangerous risk. `novacron synth` prints them."""
     lines = [
-        f"{verdict.object}: {verdict.effect} ({verdict.words}) in {few(verdict.where, 3)}"
+        f"{verdict.object}: {verdict.effect} ({verdict.detail}) in {join_truncated(verdict.locations, 3)}"
         for verdict in verdicts
         if verdict.effect is Effect.REFUSED
     ]
     lines += [
-        f"{verdict.object} in {', '.join(verdict.where)}: {risk.consequence}; {risk.fix}"
+        f"{verdict.object} in {', '.join(verdict.locations)}: {risk.consequence}; {risk.fix}"
         for verdict in verdicts
         for risk in verdict.risks
         if risk.severity is Severity.DANGER
     ]
-    return [line(each) for each in lines]
+    return [escape_line(each) for each in lines]
 
 
-def data(report: Report) -> dict[str, Any]:
+def to_json(report: Report) -> dict[str, Any]:
     """The output of `--json`."""
     return {
         "summary": summary(report),
-        "verdicts": [_verdict(verdict) for verdict in report.verdicts],
+        "verdicts": [_verdict_to_json(verdict) for verdict in report.verdicts],
         "other_files": [
             {"path": file.path, "diff": "\n".join(map(str, file.diff))} for file in report.other_files
         ],
     }
 
 
-def _verdict(verdict: Verdict) -> dict[str, Any]:
+def _verdict_to_json(verdict: Verdict) -> dict[str, Any]:
     return {
         "object": str(verdict.object),
         "clusters": list(verdict.clusters),
-        "places": list(verdict.places),
+        "places": list(verdict.argocd_clusters),
         "moves": verdict.moves,
         "effect": verdict.effect.value,
-        "words": verdict.words,
+        "words": verdict.detail,
         "changes": [
             {"path": each.path, "old": each.old, "new": each.new, "op": each.op, "pointer": each.pointer}
             for each in verdict.changes
@@ -107,7 +107,7 @@ def _verdict(verdict: Verdict) -> dict[str, Any]:
     }
 
 
-def page(report: Report) -> str:
+def to_html(report: Report) -> str:
     """An HTML page with search and filters. Values are embedded as JSON and cannot end the script element."""
-    text = json.dumps(data(report), ensure_ascii=True).replace("<", "\\u003c")
+    text = json.dumps(to_json(report), ensure_ascii=True).replace("<", "\\u003c")
     return _TEMPLATE.read_text(encoding="utf-8").replace("DATA", text, 1)

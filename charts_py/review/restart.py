@@ -6,66 +6,70 @@ from collections.abc import Iterator
 from typing import Any
 
 from charts_py.contract.manifest import Manifest
-from charts_py.review.fields import at, items, mapping, number
-from charts_py.review.model import Reviewed
+from charts_py.review.fields import int_at, list_at, mapping_at, value_at
+from charts_py.review.model import ObjectReview
 
 
-def restart(review: Reviewed) -> str:
+def describe_restart(review: ObjectReview) -> str:
     """For example "20 to 100 pods, maxSurge 1, maxUnavailable 0"."""
-    spec = mapping(review.new, "spec")
+    spec = mapping_at(review.new, "spec")
     if review.is_a("DaemonSet.apps"):
-        return f"one pod per node, {at(spec, 'updateStrategy.rollingUpdate.maxUnavailable') or 1} at a time"
+        return f"one pod per node, {value_at(spec, 'updateStrategy.rollingUpdate.maxUnavailable') or 1} at a time"
     if review.is_a("StatefulSet.apps"):
         # Without `replicas`, NovaCron's operator decides how many consensus members there are.
-        return f"{_pods(review, review.new, unset='all pods')}, one at a time"
+        return f"{_describe_replicas(review, review.new, unset='all pods')}, one at a time"
     rollout = review.new if review.is_a("Rollout.argoproj.io") else None
-    rollout = rollout or next(_referring(review, review.new, "Rollout", "spec.workloadRef"), None)
+    rollout = rollout or next(_referring_objects(review, review.new, "Rollout", "spec.workloadRef"), None)
     if rollout is not None:
-        strategy = "blue-green" if "blueGreen" in mapping(rollout, "spec.strategy") else "canary"
-        return f"{_pods(review, rollout)}, as a {strategy} rollout"
-    if at(spec, "strategy.type") == "Recreate":
-        return f"{_pods(review, review.new)}, all at once"
-    rolling = mapping(spec, "strategy.rollingUpdate")
+        strategy = "blue-green" if "blueGreen" in mapping_at(rollout, "spec.strategy") else "canary"
+        return f"{_describe_replicas(review, rollout)}, as a {strategy} rollout"
+    if value_at(spec, "strategy.type") == "Recreate":
+        return f"{_describe_replicas(review, review.new)}, all at once"
+    rolling = mapping_at(spec, "strategy.rollingUpdate")
     surge, unavailable = rolling.get("maxSurge", "25%"), rolling.get("maxUnavailable", "25%")
-    return f"{_pods(review, review.new)}, maxSurge {surge}, maxUnavailable {unavailable}"
+    return f"{_describe_replicas(review, review.new)}, maxSurge {surge}, maxUnavailable {unavailable}"
 
 
-def pods(count: Any) -> str:
+def format_pod_count(count: Any) -> str:
     return f"{count} pod{'' if count == 1 else 's'}"
 
 
-def _pods(review: Reviewed, workload: Manifest | None, unset: str = "1 pod") -> str:
+def _describe_replicas(review: ObjectReview, workload: Manifest | None, unset: str = "1 pod") -> str:
     for kind in ("HorizontalPodAutoscaler", "FederatedHPA"):
-        for scaler in _referring(review, workload, kind, "spec.scaleTargetRef"):
-            scope = _federation(review) if kind == "FederatedHPA" else ""
+        for scaler in _referring_objects(review, workload, kind, "spec.scaleTargetRef"):
+            scope = _federation_scope(review) if kind == "FederatedHPA" else ""
             return (
-                _range(number(scaler, "spec.minReplicas", 1), number(scaler, "spec.maxReplicas", 1)) + scope
+                _range(int_at(scaler, "spec.minReplicas", 1), int_at(scaler, "spec.maxReplicas", 1)) + scope
             )
-    for scaler in _referring(review, workload, "ScaledObject", "spec.scaleTargetRef"):
-        return _range(number(scaler, "spec.minReplicaCount", 0), number(scaler, "spec.maxReplicaCount", 100))
-    replicas = at(workload, "spec.replicas")
-    return unset if replicas is None else pods(replicas)
+    for scaler in _referring_objects(review, workload, "ScaledObject", "spec.scaleTargetRef"):
+        return _range(int_at(scaler, "spec.minReplicaCount", 0), int_at(scaler, "spec.maxReplicaCount", 100))
+    replicas = value_at(workload, "spec.replicas")
+    return unset if replicas is None else format_pod_count(replicas)
 
 
 def _range(minimum: int, maximum: int) -> str:
-    return pods(minimum) if minimum == maximum else f"{minimum} to {maximum} pods"
+    return format_pod_count(minimum) if minimum == maximum else f"{minimum} to {maximum} pods"
 
 
-def _federation(review: Reviewed) -> str:
+def _federation_scope(review: ObjectReview) -> str:
     """A FederatedHPA counts the pods of all member clusters together."""
-    for policy in review.beside("PropagationPolicy"):
-        if any(at(each, "name") == review.object.name for each in items(policy, "spec.resourceSelectors")):
-            return f" across {len(items(policy, 'spec.placement.clusterAffinity.clusterNames'))} clusters"
+    for policy in review.region_objects("PropagationPolicy"):
+        if any(
+            value_at(each, "name") == review.object.name for each in list_at(policy, "spec.resourceSelectors")
+        ):
+            return f" across {len(list_at(policy, 'spec.placement.clusterAffinity.clusterNames'))} clusters"
     return " across the federation"
 
 
-def _referring(review: Reviewed, target: Manifest | None, kind: str, field: str) -> Iterator[Manifest]:
+def _referring_objects(
+    review: ObjectReview, target: Manifest | None, kind: str, field: str
+) -> Iterator[Manifest]:
     """The objects of a kind in the target's namespace whose `field` refers to the target."""
-    for each in review.beside(kind):
-        reference = mapping(each, field)
+    for candidate in review.region_objects(kind):
+        reference = mapping_at(candidate, field)
         if (
-            at(each, "metadata.namespace") == at(target, "metadata.namespace")
-            and reference.get("name") == at(target, "metadata.name")
-            and reference.get("kind", "Deployment") == at(target, "kind")
+            value_at(candidate, "metadata.namespace") == value_at(target, "metadata.namespace")
+            and reference.get("name") == value_at(target, "metadata.name")
+            and reference.get("kind", "Deployment") == value_at(target, "kind")
         ):
-            yield each
+            yield candidate

@@ -10,22 +10,27 @@ from typing import Final, NamedTuple, Protocol
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.repository import GENERATED, folder_of_part
+from charts_py.contract.repository import GENERATED, containing_layer_directory
 from charts_py.review.change import Change, changes
-from charts_py.review.destinations import Landing, Place, by_hand, own_argocd
-from charts_py.review.documents import is_manifest_file, objects
-from charts_py.review.effect import effect
+from charts_py.review.destinations import (
+    Destinations,
+    TargetCluster,
+    is_applied_manually,
+    layer_of_regional_argocd,
+)
+from charts_py.review.documents import is_manifest_file, parse_objects
+from charts_py.review.effect import predict_effect
 from charts_py.review.git_tree import ChangedFile
-from charts_py.review.model import Effect, OtherFile, Reviewed, Verdict
+from charts_py.review.model import Effect, ObjectReview, OtherFile, Verdict
 from charts_py.review.redact import redacted
-from charts_py.review.risks import risks
+from charts_py.review.risks import find_risks
 from charts_py.review.unified_diff import text_diff
 
-_OWN: Final = "own"
+_USER_COMPONENT: Final = "own"
 """The component that holds the manifests from `fleet/manifests/`."""
 
 
-class Beside(Protocol):
+class ManifestLookup(Protocol):
     """The generated manifests after the change, including those that do not change."""
 
     def of_kind(self, cluster: str, kind: str) -> Sequence[Manifest]:
@@ -35,7 +40,9 @@ class Beside(Protocol):
         """The files in other regions of the environment that have the same name and content."""
 
 
-def verdicts(files: Iterable[ChangedFile], beside: Beside, landing: Landing | None = None) -> list[Verdict]:
+def review_files(
+    files: Iterable[ChangedFile], lookup: ManifestLookup, destinations: Destinations | None = None
+) -> list[Verdict]:
     """What happens to each object, the worst first.
 
     Args:
@@ -47,39 +54,39 @@ def verdicts(files: Iterable[ChangedFile], beside: Beside, landing: Landing | No
         UserError: A manifest file contains something other than manifests.
     """
     groups: dict[tuple[object, ...], list[Verdict]] = {}
-    for review, path, content in _reviewed(files, beside, landing or Landing()):
-        what, words = effect(review)
+    for review, path, fingerprint in _object_reviews(files, lookup, destinations or Destinations()):
+        effect, detail = predict_effect(review)
         verdict = Verdict(
             clusters=(review.cluster,),
-            places=(review.place,),
+            argocd_clusters=(review.argocd_cluster,),
             files=(path,),
             object=review.object,
-            effect=what,
-            words=words,
+            effect=effect,
+            detail=detail,
             changes=review.changes,
-            risks=risks(review),
-            moves=bool(review.other_place or review.taken_from),
+            risks=find_risks(review),
+            moves=bool(review.other_cluster or review.previous_region),
             built_in=review.built_in,
             old=review.old,
             new=review.new,
         )
-        groups.setdefault((review.object, what, words, content, verdict.risks, verdict.moves), []).append(
-            verdict
-        )
-    return ordered(
+        groups.setdefault(
+            (review.object, effect, detail, fingerprint, verdict.risks, verdict.moves), []
+        ).append(verdict)
+    return sort_verdicts(
         replace(
             group[0],
             clusters=tuple(each.clusters[0] for each in group),
-            places=tuple(each.places[0] for each in group),
+            argocd_clusters=tuple(each.argocd_clusters[0] for each in group),
             files=tuple(each.files[0] for each in group),
         )
         for group in groups.values()
     )
 
 
-def other_files(files: Iterable[ChangedFile], found: Iterable[Verdict]) -> list[OtherFile]:
+def other_files(files: Iterable[ChangedFile], verdicts: Iterable[Verdict]) -> list[OtherFile]:
     """The changed files that no verdict covers: Jsonnet programs, indexes, and changes of formatting."""
-    covered = {path for verdict in found for path in verdict.files}
+    covered = {path for verdict in verdicts for path in verdict.files}
     others = []
     for file in files:
         if file.path.endswith(".jsonnet"):
@@ -91,7 +98,7 @@ def other_files(files: Iterable[ChangedFile], found: Iterable[Verdict]) -> list[
     return others
 
 
-def ordered(verdicts: Iterable[Verdict]) -> list[Verdict]:
+def sort_verdicts(verdicts: Iterable[Verdict]) -> list[Verdict]:
     """The worst first. A refused object fails the whole sync, so it comes before everything else."""
     effects = list(Effect)
     return sorted(
@@ -107,130 +114,151 @@ def ordered(verdicts: Iterable[Verdict]) -> list[Verdict]:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Held:
+class _ObjectInFile:
     """An object in a file of one side."""
 
     path: str
     manifest: Manifest
 
 
-class _Pair(NamedTuple):
+class _VersionPair(NamedTuple):
     """Both versions of an object without secrets."""
 
     old: Manifest | None
     new: Manifest | None
     changes: tuple[Change, ...]
-    content: str
+    fingerprint: str
     """Equal for two pairs if their changes, or their added or removed objects, are equal."""
 
 
-_Spot = tuple[Place | str, ObjectId]
+_ObjectKey = tuple[TargetCluster | str, ObjectId]
 """An object in its cluster. The objects of the hub are identified by their file instead of a cluster."""
 
 
-def _reviewed(
-    files: Iterable[ChangedFile], beside: Beside, landing: Landing
-) -> Iterator[tuple[Reviewed, str, str]]:
+def _object_reviews(
+    files: Iterable[ChangedFile], lookup: ManifestLookup, destinations: Destinations
+) -> Iterator[tuple[ObjectReview, str, str]]:
     """Each changed object with its file and its `_Pair.content`."""
     files = [file for file in files if is_manifest_file(file.path)]
-    old, new = _sides(files, landing)
-    lived = {folder_of_part(held.path) for held in old.values()}
+    old, new = _index_objects(files, destinations)
+    old_layers = {containing_layer_directory(entry.path) for entry in old.values()}
     edited = {file.path for file in files if file.old != file.new}
-    pairs: dict[tuple[int, int], _Pair] = {}  # equal files share their parsed objects
-    for spot in dict.fromkeys((*new, *old)):
-        before, after = old.get(spot), new.get(spot)
+    pairs: dict[tuple[int, int], _VersionPair] = {}  # equal files share their parsed objects
+    for object_key in dict.fromkeys((*new, *old)):
+        before, after = old.get(object_key), new.get(object_key)
         sides = [None if side is None else side.manifest for side in (before, after)]
-        key = id(sides[0]), id(sides[1])
-        pair = pairs[key] = pairs.get(key) or _pair(*sides)
-        path = (new if after else old)[spot].path
+        pair_key = id(sides[0]), id(sides[1])
+        pair = pairs[pair_key] = pairs.get(pair_key) or _compare(*sides)
+        path = (new if after else old)[object_key].path
         review = replace(
-            _review(spot, before, after, landing, lived),
+            _locate(object_key, before, after, destinations, old_layers),
             old=pair.old,
             new=pair.new,
             changes=pair.changes,
-            beside=partial(beside.of_kind, _cluster(path)),
-            established=partial(_is_established, beside, path, edited),
+            region_objects=partial(lookup.of_kind, _cluster(path)),
+            exists_in_other_region=partial(_exists_in_other_region, lookup, path, edited),
         )
-        if not review.updated or review.changes or review.layers or (review.taken_from and review.holds_data):
-            yield review, path, pair.content
+        if (
+            not review.updated
+            or review.changes
+            or review.layers
+            or (review.previous_region and review.has_volumes)
+        ):
+            yield review, path, pair.fingerprint
 
 
-def _sides(files: Iterable[ChangedFile], landing: Landing) -> tuple[dict[_Spot, _Held], dict[_Spot, _Held]]:
-    old: dict[_Spot, _Held] = {}
-    new: dict[_Spot, _Held] = {}
+def _index_objects(
+    files: Iterable[ChangedFile], destinations: Destinations
+) -> tuple[dict[_ObjectKey, _ObjectInFile], dict[_ObjectKey, _ObjectInFile]]:
+    old: dict[_ObjectKey, _ObjectInFile] = {}
+    new: dict[_ObjectKey, _ObjectInFile] = {}
     for file in files:
-        after = objects(file.new)
+        after = parse_objects(file.new)
         if after is None:
             raise UserError(
                 f"{file.path}: not a valid manifest file, possibly because of a merge conflict; "
                 "run novacron synth to regenerate it, or delete it if NovaCron did not generate it"
             )
-        before = objects(file.old) or {}  # an unreadable file never reached a cluster
-        folder = folder_of_part(file.path) or own_argocd(file.path)
-        for side, held, place in (
-            (old, before, landing.old(folder) if folder else file.path),
-            (new, after, landing.new(folder) if folder else file.path),
+        before = parse_objects(file.old) or {}  # an unreadable file never reached a cluster
+        directory = containing_layer_directory(file.path) or layer_of_regional_argocd(file.path)
+        for index, manifests, target in (
+            (old, before, destinations.old(directory) if directory else file.path),
+            (new, after, destinations.new(directory) if directory else file.path),
         ):
-            if place is not None:
-                side |= {(place, one): _Held(path=file.path, manifest=each) for one, each in held.items()}
+            if target is not None:
+                index |= {
+                    (target, identity): _ObjectInFile(path=file.path, manifest=each)
+                    for identity, each in manifests.items()
+                }
     return old, new
 
 
-def _pair(old: Manifest | None, new: Manifest | None) -> _Pair:
+def _compare(old: Manifest | None, new: Manifest | None) -> _VersionPair:
     old, new = redacted(old, new)
     if old is None or new is None:
-        return _Pair(old, new, (), repr((old, new)))
-    found = changes(old, new)
-    return _Pair(old, new, found, repr(found))
+        return _VersionPair(old, new, (), repr((old, new)))
+    differences = changes(old, new)
+    return _VersionPair(old, new, differences, repr(differences))
 
 
-def _is_established(beside: Beside, path: str, edited: Collection[str]) -> bool:
-    return any(copy not in edited for copy in beside.copies(path))
+def _exists_in_other_region(lookup: ManifestLookup, path: str, edited: Collection[str]) -> bool:
+    return any(copy not in edited for copy in lookup.copies(path))
 
 
-def _review(
-    spot: _Spot, old: _Held | None, new: _Held | None, landing: Landing, lived: Collection[str | None]
-) -> Reviewed:
+def _locate(
+    key: _ObjectKey,
+    old: _ObjectInFile | None,
+    new: _ObjectInFile | None,
+    destinations: Destinations,
+    old_layers: Collection[str | None],
+) -> ObjectReview:
     """Where an object is before and after the change. lived: the layers that had objects before."""
-    place, one = spot
-    held = new or old
-    assert held is not None
-    folder = folder_of_part(held.path)
-    other, taken, layers = None, "", None
-    if folder is not None and (new is None or old is None) and folder in lived and landing.moves(folder):
-        other = landing.new(folder) if new is None else landing.old(folder)
-    before = folder_of_part(old.path) if old is not None else None
-    if new is not None and before is not None and folder is not None and before != folder:
+    target, identity = key
+    entry = new or old
+    assert entry is not None
+    directory = containing_layer_directory(entry.path)
+    other_cluster, previous_region, layers = None, "", None
+    if (
+        directory is not None
+        and (new is None or old is None)
+        and directory in old_layers
+        and destinations.moves(directory)
+    ):
+        other_cluster = destinations.new(directory) if new is None else destinations.old(directory)
+    old_directory = containing_layer_directory(old.path) if old is not None else None
+    if new is not None and old_directory is not None and directory is not None and old_directory != directory:
         # If the old layer is now synced to another cluster, its region continues there without this object.
-        if landing.new(before) not in (None, place):
-            taken = _cluster(before)
-        elif _layer(before) != _layer(folder):
-            layers = _layer(before), _layer(folder)
-    return Reviewed(
-        cluster=_cluster(held.path),
-        object=one,
+        if destinations.new(old_directory) not in (None, target):
+            previous_region = _cluster(old_directory)
+        elif _layer(old_directory) != _layer(directory):
+            layers = _layer(old_directory), _layer(directory)
+    return ObjectReview(
+        cluster=_cluster(entry.path),
+        object=identity,
         old=None,
         new=None,
-        undelivered=new is None and folder is not None and landing.new(folder) != place,
-        by_hand=by_hand(held.path),
-        unseen=new is None and folder is not None and not landing.after.sees(folder, one),
-        built_in=folder is None or (_layer(folder) in names.PARTS and not is_own(held.path)),
-        place=place.cluster if folder is not None and isinstance(place, Place) else "",
-        other_place=other.cluster if other is not None else "",
-        taken_from=taken,
+        no_longer_synced=new is None and directory is not None and destinations.new(directory) != target,
+        applied_manually=is_applied_manually(entry.path),
+        unprunable=new is None
+        and directory is not None
+        and not destinations.after.can_prune(directory, identity),
+        built_in=directory is None or (_layer(directory) in names.PARTS and not is_user_manifest(entry.path)),
+        argocd_cluster=target.cluster if directory is not None and isinstance(target, TargetCluster) else "",
+        other_cluster=other_cluster.cluster if other_cluster is not None else "",
+        previous_region=previous_region,
         layers=layers,
     )
 
 
-def is_own(path: str) -> bool:
+def is_user_manifest(path: str) -> bool:
     """Whether a generated file holds an object from `fleet/manifests/`."""
-    return folder_of_part(path) is not None and path.split("/")[4] == _OWN
+    return containing_layer_directory(path) is not None and path.split("/")[4] == _USER_COMPONENT
 
 
-def _layer(folder: str) -> str:
-    return folder.rpartition("/")[2]
+def _layer(directory: str) -> str:
+    return directory.rpartition("/")[2]
 
 
 def _cluster(path: str) -> str:
-    top, *below = path.split("/")
-    return "/".join(below[:2]) if top == GENERATED else top
+    top, *segments = path.split("/")
+    return "/".join(segments[:2]) if top == GENERATED else top

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from charts_py.review import argo
-from charts_py.review.model import Reviewed, Risk
+from charts_py.review.model import ObjectReview, Risk
 from charts_py.review.rules import (
     access,
     availability,
@@ -19,13 +19,13 @@ from charts_py.review.rules import (
     versions,
 )
 
-_Rule = Callable[[Reviewed], Iterator[Risk]]
+_Rule = Callable[[ObjectReview], Iterator[Risk]]
 
-_REMOVED: Final[tuple[_Rule, ...]] = (removal.removed, regions.consensus_removed, regions.vms)
-_PRESENT: Final[tuple[_Rule, ...]] = (
-    *(removal.recreated, removal.other_application),
-    *(regions.arriving, regions.consensus, regions.vms),
-    *(data.sizes, data.retention, data.volumes, data.definitions),
+_REMOVAL_RULES: Final[tuple[_Rule, ...]] = (removal.removed, regions.consensus_removed, regions.vms)
+_APPLY_RULES: Final[tuple[_Rule, ...]] = (
+    *(removal.recreated, removal.application_changed),
+    *(regions.moved_volumes, regions.consensus, regions.vms),
+    *(data.sizes, data.retention, data.volumes, data.crds),
     *(backups.locations, backups.schedules, backups.restores),
     *(access.roles, access.bindings, access.projects, access.admission, access.databases, access.secrets),
     *(network.services, network.hosts, network.policies, network.authorization, network.tls, network.routes),
@@ -36,14 +36,14 @@ _PRESENT: Final[tuple[_Rule, ...]] = (
 """The rules for an object that is created or updated."""
 
 
-def risks(review: Reviewed) -> tuple[Risk, ...]:
+def find_risks(review: ObjectReview) -> tuple[Risk, ...]:
     """The worst first."""
     rules: tuple[_Rule, ...]
     if review.new is not None:
-        rules = _PRESENT
-    elif review.undelivered:
-        rules = (regions.left,)
+        rules = _APPLY_RULES
+    elif review.no_longer_synced:
+        rules = (regions.left_behind,)
     else:
-        rules = () if review.by_hand or argo.is_never_pruned(review.old) else _REMOVED
-    found = dict.fromkeys(risk for rule in rules for risk in rule(review))
-    return tuple(sorted(found, key=lambda risk: -risk.severity))
+        rules = () if review.applied_manually or argo.is_never_pruned(review.old) else _REMOVAL_RULES
+    risks = dict.fromkeys(risk for rule in rules for risk in rule(review))
+    return tuple(sorted(risks, key=lambda risk: -risk.severity))

@@ -6,8 +6,8 @@ import yaml
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.git_tree import ChangedFile
 from charts_py.review.model import Effect
-from charts_py.review.review import verdicts
-from charts_py.review.risks_test import CASES, beside
+from charts_py.review.review import review_files
+from charts_py.review.risks_test import CASES, lookup
 
 KINDS = {
     "apps/v1": "Deployment StatefulSet",
@@ -34,7 +34,7 @@ KINDS = {
 VERSIONS = {kind: version for version, kinds in KINDS.items() for kind in kinds.split()}
 
 
-def file(kind, old, new, layer="core"):
+def changed_file(kind, old, new, layer="core"):
     """A changed file. Each side is the YAML of the object without its identity, or None."""
 
     def content(text):
@@ -50,8 +50,8 @@ def file(kind, old, new, layer="core"):
 
 
 def verdict(kind, old, new):
-    (found,) = verdicts([file(kind, old, new)], beside)
-    return found
+    (result,) = review_files([changed_file(kind, old, new)], lookup)
+    return result
 
 
 def pod(spec):
@@ -80,10 +80,10 @@ def role(verbs, more=""):
 
 OPTIONS, HOOK = "argocd.argoproj.io/sync-options", "argocd.argoproj.io/hook"
 BLOCK = "{name: block, match: [{uri: {prefix: /admin}}], directResponse: {status: 403}}"
-REST = "{name: rest, route: [{destination: {host: web}}]}"
+CATCH_ALL = "{name: rest, route: [{destination: {host: web}}]}"
 NON_ROOT = "securityContext: {runAsNonRoot: true}"
-CLAIM = pod("volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]")
-BALANCER = "spec: {type: LoadBalancer}"
+POD_WITH_PVC = pod("volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]")
+LOAD_BALANCER = "spec: {type: LoadBalancer}"
 
 RISKY = [
     ("pod-nearer-to-node", "Deployment", None, container("securityContext: {privileged: true}")),
@@ -109,7 +109,7 @@ RISKY = [
     ("data-deleted", "PersistentVolumeClaim", "", annotated(OPTIONS, "Force=true,Replace=true")),
     ("data-deleted", "Namespace", annotated(OPTIONS, "Prune=confirm"), None),
     ("volume-smaller", "Cluster", "spec: {storage: {size: 100Gi}}", "spec: {storage: {size: 10Gi}}"),
-    ("volume-replaced", "Deployment", CLAIM, pod("volumes: [{name: data, emptyDir: {}}]")),
+    ("volume-replaced", "Deployment", POD_WITH_PVC, pod("volumes: [{name: data, emptyDir: {}}]")),
     ("volumes-deleted-later", "VolumeSnapshotClass", "deletionPolicy: Retain", "deletionPolicy: Delete"),
     ("volumes-deleted-later", "Cluster", annotated(OPTIONS, "Prune=false"), ""),
     ("older-version", "Cluster", postgres("17.2"), postgres("16.4")),
@@ -145,14 +145,14 @@ RISKY = [
     ),
     ("authentication-weakened", "Cluster", None, "spec: {postgresql: {pg_hba: [host all all all trust]}}"),
     ("secret-in-git", "Secret", None, "stringData: {key: plain}"),
-    ("service-exposed", "Service", None, BALANCER),
+    ("service-exposed", "Service", None, LOAD_BALANCER),
     ("service-exposed", "Ingress", None, "spec: {rules: [{host: shop.example}]}"),
     ("service-exposed", "RedisCluster", "", "spec: {kubernetesConfig: {service: {serviceType: NodePort}}}"),
     (
         "service-open-to-all",
         "Service",
-        annotated("networking.gke.io/load-balancer-type", "Internal", BALANCER),
-        BALANCER,
+        annotated("networking.gke.io/load-balancer-type", "Internal", LOAD_BALANCER),
+        LOAD_BALANCER,
     ),
     ("policy-open-to-all", "NetworkPolicy", None, "spec: {podSelector: {}, ingress: [{}]}"),
     ("policy-open-to-all", "AuthorizationPolicy", "", "spec: {rules: [{}]}"),
@@ -170,10 +170,15 @@ RISKY = [
     (
         "route-shadowed",
         "VirtualService",
-        f"spec: {{http: [{BLOCK}, {REST}]}}",
-        f"spec: {{http: [{REST}, {BLOCK}]}}",
+        f"spec: {{http: [{BLOCK}, {CATCH_ALL}]}}",
+        f"spec: {{http: [{CATCH_ALL}, {BLOCK}]}}",
     ),
-    ("route-shadowed", "VirtualService", f"spec: {{http: [{BLOCK}, {REST}]}}", f"spec: {{http: [{REST}]}}"),
+    (
+        "route-shadowed",
+        "VirtualService",
+        f"spec: {{http: [{BLOCK}, {CATCH_ALL}]}}",
+        f"spec: {{http: [{CATCH_ALL}]}}",
+    ),
     ("route-removed", "Service", "spec: {selector: {app: a}}", "spec: {selector: {app: b}}"),
     ("route-removed", "VirtualService", "", None),
     ("workload-removed", "Deployment", "", None),
@@ -223,7 +228,7 @@ HARMLESS = [
         "spec: {type: LoadBalancer, loadBalancerSourceRanges: [10.0.0.0/8]}",
         "spec: {type: ClusterIP}",
     ),
-    ("VirtualService", f"spec: {{http: [{REST}]}}", f"spec: {{http: [{BLOCK}, {REST}]}}"),
+    ("VirtualService", f"spec: {{http: [{CATCH_ALL}]}}", f"spec: {{http: [{BLOCK}, {CATCH_ALL}]}}"),
     ("Job", annotated(HOOK, "PreSync"), None),
 ]
 
@@ -240,8 +245,10 @@ def test_harmless_change_has_no_risk(kind, old, new):
 
 @pytest.mark.parametrize(("kind", "severity"), [("Cluster", Severity.DANGER), ("Service", Severity.WARNING)])
 def test_object_that_moves_to_another_application_can_be_pruned(kind, severity):
-    (found,) = verdicts([file(kind, "", None), file(kind, None, "", layer="app")], beside)
-    assert [(risk.rule, risk.severity) for risk in found.risks] == [(RiskRule.APPLICATION_CHANGED, severity)]
+    (result,) = review_files(
+        [changed_file(kind, "", None), changed_file(kind, None, "", layer="app")], lookup
+    )
+    assert [(risk.rule, risk.severity) for risk in result.risks] == [(RiskRule.APPLICATION_CHANGED, severity)]
 
 
 def test_every_rule_has_an_example():

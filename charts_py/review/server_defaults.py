@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.review.change import Change
-from charts_py.review.fields import at
+from charts_py.review.fields import value_at
 from charts_py.review.images import Image
-from charts_py.review.model import Reviewed
+from charts_py.review.model import ObjectReview
 
 _DEFAULTS: Final[dict[str, Any]] = {
     "completionMode": "NonIndexed",
@@ -47,7 +47,7 @@ _FREE_FORM: Final = ("annotations", "labels", "matchLabels", "nodeSelector", "pa
 """Mappings whose keys the user chooses."""
 
 
-def is_stored(review: Reviewed, change: Change) -> bool:
+def alters_stored_object(review: ObjectReview, change: Change) -> bool:
     """Whether a change to a pod template or an immutable field alters the object that is stored."""
     if change.is_same_quantity:
         return False
@@ -67,7 +67,7 @@ def is_stored(review: Reviewed, change: Change) -> bool:
         container: Any = review.new
         for step in change.steps[:-1]:
             container = container[step]
-        image = Image.parse(str(at(container, "image")))
+        image = Image.parse(str(value_at(container, "image")))
         is_latest = image.tag == "latest" or not (image.tag or image.digest)
         return bool(value != ("Always" if is_latest else "IfNotPresent"))
     return bool(value != _DEFAULTS.get(f"{parent}.{key}", _DEFAULTS.get(str(key))))

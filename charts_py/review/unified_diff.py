@@ -8,10 +8,10 @@ from difflib import SequenceMatcher
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.program import terminal
-from charts_py.review.fields import labelled
+from charts_py.review.fields import named_entries
 from charts_py.tree import canonical
 
-CONTEXT: Final = 3
+CONTEXT_LINES: Final = 3
 _MAX_EXACT_LINES: Final = 1000
 """Above this, frequent lines are not used as anchors, because matching them takes quadratic time."""
 
@@ -26,8 +26,8 @@ class Line(NamedTuple):
     """The path of the mapping, list or multi-line string that contains the line."""
 
     def __str__(self) -> str:
-        return terminal.text(
-            f"@@ {terminal.line(self.text)} @@" if self.sign == "@" else self.sign + self.text
+        return terminal.escape_text(
+            f"@@ {terminal.escape_line(self.text)} @@" if self.sign == "@" else self.sign + self.text
         )
 
 
@@ -35,8 +35,10 @@ def object_diff(old: Any, new: Any) -> tuple[Line, ...]:
     """The diff of two objects. If one is None, every line of the other is added or removed."""
     if old is None or new is None:
         sign = "+" if old is None else "-"
-        return tuple(line._replace(sign=sign) for line in _yaml(new if old is None else old, "", "", ""))
-    return tuple(_diff(*(list(_yaml(side, "", "", "")) for side in (old, new))))
+        return tuple(
+            line._replace(sign=sign) for line in _yaml_lines(new if old is None else old, "", "", "")
+        )
+    return tuple(_diff(*(list(_yaml_lines(side, "", "", "")) for side in (old, new))))
 
 
 def text_diff(old: str, new: str) -> tuple[Line, ...]:
@@ -51,7 +53,7 @@ def text_diff(old: str, new: str) -> tuple[Line, ...]:
 def _diff(old: Sequence[Line], new: Sequence[Line]) -> Iterator[Line]:
     before, after = ([line.text for line in side] for side in (old, new))
     matcher = SequenceMatcher(None, before, after, autojunk=len(after) > _MAX_EXACT_LINES)
-    for group in matcher.get_grouped_opcodes(CONTEXT):
+    for group in matcher.get_grouped_opcodes(CONTEXT_LINES):
         hunk: list[Line] = []
         for tag, old_start, old_end, new_start, new_end in group:
             if tag != "equal":
@@ -61,39 +63,39 @@ def _diff(old: Sequence[Line], new: Sequence[Line]) -> Iterator[Line]:
         yield from hunk
 
 
-def _yaml(value: Any, first: str, indent: str, path: str) -> Iterator[Line]:
+def _yaml_lines(value: Any, first: str, indent: str, path: str) -> Iterator[Line]:
     """The lines of a non-empty mapping or list. The first starts with `first`, the others with `indent`."""
     deeper = f"{indent}  "
     if isinstance(value, dict):
         for key, entry in value.items():
-            head, inner = f"{first}{_scalar(key)}:", f"{path}.{key}" if path else key
+            head, child_path = f"{first}{_scalar(key)}:", f"{path}.{key}" if path else key
             if entry and isinstance(entry, dict | list):
                 yield Line(" ", head, path)
                 margin = deeper if isinstance(entry, dict) else indent
-                yield from _yaml(entry, margin, margin, inner)
+                yield from _yaml_lines(entry, margin, margin, child_path)
             else:
-                yield from _leaf(entry, head, deeper, path, inner)
+                yield from _leaf_lines(entry, head, deeper, path, child_path)
             first = indent
         return
-    for name, entry in labelled(value):
+    for name, entry in named_entries(value):
         if entry and isinstance(entry, dict | list):
-            yield from _yaml(entry, f"{first}- ", deeper, f"{path}[{name}]")
+            yield from _yaml_lines(entry, f"{first}- ", deeper, f"{path}[{name}]")
         else:
-            yield from _leaf(entry, f"{first}-", deeper, path, f"{path}[{name}]")
+            yield from _leaf_lines(entry, f"{first}-", deeper, path, f"{path}[{name}]")
         first = indent
 
 
-def _leaf(value: Any, head: str, indent: str, path: str, inner: str) -> Iterator[Line]:
+def _leaf_lines(value: Any, head: str, indent: str, path: str, child_path: str) -> Iterator[Line]:
     """A multi-line string is a literal block even where the file quotes it, so that it diffs by line."""
     if not isinstance(value, str) or "\n" not in value:
         yield Line(" ", f"{head} {_scalar(value)}", path)
         return
     chomping = "+" if value.endswith("\n\n") else "" if value.endswith("\n") else "-"
     yield Line(" ", f"{head} |{chomping}", path)
-    yield from (Line(" ", indent + text, inner) for text in value.removesuffix("\n").split("\n"))
+    yield from (Line(" ", indent + text, child_path) for text in value.removesuffix("\n").split("\n"))
 
 
 def _scalar(value: Any) -> str:
     """Control characters are written as numeric escapes, as in all other output."""
-    is_printable = isinstance(value, str) and terminal.line(value) == value
-    return canonical.line(value) if is_printable else json.dumps(value)
+    is_printable = isinstance(value, str) and terminal.escape_line(value) == value
+    return canonical.format_string(value) if is_printable else json.dumps(value)

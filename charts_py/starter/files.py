@@ -22,7 +22,7 @@ _TEMPLATES: Final = {
 }
 
 
-def starting_files(
+def starter_files(
     *, environment: str, region: str, version: str, folder: str, requirement: str
 ) -> dict[str, str]:
     """The files of a new repository by path.
@@ -38,7 +38,7 @@ def starting_files(
         "editor_schema": EDITOR_SCHEMA,
     }
     templates = {f"fleet/{environment}.yaml": "fleet.yaml", **_TEMPLATES, WORKFLOW: "workflow.yaml"}
-    texts = {path: _filled(template, values) for path, template in templates.items()}
+    texts = {path: _render(template, values) for path, template in templates.items()}
     return {**texts, REQUIREMENTS: f"{requirement}\n"}
 
 
@@ -48,5 +48,5 @@ def app_files() -> dict[str, str]:
     return {str(PurePosixPath(APP).with_name(each.stem)): each.read_text("utf-8") for each in templates}
 
 
-def _filled(template: str, values: Mapping[str, str]) -> str:
+def _render(template: str, values: Mapping[str, str]) -> str:
     return Template((Path(__file__).parent / template).read_text("utf-8")).substitute(values)

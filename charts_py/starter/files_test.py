@@ -1,10 +1,10 @@
 import yaml
 
 from charts_py.contract.settings.workloads import Store
-from charts_py.starter.files import starting_files
+from charts_py.starter.files import starter_files
 
 
 def test_new_repository_uses_xfs_while_existing_fleet_files_keep_ext4():
-    files = starting_files(environment="lab", region="lab-1", version="3.1.0", folder=".", requirement="x")
+    files = starter_files(environment="lab", region="lab-1", version="3.1.0", folder=".", requirement="x")
     assert yaml.safe_load(files["fleet/lab.yaml"])["defaults"]["store"] == {"fileSystem": "xfs"}
     assert Store().file_system == "ext4"

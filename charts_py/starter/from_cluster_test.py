@@ -3,15 +3,15 @@ import yaml
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.read import read_fleet
-from charts_py.starter.from_cluster import fleet_text
-from dwcp_runtime.operator.decisions.delivery.federation import federated, federations_of
-from dwcp_runtime.operator.decisions.delivery.objects import of_region
+from charts_py.starter.from_cluster import render_fleet_file
+from dwcp_runtime.operator.decisions.delivery.federation import federations_for_cluster, with_peers
+from dwcp_runtime.operator.decisions.delivery.objects import region_manifests
 from dwcp_runtime.operator.decisions.delivery.regions import (
     ISTIO,
     OPEN_TELEMETRY,
     PROMETHEUS,
-    as_possible,
-    regions_of,
+    regions_from_cluster,
+    without_missing_add_ons,
 )
 from tests.repository import ROOT
 
@@ -30,23 +30,27 @@ FEDERATION = {"metadata": {"name": "production", "creationTimestamp": ""}, "spec
     [frozenset(), ISTIO | {PROMETHEUS, OPEN_TELEMETRY}, ISTIO],
     ids=["no add-ons", "all add-ons", "Istio alone"],
 )
-def test_git_makes_the_objects_that_run(groups, tmp_path):
-    federations = federations_of("production", [FEDERATION])
-    regions = [federated(each, federations) for each in regions_of(GUIDE)]
-    applied = [as_possible(each, groups, None) for each in regions]
-    told = [
+def test_fleet_file_from_cluster_generates_the_running_objects(groups, tmp_path):
+    federations = federations_for_cluster("production", [FEDERATION])
+    regions = [with_peers(each, federations) for each in regions_from_cluster(GUIDE)]
+    applied = [without_missing_add_ons(each, groups, None) for each in regions]
+    statuses = [
         {"name": region.name, "without": [each.setting for each in missing]} for region, missing in applied
     ]
-    told[1]["without"].append("traces")
-    applied[1] = as_possible(regions[1], groups - {OPEN_TELEMETRY}, None)
-    text = fleet_text({**GUIDE, "status": {"regions": told}}, [FEDERATION])
+    statuses[1]["without"].append("traces")
+    applied[1] = without_missing_add_ons(regions[1], groups - {OPEN_TELEMETRY}, None)
+    text = render_fleet_file({**GUIDE, "status": {"regions": statuses}}, [FEDERATION])
     (tmp_path / "production.yaml").write_text(text)
 
     (environment,) = read_fleet(tmp_path)
 
     for (running, _), written in zip(applied, environment.regions, strict=True):
-        found = {ObjectId.of(each): each for each in of_region(running)}
-        wanted = {ObjectId.of(each): each for each in of_region(written)}
-        differing = {of for of in found.keys() | wanted.keys() if found.get(of) != wanted.get(of)}
+        live = {ObjectId.of(each): each for each in region_manifests(running)}
+        generated = {ObjectId.of(each): each for each in region_manifests(written)}
+        differing = {
+            identity
+            for identity in live.keys() | generated.keys()
+            if live.get(identity) != generated.get(identity)
+        }
         # The home region has the NovaCronCluster, and a role for it.
-        assert {of.name for of in differing} <= {"novacron-operator-away", "production"}
+        assert {identity.name for identity in differing} <= {"novacron-operator-away", "production"}

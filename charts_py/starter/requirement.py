@@ -56,6 +56,6 @@ def requirement(direct_url: str | None, version: str) -> Requirement:
     return Requirement(line=f"{PRODUCT} @ {location}", advice=advice if url.startswith("file:") else ())
 
 
-def installed() -> tuple[str, Requirement]:
+def installed_requirement() -> tuple[str, Requirement]:
     """Return the version of the running NovaCron and the requirement for it."""
     return VERSION, requirement(metadata.distribution(PRODUCT).read_text("direct_url.json"), VERSION)

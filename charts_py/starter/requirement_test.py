@@ -33,13 +33,13 @@ GIT = {"vcs_info": {"vcs": "git", "commit_id": COMMIT}}
     ],
 )
 def test_requirement_points_to_the_origin_and_advises_only_if_that_is_local(origin, url, local):
-    found = requirement(json.dumps(origin), "3.0.0")
-    (line,) = (line for line in found.text.splitlines() if not line.startswith("#"))
+    result = requirement(json.dumps(origin), "3.0.0")
+    (line,) = (line for line in result.text.splitlines() if not line.startswith("#"))
     assert (Requirement(line).name, Requirement(line).url) == ("novacron", url)
-    assert bool(found.advice) is local
+    assert bool(result.advice) is local
 
 
-def test_unknown_origin_gives_advice_and_no_requirement_that_another_index_could_satisfy():
+def test_unknown_origin_gives_advice_instead_of_a_bare_requirement():
     text = requirement(None, "3.0.0").text
     assert all(line.startswith("#") for line in text.splitlines())
     assert "novacron==3.0.0" in text

@@ -13,7 +13,7 @@ import yaml
 
 from charts_py.contract.repository import GENERATED
 from charts_py.fleet.explain import Origin, Row
-from charts_py.synth.causes import setting
+from charts_py.synth.causes import setting_for_field
 from charts_py.tree.app_sources import FILE_NAME, AppSource, overlaps, parse_sources
 from charts_py.tree.file_names import file_name
 
@@ -30,14 +30,14 @@ def with_app_overrides(rows: Sequence[Row], root: Path) -> list[Row]:
     for prefix in dict.fromkeys(".".join(steps) for steps in regions if steps[1:2] == ["regions"]):
         environment, _, region = prefix.split(".")
         shown = [row.path.split(".") for row in rows if row.path.startswith(f"{prefix}.")]
-        asked = ".".join(each[0] for each in takewhile(lambda s: len(set(s)) == 1, zip(*shown, strict=False)))
+        query = ".".join(each[0] for each in takewhile(lambda s: len(set(s)) == 1, zip(*shown, strict=False)))
         for source, value in _patches(root / GENERATED / environment / region):
-            key = ".".join(map(str, (prefix, *setting(source.object, source.field))))
-            exact = key + found[1] if (found := _RESOURCES.search(source.field)) else key
+            key = ".".join(map(str, (prefix, *setting_for_field(source.object, source.field))))
+            exact = key + match[1] if (match := _RESOURCES.search(source.field)) else key
             origin = Origin(kind="file", file=(root / source.file).as_posix(), line=source.line, column=1)
             if exact in result and exact.rpartition(".")[2] == source.field.rpartition(".")[2]:
                 result[exact] = replace(result[exact], value=value, origin=origin)
-            elif overlaps(key, asked) and (len(asked) <= len(key) or key.count(".") > prefix.count(".") + 1):
+            elif overlaps(key, query) and (len(query) <= len(key) or key.count(".") > prefix.count(".") + 1):
                 path = f"{key} ({source.object} {source.field or source.action})"
                 result[path] = Row(path=path, value=value, origin=origin)
     return list(result.values())
@@ -51,17 +51,20 @@ def _patches(directory: Path) -> Iterator[tuple[AppSource, Any]]:
     for source in sources:
         if source.object not in created:
             manifest = next(directory.glob(f"*/*/{file_name(source.object)}"), None)
-            yield source, _value(_read(manifest), source.field) if manifest and source.field else None
+            yield (
+                source,
+                _value_at(_read_manifest(manifest), source.field) if manifest and source.field else None,
+            )
 
 
-def _read(file: Path) -> Any:
+def _read_manifest(file: Path) -> Any:
     try:
         return yaml.load(file.read_bytes(), yaml.CSafeLoader)
     except yaml.YAMLError:
         return None
 
 
-def _value(value: Any, field: str) -> Any:
+def _value_at(value: Any, field: str) -> Any:
     """Return the value at a dotted path, or None. Keys such as label names may contain dots."""
     if not field:
         return value
@@ -69,6 +72,6 @@ def _value(value: Any, field: str) -> Any:
     for key, item in steps:
         step = f"[{key}]" if isinstance(value, list) else str(key)
         matches = field.startswith(step) and overlaps(step, field)
-        if matches and (found := _value(item, field.removeprefix(step).removeprefix("."))) is not None:
-            return found
+        if matches and (result := _value_at(item, field.removeprefix(step).removeprefix("."))) is not None:
+            return result
     return None

@@ -14,7 +14,7 @@ from charts_py.tree.finding import Finding
 
 if TYPE_CHECKING:
     from charts_py.charts.recording import Call, Line
-    from charts_py.synth.placement import Placed
+    from charts_py.synth.placement import PlacedObject
 
 
 def changed_fields(before: Any, after: Any, field: str = "") -> Iterator[str]:
@@ -33,7 +33,7 @@ def changed_fields(before: Any, after: Any, field: str = "") -> Iterator[str]:
         yield field
 
 
-def _field(pointer: str, manifest: Any) -> str:
+def _pointer_to_path(pointer: str, manifest: Any) -> str:
     """Return a JSON pointer as a dotted path. The manifest tells list indexes from numeric keys."""
     field, value = "", manifest
     for step in (each.replace("~1", "/").replace("~0", "~") for each in pointer.split("/")[1:]):
@@ -73,17 +73,17 @@ _FAILED_VALIDATION: Final = re.compile(r"Validation failed.*?\n\s*\[(.*?)\] ", r
 
 def line_of_error(calls: Sequence[Call], message: str) -> tuple[Line, str]:
     """Return the line that a cdk8s synthesis error is about, and the message to show."""
-    if found := _FAILED_OBJECT.search(message):
-        path, reason = found[1], found[2].removeprefix("Error: ")
+    if match := _FAILED_OBJECT.search(message):
+        path, reason = match[1], match[2].removeprefix("Error: ")
         patches = (call for call in calls if call.action == "patched" and call.path == path)
         failed = next((call.line for call in patches if f"JsonPatch for {call.pointer}: " in reason), None)
         return failed or last_line(calls, path), f"{path}: {reason}"
-    found = _FAILED_VALIDATION.search(message)
-    return line_of_construct(calls, found[1] if found else ""), message
+    match = _FAILED_VALIDATION.search(message)
+    return line_of_construct(calls, match[1] if match else ""), message
 
 
 def app_sources(
-    calls: Sequence[Call], objects: Iterable[Placed], removed: Mapping[str, ObjectId]
+    calls: Sequence[Call], objects: Iterable[PlacedObject], removed: Mapping[str, ObjectId]
 ) -> list[AppSource]:
     """Return the source map of a region. removed: NovaCron's objects that the app removed, by path."""
 
@@ -91,27 +91,27 @@ def app_sources(
         return AppSource(object=identity, action=action, field=field, file=line[0], line=line[1])
 
     sources = [
-        source(each, "removed", "", line_of_construct(calls, path, "removed"))
-        for path, each in removed.items()
+        source(entry, "removed", "", line_of_construct(calls, path, "removed"))
+        for path, entry in removed.items()
     ]
-    for each in objects:
-        if each.original is each.manifest:
+    for entry in objects:
+        if entry.original is entry.manifest:
             continue
-        identity = ObjectId.of(each.manifest)
-        own = (call for call in calls if call.action == "patched" and call.path == each.path)
-        patches = [(_field(call.pointer, each.manifest), call.line) for call in own]
-        if each.original is None:
-            sources.append(source(identity, "created", "", line_of_construct(calls, each.path)))
+        identity = ObjectId.of(entry.manifest)
+        patch_calls = (call for call in calls if call.action == "patched" and call.path == entry.path)
+        patches = [(_pointer_to_path(call.pointer, entry.manifest), call.line) for call in patch_calls]
+        if entry.original is None:
+            sources.append(source(identity, "created", "", line_of_construct(calls, entry.path)))
             sources += (
                 source(identity, "patched", field, line) for field, line in dict(patches).items() if field
             )
             continue
-        for field in changed_fields(each.original, each.manifest):
+        for field in changed_fields(entry.original, entry.manifest):
             lines = [line for patched, line in patches if not patched or overlaps(patched, field)]
             # Chart labels and resolvers change objects without a patch.
-            line = lines[-1] if lines else patches[-1][1] if patches else line_of_construct(calls, each.path)
+            line = lines[-1] if lines else patches[-1][1] if patches else line_of_construct(calls, entry.path)
             sources.append(source(identity, "patched", field, line))
-        if (before := ObjectId.of(each.original)) != identity and patches:
+        if (before := ObjectId.of(entry.original)) != identity and patches:
             sources.append(source(before, "removed", "", patches[-1][1]))
     return sources
 
@@ -119,10 +119,10 @@ def app_sources(
 def with_app_cause(finding: Finding, sources: Collection[AppSource]) -> Finding:
     """Return a finding that the app causes, with the line that most likely causes it."""
     changes = [each for each in sources if each.action != "created"]
-    own = [each for each in changes if each.object == finding.object]
+    object_changes = [each for each in changes if each.object == finding.object]
     candidates = (
         # A finding about an unknown key is located at the parent, and names the key in its message.
-        *(each for each in own if _is_named(each.field, finding)),
+        *(each for each in object_changes if _is_named_in_message(each.field, finding)),
         source_of(sources, finding.object, finding.field),
         *(each for each in sources if each.object == finding.object),
         *(each for each in (*changes, *sources) if each.object.name in finding.message),
@@ -133,11 +133,13 @@ def with_app_cause(finding: Finding, sources: Collection[AppSource]) -> Finding:
     source = next(filter(None, candidates), None)
     if source is None:
         return finding
-    is_own = source.action == "created" and source.object == finding.object
-    return replace(finding, cause=replace(source.cause, path=finding.field) if is_own else source.cause)
+    is_app_object = source.action == "created" and source.object == finding.object
+    return replace(
+        finding, cause=replace(source.cause, path=finding.field) if is_app_object else source.cause
+    )
 
 
-def _is_named(field: str, finding: Finding) -> bool:
+def _is_named_in_message(field: str, finding: Finding) -> bool:
     parent, _, key = field.rpartition(".")
     return (
         bool(key)

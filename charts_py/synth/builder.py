@@ -14,17 +14,17 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
 from charts_py.contract.settings.environment import Environment
-from charts_py.fleet.custom_manifests import FOLDER
-from charts_py.resources.additions import OWN
+from charts_py.fleet.custom_manifests import MANIFESTS_DIR
+from charts_py.resources.additions import USER_COMPONENT
 from charts_py.resources.argocd import argocd
 from charts_py.synth.attribution import app_sources
 from charts_py.synth.determinism import AppObjects, app_objects
-from charts_py.synth.placement import InvalidObjectError, Placed, place_objects, removed_objects
+from charts_py.synth.placement import InvalidObjectError, PlacedObject, place_objects, removed_objects
 from charts_py.synth.user_app import AppOutput, UserApp
 from charts_py.tree import app_sources as source_map
 from charts_py.tree.app_sources import AppSource
-from charts_py.tree.canonical import provenance, to_yaml
-from charts_py.tree.file_names import PlacementError, place
+from charts_py.tree.canonical import provenance_header, to_yaml
+from charts_py.tree.file_names import PlacementError, assign_paths
 from charts_py.tree.schemas.check import SchemaCheck
 
 _SWITCH_INTERVAL_SECONDS: Final = 0.0002
@@ -32,13 +32,13 @@ _SWITCH_INTERVAL_SECONDS: Final = 0.0002
 
 
 @dataclass(frozen=True, kw_only=True)
-class Built:
+class BuildResult:
     """One output directory: a region, or `argocd/`. Paths are relative to it."""
 
     files: Mapping[str, bytes]
     objects: Mapping[str, Sequence[Manifest]]
     """By file. This includes the objects that a Jsonnet program generates when Argo CD runs it."""
-    left_out: frozenset[ObjectId] = frozenset()
+    omitted: frozenset[ObjectId] = frozenset()
     """The objects that a patch deletes or that `existing` replaces."""
     created: frozenset[ObjectId] = frozenset()
     """The objects that the user's app created."""
@@ -50,13 +50,13 @@ class Built:
 
     @property
     def manifests(self) -> list[Manifest]:
-        return [manifest for held in self.objects.values() for manifest in held]
+        return [manifest for file_objects in self.objects.values() for manifest in file_objects]
 
-    def by_part(self) -> dict[str, list[Manifest]]:
-        found: dict[str, list[Manifest]] = {}
-        for path, held in self.objects.items():
-            found.setdefault(path.partition("/")[0], []).extend(held)
-        return found
+    def by_layer(self) -> dict[str, list[Manifest]]:
+        layers: dict[str, list[Manifest]] = {}
+        for path, manifests in self.objects.items():
+            layers.setdefault(path.partition("/")[0], []).extend(manifests)
+        return layers
 
 
 class Builder:
@@ -67,7 +67,9 @@ class Builder:
         self._documents: dict[tuple[int, str], tuple[Manifest, bytes]] = {}
         """By `id`, since equal unmodified objects are one dictionary. The value keeps the `id` in use."""
 
-    def regions(self, regions: Sequence[Region], user_app: UserApp | None) -> Generator[Built, None, None]:
+    def regions(
+        self, regions: Sequence[Region], user_app: UserApp | None
+    ) -> Generator[BuildResult, None, None]:
         """Build one region after the other. Close the generator before calling cdk8s again.
 
         Without a user's app, a thread synthesizes the next regions while the caller validates this one, so
@@ -86,7 +88,7 @@ class Builder:
             worker.shutdown(cancel_futures=True)
             sys.setswitchinterval(interval)
 
-    def region(self, region: Region, user_app: UserApp | None) -> Built:
+    def region(self, region: Region, user_app: UserApp | None) -> BuildResult:
         """Build a region with the user's app, or with a plain RegionApp. Raises AppError."""
         if user_app is None:
             return self.files(_plain_app(region))
@@ -96,7 +98,7 @@ class Builder:
         except InvalidObjectError as error:
             raise output.error(error.path, error.reason) from error
 
-    def files(self, output: AppOutput) -> Built:
+    def files(self, output: AppOutput) -> BuildResult:
         """Return the files of a synthesized app. Raises InvalidObjectError."""
         objects, omitted = place_objects(output.app, output.objects, self._schemas)
         placed = _by_file(objects)
@@ -104,10 +106,10 @@ class Builder:
         files = {
             path: self._document(each.manifest, _header(each, environment)) for path, each in placed.items()
         }
-        built = Built(
+        built = BuildResult(
             files=files,
             objects={path: (each.manifest,) for path, each in placed.items()},
-            left_out=omitted,
+            omitted=omitted,
             created=frozenset(ObjectId.of(each.manifest) for each in objects if each.original is None),
         )
         if not output.calls:
@@ -118,15 +120,18 @@ class Builder:
             files[source_map.FILE_NAME] = source_map.format_sources(sources)
         return replace(built, sources=sources, app_objects=app_objects(output.objects), app_files=app_files)
 
-    def argocd(self, environments: Sequence[Environment], holds: argocd.Holds) -> Built:
+    def argocd(self, environments: Sequence[Environment], layer_objects: argocd.Holds) -> BuildResult:
         """Build `argocd/`. Raises UserError for environments that cannot share one hub."""
-        header = provenance("fleet/")
-        objects = ArgoCdChart(empty_app(), argocd.files(environments, holds)).files()
+        header = provenance_header("fleet/")
+        objects = ArgoCdChart(empty_app(), argocd.files(environments, layer_objects)).files()
         files = {
-            path: _one_file([self._document(each, header) for each in held]) for path, held in objects.items()
+            path: _join_documents([self._document(each, header) for each in manifests])
+            for path, manifests in objects.items()
         }
-        programs = {path: f"// {header}\n{text}".encode() for path, text in argocd.programs(objects).items()}
-        return Built(files=files | programs, objects=objects)
+        programs = {
+            path: f"// {header}\n{text}".encode() for path, text in argocd.jsonnet_programs(objects).items()
+        }
+        return BuildResult(files=files | programs, objects=objects)
 
     def _document(self, manifest: Manifest, header: str) -> bytes:
         key = id(manifest), header
@@ -140,9 +145,11 @@ def _plain_app(region: Region) -> AppOutput:
     return AppOutput(app, synthesize(app))
 
 
-def _by_file(objects: Sequence[Placed]) -> dict[str, Placed]:
+def _by_file(objects: Sequence[PlacedObject]) -> dict[str, PlacedObject]:
     try:
-        return dict(zip(place((each.directory, each.manifest) for each in objects), objects, strict=True))
+        return dict(
+            zip(assign_paths((each.directory, each.manifest) for each in objects), objects, strict=True)
+        )
     except PlacementError as error:
         culprit = objects[error.index]
         if culprit.manifest is culprit.original:
@@ -150,15 +157,15 @@ def _by_file(objects: Sequence[Placed]) -> dict[str, Placed]:
         raise InvalidObjectError(culprit.path, str(error)) from error
 
 
-def _header(placed: Placed, environment: str) -> str:
+def _header(placed: PlacedObject, environment: str) -> str:
     if placed.original is None:
-        return provenance(APP)
-    is_own = placed.directory.endswith(f"/{OWN}")
-    source = f"fleet/{FOLDER}/{environment}/" if is_own else f"fleet/{environment}.yaml"
-    return provenance(source if placed.manifest is placed.original else f"{source} and {APP}")
+        return provenance_header(APP)
+    is_user_manifest = placed.directory.endswith(f"/{USER_COMPONENT}")
+    source = f"fleet/{MANIFESTS_DIR}/{environment}/" if is_user_manifest else f"fleet/{environment}.yaml"
+    return provenance_header(source if placed.manifest is placed.original else f"{source} and {APP}")
 
 
-def _one_file(documents: list[bytes]) -> bytes:
+def _join_documents(documents: list[bytes]) -> bytes:
     """Join several objects into one file for `kubectl apply -f`, with the header only once."""
     first, *others = documents
     return b"---\n".join([first, *(document.partition(b"\n")[2] for document in others)])

@@ -21,21 +21,21 @@ def write_cache_file(path: Path, content: bytes) -> None:
         replace_file(path, content)
 
 
-_FILE: Final = f"{STATE}/cache/published-fleet"
+_DIGEST_FILE: Final = f"{STATE}/cache/published-fleet"
 
 
-def remember(root: Path) -> None:
+def record_up_to_date(root: Path) -> None:
     """The tree is what the fleet files say as they are now."""
-    write_cache_file(root / _FILE, _digest(root))
+    write_cache_file(root / _DIGEST_FILE, _fleet_digest(root))
 
 
-def is_remembered(root: Path) -> bool:
+def is_up_to_date(root: Path) -> bool:
     """Whether the fleet files are as they were then. False also where nobody knows."""
-    file = root / _FILE
-    return file.is_file() and not _reads_elsewhere(root) and file.read_bytes() == _digest(root)
+    file = root / _DIGEST_FILE
+    return file.is_file() and not _has_external_inputs(root) and file.read_bytes() == _fleet_digest(root)
 
 
-def _reads_elsewhere(root: Path) -> bool:
+def _has_external_inputs(root: Path) -> bool:
     """Whether the fleet can depend on files that the digest does not cover."""
     if (root / APP).is_file():
         return True  # An app can import or read anything.
@@ -43,7 +43,7 @@ def _reads_elsewhere(root: Path) -> bool:
     return any(each.name in FILE_NAMES or (each.is_symlink() and each.is_dir()) for each in entries)
 
 
-def _digest(root: Path) -> bytes:
+def _fleet_digest(root: Path) -> bytes:
     fleet = root / "fleet"
     digest = hashlib.sha256()
     for file in sorted(fleet.rglob("*")):

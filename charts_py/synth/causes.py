@@ -13,8 +13,9 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.settings.additions import PATCHES
 from charts_py.contract.settings.checks import CHECKS
-from charts_py.fleet.positions import Mark, Node, Path, place
-from charts_py.fleet.problem import show_path
+from charts_py.fleet.positions import KeyPath, Mark, Node
+from charts_py.fleet.positions import locate_setting as place
+from charts_py.fleet.problem import format_path
 from charts_py.tree.checks.credential_patterns import has_credential
 from charts_py.tree.checks.rules.argocd import ARGOCD_CREDENTIAL
 from charts_py.tree.finding import Cause, Finding
@@ -70,75 +71,75 @@ _SPEC: Final = re.compile(r"spec((?:\.\w+)+)")
 
 
 def with_causes(findings: Iterable[Finding], fleet: Sequence[FleetSource]) -> list[Finding]:
-    return [replace(finding, cause=finding.cause or _cause(finding, fleet)) for finding in findings]
+    return [replace(finding, cause=finding.cause or _find_cause(finding, fleet)) for finding in findings]
 
 
-def setting(identity: ObjectId, field: str) -> Path:
+def setting_for_field(identity: ObjectId, field: str) -> KeyPath:
     """The setting of a region that decides `field` of an object; () where it is none in particular."""
     if field == PATCHES:
         return (PATCHES, f"{identity.kind}/{identity.name}")
     if field == CHECKS:
         return (CHECKS, "rules", identity.name)
-    spelt = str(identity)
-    if spelt.startswith(_REGION) and (own := _SPEC.match(field)):
+    object_text = str(identity)
+    if object_text.startswith(_REGION) and (match := _SPEC.match(field)):
         # The object repeats the fleet's settings, under the same keys.
-        return tuple(own[1].split(".")[1:])
-    for objects, fields, found in _SETTINGS:
-        if fnmatchcase(spelt, objects) and fnmatchcase(field, fields):
-            return tuple(found.split("."))
+        return tuple(match[1].split(".")[1:])
+    for object_pattern, field_pattern, setting in _SETTINGS:
+        if fnmatchcase(object_text, object_pattern) and fnmatchcase(field, field_pattern):
+            return tuple(setting.split("."))
     return ()
 
 
-def cause_of(file: str, root: Node, region: int, decides: Path) -> Cause:
+def locate_setting(file: str, root: Node, region: int, setting_path: KeyPath) -> Cause:
     """The place of a region's setting in a fleet file. region: its position in the list."""
-    path, mark = place(root, region, decides)
-    return _spelt(file, path, mark)
+    path, mark = place(root, region, setting_path)
+    return _make_cause(file, path, mark)
 
 
-def _cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
+def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
     environment, _, region = finding.cluster.partition("/")
     if finding.rule == ARGOCD_CREDENTIAL:
-        return _credential(finding, fleet)
+        return _credential_cause(finding, fleet)
     for file in fleet:
         if environment == ARGOCD and not region and file.environment.argocd.mode != "none":
-            return _at(file, ("argocd",))
+            return _cause_at(file, ("argocd",))
         if environment == file.environment.name:
             if region:
                 (settings,) = (each for each in file.environment.regions if each.name == region)
                 origin = file.origins.get(region, {}).get(finding.object)
                 if origin is not None and finding.field != PATCHES:
                     return Cause(file=origin[0], line=origin[1], column=1, path=finding.field)
-                decides = setting(finding.object, finding.field)
-                return cause_of(file.source.file, file.root, settings.position, decides)
-            return _waiver(file, finding)
+                setting_path = setting_for_field(finding.object, finding.field)
+                return locate_setting(file.source.file, file.root, settings.position, setting_path)
+            return _waiver_cause(file, finding)
     return None
 
 
-def _credential(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
+def _credential_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
     """The `repoURL` or the `addOns` from which a credential got into one of Argo CD's objects."""
     for file in fleet:
         if "valuesObject" not in finding.field and has_credential(file.environment.argocd.repo_url or ""):
-            return _at(file, ("argocd", "repoURL"))
+            return _cause_at(file, ("argocd", "repoURL"))
     regions = [(file, region) for file in fleet for region in file.environment.regions]
     # The longest name first: region `eu` must not claim the Applications of region `eu-west`.
     for file, region in sorted(regions, key=lambda each: -len(each[1].path)):
         if finding.object.name.startswith(names.region_application(region.environment, region.name, "")):
-            return cause_of(file.source.file, file.root, region.position, ("addOns",))
+            return locate_setting(file.source.file, file.root, region.position, ("addOns",))
     return None
 
 
-def _waiver(file: FleetSource, finding: Finding) -> Cause:
+def _waiver_cause(file: FleetSource, finding: Finding) -> Cause:
     """A finding about an environment is about one of its waivers."""
     for position, waiver in enumerate(file.environment.waivers):
         if waiver.object in (str(finding.object), finding.object.name) and waiver.rule in finding.message:
-            return _at(file, ("waivers", position))
-    return _at(file, ("waivers",))
+            return _cause_at(file, ("waivers", position))
+    return _cause_at(file, ("waivers",))
 
 
-def _at(file: FleetSource, path: Path) -> Cause:
+def _cause_at(file: FleetSource, path: KeyPath) -> Cause:
     entry = file.root.find(path)
-    return _spelt(file.source.file, path, file.root.mark if entry is None else entry.mark)
+    return _make_cause(file.source.file, path, file.root.mark if entry is None else entry.mark)
 
 
-def _spelt(file: str, path: Path, mark: Mark) -> Cause:
-    return Cause(file=file, line=mark.line, column=mark.column, path=show_path(path))
+def _make_cause(file: str, path: KeyPath, mark: Mark) -> Cause:
+    return Cause(file=file, line=mark.line, column=mark.column, path=format_path(path))

@@ -3,13 +3,13 @@ from pathlib import Path
 import pytest
 
 from charts_py.fleet.read import read_sources
-from charts_py.synth.causes import setting, with_causes
-from charts_py.tree.checks.waivers import parse
+from charts_py.synth.causes import setting_for_field, with_causes
+from charts_py.tree.checks.waivers import parse_object_id
 from charts_py.tree.finding import Finding
 
 
 @pytest.mark.parametrize(
-    ("item", "field", "found"),
+    ("item", "field", "expected"),
     [
         (
             "HorizontalPodAutoscaler.autoscaling novacron/novacron-api-hpa",
@@ -26,11 +26,11 @@ from charts_py.tree.finding import Finding
         ("Namespace novacron", "", ""),
     ],
 )
-def test_a_field_of_an_object_leads_to_the_setting_that_decides_it(item: str, field: str, found: str) -> None:
-    assert ".".join(map(str, setting(parse(item), field))) == found
+def test_object_field_maps_to_the_setting_that_controls_it(item: str, field: str, expected: str) -> None:
+    assert ".".join(map(str, setting_for_field(parse_object_id(item), field))) == expected
 
 
-def test_a_finding_about_an_own_manifest_names_its_file_and_line(tmp_path: Path) -> None:
+def test_finding_in_user_manifest_is_traced_to_its_file_and_line(tmp_path: Path) -> None:
     (tmp_path / "lab.yaml").write_text("environment: lab\nversion: 3.0.0\nregions: [{name: a}]\n")
     (tmp_path / "manifests/lab/a").mkdir(parents=True)
     text = "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {}, namespace: novacron}}\n"
@@ -38,7 +38,7 @@ def test_a_finding_about_an_own_manifest_names_its_file_and_line(tmp_path: Path)
     (tmp_path / "manifests/lab/a/more.yaml").write_text(text.format("three"))
     fleet = read_sources(tmp_path)
     findings = [
-        Finding("schema", "lab/a", parse(item), field, "")
+        Finding("schema", "lab/a", parse_object_id(item), field, "")
         for item, field in (
             ("ConfigMap novacron/one", "data.a"),
             ("ConfigMap novacron/two", ""),
@@ -46,10 +46,10 @@ def test_a_finding_about_an_own_manifest_names_its_file_and_line(tmp_path: Path)
             ("ConfigMap novacron/novacron-dwcp-config", "data"),
         )
     ]
-    told = [
-        str(found.cause).removeprefix(f"{tmp_path.as_posix()}/") for found in with_causes(findings, fleet)
+    causes = [
+        str(finding.cause).removeprefix(f"{tmp_path.as_posix()}/") for finding in with_causes(findings, fleet)
     ]
-    assert told == [
+    assert causes == [
         "manifests/lab/all.yaml:1:1: data.a",
         "manifests/lab/all.yaml:5:1",
         "manifests/lab/a/more.yaml:1:1: data",

@@ -10,7 +10,7 @@ from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.fleet.read import read_fleet
-from charts_py.synth.streams import remark
+from charts_py.synth.streams import print_diagnostic
 from charts_py.tree import helm_chart
 from charts_py.tree.write_plan import INDEX_NAME, parse_index
 
@@ -18,47 +18,50 @@ REGION_VARIABLE: Final = "NOVACRON_REGION"
 """Limits the CLI's output to one `ENVIRONMENT/REGION`. The CLI cannot pass arguments to an app."""
 
 
-def write_output(root: Path, output: Path, only: str | None) -> None:
+def write_output(root: Path, output: Path, selected_region: str | None) -> None:
     """Write the manifests of the repository at `root` for the CLI, whose CDK8S_OUTDIR is `output`.
 
     The CLI does not tell an app its options, but they show in the directory. For `--format helm` it is the
     `templates` directory of a chart. For `--stdout` it already exists, and otherwise the CLI has deleted it.
     """
     versions = {region.path: region.version for each in read_fleet(root / "fleet") for region in each.regions}
-    if only and only not in versions:
+    if selected_region and selected_region not in versions:
         raise UserError(
-            f"invalid value {only!r} for {REGION_VARIABLE}: expected one of {', '.join(versions)}"
+            f"invalid value {selected_region!r} for {REGION_VARIABLE}: expected one of {', '.join(versions)}"
         )
-    regions = {path: _manifests(root / GENERATED / path) for path in ([only] if only else versions)}
+    regions = {
+        path: _read_manifests(root / GENERATED / path)
+        for path in ([selected_region] if selected_region else versions)
+    }
     files = {
         f"{GENERATED}/{region}/{path}": text
-        for region, held in regions.items()
-        for path, text in held.items()
+        for region, manifests in regions.items()
+        for path, text in manifests.items()
     }
-    if not only:
-        files |= {f"{ARGOCD}/{path}": text for path, text in _manifests(root / ARGOCD).items()}
+    if not selected_region:
+        files |= {f"{ARGOCD}/{path}": text for path, text in _read_manifests(root / ARGOCD).items()}
     if output.name == "templates" and (output.parent / "Chart.yaml").is_file():
         output, files = output.parent, _chart(regions, versions)
     elif output.is_dir() and not any(output.iterdir()):
-        files = {"fleet.k8s.yaml": _stream(files, only, len(regions))}
+        files = {"fleet.k8s.yaml": _join_for_stdout(files, selected_region, len(regions))}
     for path, content in files.items():
         (output / path).parent.mkdir(parents=True, exist_ok=True)
         (output / path).write_bytes(content)
 
 
-def _manifests(directory: Path) -> dict[str, bytes]:
+def _read_manifests(directory: Path) -> dict[str, bytes]:
     index = directory / INDEX_NAME
     paths = sorted(parse_index(index.read_bytes(), str(index))) if index.is_file() else []
     return {path: (directory / path).read_bytes() for path in paths if path.endswith(".yaml")}
 
 
-def _stream(files: Mapping[str, bytes], only: str | None, regions: int) -> bytes:
+def _join_for_stdout(files: Mapping[str, bytes], selected_region: str | None, regions: int) -> bytes:
     """Join the files, because the CLI would print them concurrently and without separators."""
-    if only:
-        karmada = f"{GENERATED}/{only}/{names.FEDERATION}/"
+    if selected_region:
+        karmada = f"{GENERATED}/{selected_region}/{names.FEDERATION}/"
         files = {path: text for path, text in files.items() if not path.startswith(karmada)}
     elif regions > 1:
-        remark(
+        print_diagnostic(
             f"warning: the output holds {regions} regions, so do not apply it to one cluster. To print one "
             f"region, set {REGION_VARIABLE}=ENVIRONMENT/REGION."
         )
@@ -67,12 +70,14 @@ def _stream(files: Mapping[str, bytes], only: str | None, regions: int) -> bytes
 
 def _chart(regions: Mapping[str, Mapping[str, bytes]], versions: Mapping[str, str]) -> dict[str, bytes]:
     """Return the chart of `novacron package helm`, without the Chart.yaml that the CLI has written."""
-    installable = {path: held for path, held in regions.items() if not helm_chart.in_federation(held)}
+    installable = {
+        path: manifests for path, manifests in regions.items() if not helm_chart.in_federation(manifests)
+    }
     if installable and (omitted := [path for path in regions if path not in installable]):
-        remark(
+        print_diagnostic(
             f"warning: the chart omits {', '.join(omitted)}: Karmada provides the API of a federated region."
         )
-    chosen = installable or regions
-    files = helm_chart.chart(chosen, versions[next(iter(chosen))])
+    included = installable or regions
+    files = helm_chart.build_chart(included, versions[next(iter(included))])
     del files["Chart.yaml"]
     return files

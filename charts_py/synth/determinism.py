@@ -46,10 +46,12 @@ def rebuild(root: Path, regions: Sequence[Region]) -> list[AppObjects]:
         file = Path(directory) / "exchange"
         file.write_bytes(pickle.dumps((root, regions)))
         command = [sys.executable, "-P", "-m", __name__, str(file)]
-        done = subprocess.run(
+        process = subprocess.run(
             command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, check=False
         )
-        result = pickle.loads(file.read_bytes()) if done.returncode == 0 else f"exit code {done.returncode}"
+        result = (
+            pickle.loads(file.read_bytes()) if process.returncode == 0 else f"exit code {process.returncode}"
+        )
     if isinstance(result, str):
         raise UserError(f"{APP} is not deterministic: it succeeded once, but failed when run again: {result}")
     return list(result)
@@ -71,14 +73,14 @@ def differences(cluster: str, first: AppObjects, second: AppObjects) -> Iterator
             problem = "this field differs between two runs of the app"
         elif msgspec.json.encode(first[path]) != msgspec.json.encode(second[path]):
             fields, problem = (
-                [_reordered(first[path], second[path])],
+                [_find_reordered_mapping(first[path], second[path])],
                 "the order of keys differs between two runs",
             )
         for field in fields:
             yield Finding(NOT_DETERMINISTIC, cluster, ObjectId.of(manifest), field, f"{problem}, {advice}")
 
 
-def _reordered(first: object, second: object, field: str = "") -> str:
+def _find_reordered_mapping(first: object, second: object, field: str = "") -> str:
     """Return the first mapping whose keys are in another order, in two values that are equal."""
     if isinstance(first, dict) and isinstance(second, dict) and list(first) == list(second):
         pairs = [(f"{field}.{key}" if field else key, first[key], second[key]) for key in first]
@@ -88,7 +90,12 @@ def _reordered(first: object, second: object, field: str = "") -> str:
         return field
     encode = msgspec.json.encode
     return next(
-        (_reordered(one, other, at) for at, one, other in pairs if encode(one) != encode(other)), field
+        (
+            _find_reordered_mapping(left, right, path)
+            for path, left, right in pairs
+            if encode(left) != encode(right)
+        ),
+        field,
     )
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from charts_py.contract.program.user_error import UserError
 
 
-def outdated(root: Path) -> str:
+def outdated_warning(root: Path) -> str:
     """A warning if the generated manifests do not match the fleet files; otherwise an empty string."""
     # Imported here, because most runs never need the generator.
     from charts_py.synth.progress import Progress

@@ -10,9 +10,9 @@ from charts_py.charts.manifests import Synthesized, initial_objects
 from charts_py.charts.region import RegionApp
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.fleet.normalize import cluster_scoped_kinds, in_namespace, normalized
-from charts_py.resources.additions import OWN, left_out, with_additions
-from charts_py.resources.region_layers import PARTS
+from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds, normalize_manifest
+from charts_py.resources.additions import USER_COMPONENT, is_omitted, with_additions
+from charts_py.resources.region_layers import LAYERS
 from charts_py.tree.file_names import directory_name
 from charts_py.tree.schemas.check import SchemaCheck
 
@@ -20,7 +20,7 @@ APP_DIRECTORY: Final = "app"
 """Inside one of NovaCron's layers: the objects that the user's app adds to the chart of that layer."""
 
 
-class Placed(NamedTuple):
+class PlacedObject(NamedTuple):
     directory: str
     """`LAYER/COMPONENT`, relative to the directory of the region."""
     manifest: Manifest
@@ -31,7 +31,7 @@ class Placed(NamedTuple):
 
 
 class Placement(NamedTuple):
-    objects: list[Placed]
+    objects: list[PlacedObject]
     omitted: frozenset[ObjectId]
     """The objects that a patch in the fleet file deletes, or that `existing` replaces."""
 
@@ -50,29 +50,29 @@ def place_objects(app: RegionApp, synthesized: Sequence[Synthesized], schemas: S
     components = (component for chart in app.layers for component in chart.components.values())
     omitted = {ObjectId.of(manifest) for component in components for manifest in omitted_objects(component)}
     placed, added = [], []
-    for each in synthesized:
-        if not is_built_in(each):
-            added.append(each)
+    for item in synthesized:
+        if not is_built_in(item):
+            added.append(item)
             continue
-        manifest = each.manifest
-        if not each.is_unmodified:
-            (manifest,) = schemas.without_unset(region.kubernetes, [_normalized(each.path, manifest)])
-        placed.append(Placed(each.path.rpartition("/")[0], manifest, each.path, each.original))
+        manifest = item.manifest
+        if not item.is_unmodified:
+            (manifest,) = schemas.drop_unset_nulls(region.kubernetes, [_normalized(item.path, manifest)])
+        placed.append(PlacedObject(item.path.rpartition("/")[0], manifest, item.path, item.original))
     if added:
-        others = [each.manifest for each in placed]
+        others = [item.manifest for item in placed]
         paths, manifests = user_manifests(added, others, region.kubernetes, schemas)
         for path, manifest in zip(paths, with_additions(region, manifests, user=True), strict=True):
-            if left_out(region, OWN, manifest):
+            if is_omitted(region, USER_COMPONENT, manifest):
                 omitted.add(ObjectId.of(manifest))
             else:
-                placed.append(Placed(_directory(path), manifest, path, None))
+                placed.append(PlacedObject(_directory(path), manifest, path, None))
     return Placement(placed, frozenset(omitted))
 
 
-def is_built_in(each: Synthesized) -> bool:
+def is_built_in(item: Synthesized) -> bool:
     """Whether an object belongs to one of the components that every RegionApp has."""
-    steps = each.path.split("/")
-    return each.original is not None and len(steps) == 3 and steps[1] in PARTS.get(steps[0], ())
+    segments = item.path.split("/")
+    return item.original is not None and len(segments) == 3 and segments[1] in LAYERS.get(segments[0], ())
 
 
 def user_manifests(
@@ -83,16 +83,16 @@ def user_manifests(
     cdk8s writes the namespace of a chart into cluster-scoped objects too, so it is removed from those.
     others: the remaining objects of the cluster, which may include the CRDs of these.
     """
-    found = [
+    entries = [
         (each.path, _normalized(each.path, item)) for each in synthesized for item in _items(each.manifest)
     ]
     crds = [each for each in others if each["kind"] == "CustomResourceDefinition"]
     cluster_scoped = (
-        cluster_scoped_kinds([*crds, *(manifest for _, manifest in found)]) | schemas.cluster_scoped
+        cluster_scoped_kinds([*crds, *(manifest for _, manifest in entries)]) | schemas.cluster_scoped
     )
-    manifests = [in_namespace(manifest, "", cluster_scoped) for _, manifest in found]
-    return [path for path, _ in found], list(
-        schemas.without_unset(kubernetes, [*crds, *manifests])[len(crds) :]
+    manifests = [apply_default_namespace(manifest, "", cluster_scoped) for _, manifest in entries]
+    return [path for path, _ in entries], list(
+        schemas.drop_unset_nulls(kubernetes, [*crds, *manifests])[len(crds) :]
     )
 
 
@@ -113,7 +113,7 @@ def _normalized(path: str, manifest: Manifest) -> Manifest:
         # cdk8s invents a name for every object, which would hide that this one is a hook without a name.
         manifest = {**manifest, "metadata": {key: value for key, value in metadata.items() if key != "name"}}
     try:
-        return normalized(manifest)
+        return normalize_manifest(manifest)
     except ValueError as error:
         raise InvalidObjectError(path, str(error)) from error
 
@@ -132,4 +132,4 @@ def _items(manifest: Manifest) -> Iterator[Manifest]:
 
 def _directory(path: str) -> str:
     chart = path.partition("/")[0]
-    return f"{chart}/{APP_DIRECTORY}" if chart in PARTS else f"{names.APP_PART}/{directory_name(chart)}"
+    return f"{chart}/{APP_DIRECTORY}" if chart in LAYERS else f"{names.APP_PART}/{directory_name(chart)}"

@@ -6,7 +6,7 @@ import shutil
 import sys
 from typing import TextIO
 
-from charts_py.synth.streams import remark
+from charts_py.synth.streams import print_diagnostic
 
 
 class Progress:
@@ -23,39 +23,39 @@ class Progress:
         self._stream = stream
         self._columns = columns
         self._phase = ("", 0)
-        self._done = 0
+        self._completed = 0
 
     def phase(self, name: str, total: int) -> None:
         """A phase begins, which works through so many items."""
-        self._phase, self._done = (name, total), 0
+        self._phase, self._completed = (name, total), 0
         if self._columns:
             self._draw("")
         else:
-            self.say(f"{name} ({total})")
+            self.log(f"{name} ({total})")
 
     def advance(self, item: str) -> None:
         """One item of the phase is done."""
-        self._done += 1
+        self._completed += 1
         if self._columns:
             self._draw(item)
 
-    def say(self, line: str) -> None:
+    def log(self, line: str) -> None:
         """A line that stays."""
         if self._stream:
-            remark(line, self._stream, codes=self._CLEAR if self._columns else "")
+            print_diagnostic(line, self._stream, codes=self._CLEAR if self._columns else "")
 
-    def end(self) -> None:
+    def finish(self) -> None:
         """Nothing more will come: leave the terminal clean."""
         if self._columns:
-            remark("", self._stream, end="", codes=self._CLEAR)
+            print_diagnostic("", self._stream, end="", codes=self._CLEAR)
 
     def _draw(self, item: str) -> None:
         name, total = self._phase
-        line = f"{name} {self._done}/{total} {item}"
-        remark(line[: self._columns - 1], self._stream, end="", codes=self._CLEAR)
+        line = f"{name} {self._completed}/{total} {item}"
+        print_diagnostic(line[: self._columns - 1], self._stream, end="", codes=self._CLEAR)
 
 
-def progress_on_terminal(*, as_json: bool) -> Progress:
+def stderr_progress(*, as_json: bool) -> Progress:
     """On standard error, as it is."""
     if as_json:
         return Progress()

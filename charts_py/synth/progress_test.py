@@ -3,18 +3,18 @@ import io
 from charts_py.synth.progress import Progress
 
 
-def test_a_log_gets_whole_lines_and_no_control_characters():
+def test_log_output_has_whole_lines_and_no_control_characters():
     log = io.StringIO()
     progress = Progress(log)
     progress.phase("build", 2)
     progress.advance("production/us-east-1")
-    progress.say("done")
-    progress.end()
+    progress.log("done")
+    progress.finish()
 
     assert log.getvalue() == "build (2)\ndone\n"
 
 
-def test_a_terminal_line_never_wraps():
+def test_progress_line_is_truncated_to_terminal_width():
     terminal = io.StringIO()
     progress = Progress(terminal, columns=20)
     progress.phase("build", 100)
@@ -23,10 +23,10 @@ def test_a_terminal_line_never_wraps():
     assert all(len(drawn) < 20 for drawn in terminal.getvalue().split("\r\x1b[2K"))
 
 
-def test_a_terminal_is_left_clean():
+def test_finish_clears_the_progress_line():
     terminal = io.StringIO()
     progress = Progress(terminal, columns=80)
     progress.phase("build", 1)
-    progress.end()
+    progress.finish()
 
     assert terminal.getvalue().endswith("\r\x1b[2K")

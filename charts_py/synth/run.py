@@ -30,7 +30,7 @@ class Request:
     """Publish this one alone, whatever is wrong with the others. None for all, if all are sound."""
 
     @property
-    def state(self) -> Path:
+    def state_dir(self) -> Path:
         """The run's own folder, which Git ignores."""
         return self.root / STATE
 
@@ -74,8 +74,8 @@ def run(request: Request, progress: Progress) -> SynthResult:
         )
     from charts_py.charts.startup import starting_cdk8s
 
-    with run_lock(request.state / "lock", say=progress.say), starting_cdk8s() as wait_for_cdk8s:
+    with run_lock(request.state_dir / "lock", report=progress.log), starting_cdk8s() as wait_for_cdk8s:
         # Imported here, because it takes as long as the start of Node.
-        from charts_py.synth.synthesis import synthesise
+        from charts_py.synth.synthesis import run_pipeline
 
-        return synthesise(request, progress, wait_for_cdk8s)
+        return run_pipeline(request, progress, wait_for_cdk8s)

@@ -10,31 +10,31 @@ from typing import TextIO
 from charts_py.contract.program import terminal
 
 
-class AnswerLostError(Exception):
+class OutputLostError(Exception):
     """The answer of a command could not be written. What the command does besides has been done."""
 
 
-def answer(text: str) -> None:
+def print_output(text: str) -> None:
     """Print what a command was asked for. AnswerLostError for a full disk, but not for a reader that has
     gone: it has read what it wanted."""
     try:
         print(text, flush=True)
     except BrokenPipeError:
-        _silence(sys.stdout)
+        _redirect_to_devnull(sys.stdout)
     except OSError as error:
-        _silence(sys.stdout)
-        raise AnswerLostError(f"cannot write the output: {error.strerror}") from error
+        _redirect_to_devnull(sys.stdout)
+        raise OutputLostError(f"cannot write the output: {error.strerror}") from error
 
 
-def remark(text: str, stream: TextIO | None = None, *, end: str = "\n", codes: str = "") -> None:
+def print_diagnostic(text: str, stream: TextIO | None = None, *, end: str = "\n", codes: str = "") -> None:
     """Print on standard error, or `stream`, after control sequences of our own. Never raises: a run doesn't
     fail because nobody can read this."""
     stream = stream or sys.stderr
     try:
-        terminal.steer(stream, codes)
+        terminal.write_control_codes(stream, codes)
         print(text, file=stream, end=end, flush=True)
     except (OSError, ValueError):
-        _silence(stream)
+        _redirect_to_devnull(stream)
 
 
 def prepare() -> None:
@@ -55,13 +55,13 @@ def prepare() -> None:
     for stream in (sys.stdout, sys.stderr):
         if hasattr(stream, "reconfigure"):
             stream.reconfigure(errors="backslashreplace")
-    terminal.guard()
+    terminal.sanitize_std_streams()
 
 
-def _silence(stream: TextIO) -> None:
+def _redirect_to_devnull(stream: TextIO) -> None:
     """Connect a stream to /dev/null: at its end Python writes what is left in the buffer, and would fail
     again."""
     with contextlib.suppress(OSError, ValueError):
-        nowhere = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(nowhere, stream.fileno())
-        os.close(nowhere)
+        devnull = os.open(os.devnull, os.O_WRONLY)
+        os.dup2(devnull, stream.fileno())
+        os.close(devnull)

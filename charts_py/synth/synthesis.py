@@ -6,39 +6,49 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract.repository import ARGOCD, EDITOR_SCHEMA, GENERATED, folder_of_part
+from charts_py.contract.repository import ARGOCD, EDITOR_SCHEMA, GENERATED, containing_layer_directory
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.fleet_schema import fleet_schema_text
 from charts_py.fleet.problem import Problem
-from charts_py.fleet.read import read_beside, read_sources
+from charts_py.fleet.read import read_for_environment, read_sources
 from charts_py.fleet.warnings import small_member_warnings, trust_warnings, unpinned_warnings
-from charts_py.review.destination_files import delivery_files
-from charts_py.review.destinations import Landing, Side, hub_clusters, is_delivery, projects
-from charts_py.review.git_tree import ChangedFile, beside, read
-from charts_py.synth.cache import remember, write_cache_file
-from charts_py.synth.git_paths import git_folder, with_folder
+from charts_py.review.destination_files import read_destination_files
+from charts_py.review.destinations import (
+    Destinations,
+    Revision,
+    is_destination_file,
+    parse_hub_clusters,
+    parse_projects,
+)
+from charts_py.review.git_tree import ChangedFile, read_file, working_tree
+from charts_py.synth.cache import record_up_to_date, write_cache_file
+from charts_py.synth.git_paths import path_in_git_repository, with_default_argocd_folder
 from charts_py.synth.progress import Progress
 from charts_py.synth.run import Request, SynthResult
 from charts_py.synth.tree import Tree, build_tree
 from charts_py.tree import generator_version
 from charts_py.tree.checks.severity import warning_lines
-from charts_py.tree.checks.waivers import ending
+from charts_py.tree.checks.waivers import expiry_warnings
 from charts_py.tree.finding import Finding
-from charts_py.tree.warnings import images, of_images, of_policies
-from charts_py.tree.write_plan import Plan
-from charts_py.tree.writer import apply, find_units, plan
+from charts_py.tree.warnings import find_images, image_warnings, network_policy_warnings
+from charts_py.tree.write_plan import WritePlan
+from charts_py.tree.writer import apply_plans, find_output_dirs, plan_writes
 
 
-def synthesise(request: Request, progress: Progress, wait_for_cdk8s: Callable[[], None]) -> SynthResult:
+def run_pipeline(request: Request, progress: Progress, wait_for_cdk8s: Callable[[], None]) -> SynthResult:
     # First, because the fleet files might use keys that only the newer version knows.
     generator_version.refuse_downgrade(request.root)
     write_cache_file(request.root / EDITOR_SCHEMA, fleet_schema_text().encode())
     fleet = request.root / "fleet"
     sources, unusable = (
-        (read_sources(fleet), ()) if request.environment is None else read_beside(fleet, request.environment)
+        (read_sources(fleet), ())
+        if request.environment is None
+        else read_for_environment(fleet, request.environment)
     )
-    environments = with_folder([file.environment for file in sources], git_folder(request.root))
+    environments = with_default_argocd_folder(
+        [file.environment for file in sources], path_in_git_repository(request.root)
+    )
     wait_for_cdk8s()
     tree, failures = _build(request, progress, environments)
     unusable = (*unusable, *failures)
@@ -47,11 +57,13 @@ def synthesise(request: Request, progress: Progress, wait_for_cdk8s: Callable[[]
     outcome.warnings = _finding_warnings(tree, sources, request.environment)
     outcome.blocked = any(blocks(finding, request.environment) for finding in tree.findings)
     if not outcome.blocked:
-        if _publish(request, progress, tree, outcome):
-            remember(request.root)
-        outcome.warnings += _remarks(request, sources)
+        if _write_tree(request, progress, tree, outcome):
+            record_up_to_date(request.root)
+        outcome.warnings += _fleet_warnings(request, sources)
         fleet_files = [each.source.file for each in sources]
-        outcome.warnings += of_images(images(_chosen_files(tree, request.environment)), fleet_files)
+        outcome.warnings += image_warnings(
+            find_images(_selected_files(tree, request.environment)), fleet_files
+        )
     return outcome
 
 
@@ -74,39 +86,43 @@ def _build(
             environments = [each for each in environments if each.name != error.region.environment]
 
 
-def _publish(request: Request, progress: Progress, tree: Tree, outcome: SynthResult) -> bool:
+def _write_tree(request: Request, progress: Progress, tree: Tree, outcome: SynthResult) -> bool:
     """Whether the published tree is now all that the fleet says."""
-    left = wanted(sorted(_published_units(request.root) - tree.units.keys()), request.environment)
-    gone: dict[str, Mapping[str, bytes]] = {unit: {} for unit in left}
-    progress.phase("write", len(tree.units) + len(gone))
-    every = {}
-    for unit, files in {**tree.units, **gone}.items():
-        every[unit] = plan(request.root, unit, files)
+    obsolete = select_units(sorted(_existing_units(request.root) - tree.units.keys()), request.environment)
+    emptied: dict[str, Mapping[str, bytes]] = {unit: {} for unit in obsolete}
+    progress.phase("write", len(tree.units) + len(emptied))
+    all_plans = {}
+    for unit, files in {**tree.units, **emptied}.items():
+        all_plans[unit] = plan_writes(request.root, unit, files)
         progress.advance(unit)
-    plans = published(every, request.environment, sound=not outcome.findings and not outcome.unusable)
-    for unit, made in plans.items():
-        outcome.objects += len(made.desired)
-        outcome.created += [f"{unit}/{path}" for path in made.create]
-        outcome.updated += [f"{unit}/{path}" for path in made.update]
-        outcome.deleted += [f"{unit}/{path}" for path in made.delete]
-        outcome.foreign += [f"{unit}/{path}" for path in made.foreign]
+    plans = select_plans(
+        all_plans, request.environment, all_valid=not outcome.findings and not outcome.unusable
+    )
+    for unit, unit_plan in plans.items():
+        outcome.objects += len(unit_plan.desired)
+        outcome.created += [f"{unit}/{path}" for path in unit_plan.create]
+        outcome.updated += [f"{unit}/{path}" for path in unit_plan.update]
+        outcome.deleted += [f"{unit}/{path}" for path in unit_plan.delete]
+        outcome.foreign += [f"{unit}/{path}" for path in unit_plan.foreign]
     if request.check_only:
-        outcome.differences = [difference for made in plans.values() for difference in made.differences]
+        outcome.differences = [
+            difference for unit_plan in plans.values() for difference in unit_plan.differences
+        ]
         outcome.differences += generator_version.differences(request.root)
     else:
-        outcome.warnings += warnings(request.root, plans.values())
-        apply(request.root, list(plans.values()))
+        outcome.warnings += change_warnings(request.root, plans.values())
+        apply_plans(request.root, list(plans.values()))
         generator_version.record(request.root)
-    if ARGOCD in every and ARGOCD not in plans and every[ARGOCD].differences:
-        outcome.warnings.append(ARGOCD_KEPT)
-    return plans.keys() == every.keys() and not outcome.unusable and not outcome.differences
+    if ARGOCD in all_plans and ARGOCD not in plans and all_plans[ARGOCD].differences:
+        outcome.warnings.append(ARGOCD_NOT_UPDATED)
+    return plans.keys() == all_plans.keys() and not outcome.unusable and not outcome.differences
 
 
-def _published_units(root: Path) -> set[str]:
-    folder = root / GENERATED
-    entries = folder.iterdir() if folder.is_dir() else ()
+def _existing_units(root: Path) -> set[str]:
+    directory = root / GENERATED
+    entries = directory.iterdir() if directory.is_dir() else ()
     environments = sorted(entry.name for entry in entries if not entry.is_file())
-    return {unit for name in environments for unit in find_units(root, f"{GENERATED}/{name}")}
+    return {unit for name in environments for unit in find_output_dirs(root, f"{GENERATED}/{name}")}
 
 
 def _with_causes(tree: Tree, sources: Sequence[FleetSource]) -> list[Finding]:
@@ -127,23 +143,26 @@ def _finding_warnings(tree: Tree, sources: Sequence[FleetSource], environment: s
     return warning_lines(with_causes(findings, sources))
 
 
-def _remarks(request: Request, sources: Sequence[FleetSource]) -> list[str]:
+def _fleet_warnings(request: Request, sources: Sequence[FleetSource]) -> list[str]:
     """What people should know of the fleet files, though nothing is wrong yet."""
-    found = [
+    lines = [
         problem.headline()
-        for remarks in (unpinned_warnings, trust_warnings, small_member_warnings)
-        for problem in remarks(sources)
+        for check in (unpinned_warnings, trust_warnings, small_member_warnings)
+        for problem in check(sources)
     ]
-    found += of_policies(region for source in sources for region in source.environment.regions)
-    return [*found, *(line for source in sources for line in ending(source.environment, request.today))]
+    lines += network_policy_warnings(region for source in sources for region in source.environment.regions)
+    return [
+        *lines,
+        *(line for source in sources for line in expiry_warnings(source.environment, request.today)),
+    ]
 
 
-def _chosen_files(tree: Tree, environment: str | None) -> Iterator[bytes]:
-    units = (unit for unit in wanted(tree.units, environment) if unit != ARGOCD)
+def _selected_files(tree: Tree, environment: str | None) -> Iterator[bytes]:
+    units = (unit for unit in select_units(tree.units, environment) if unit != ARGOCD)
     return (text for unit in units for text in tree.units[unit].values())
 
 
-ARGOCD_KEPT: Final = (
+ARGOCD_NOT_UPDATED: Final = (
     "argocd/ was not updated, because it is generated from all environments and another one is invalid or "
     "out of date. If this change adds a region or a kind, Argo CD syncs it only after you run novacron "
     "synth without --environment."
@@ -155,22 +174,29 @@ def blocks(finding: Finding, environment: str | None) -> bool:
     return environment is None or finding.cluster.partition("/")[0] == environment
 
 
-def wanted(units: Iterable[str], environment: str | None) -> list[str]:
+def select_units(units: Iterable[str], environment: str | None) -> list[str]:
     """The units of `environment`, without what is made for all."""
     return [unit for unit in units if environment is None or unit.startswith(f"{GENERATED}/{environment}/")]
 
 
-def published(plans: Mapping[str, Plan], environment: str | None, *, sound: bool) -> dict[str, Plan]:
+def select_plans(
+    plans: Mapping[str, WritePlan], environment: str | None, *, all_valid: bool
+) -> dict[str, WritePlan]:
     """The plans that a run carries out. What is made from all environments goes with one of them only if the
     others are sound, and as they are published."""
-    own = wanted(plans, environment)
-    others = [plan for unit, plan in plans.items() if unit not in own and unit != ARGOCD]
-    if ARGOCD in plans and ARGOCD not in own and sound and not any(plan.differences for plan in others):
-        own.append(ARGOCD)
-    return {unit: plans[unit] for unit in own}
+    selected = select_units(plans, environment)
+    others = [plan for unit, plan in plans.items() if unit not in selected and unit != ARGOCD]
+    if (
+        ARGOCD in plans
+        and ARGOCD not in selected
+        and all_valid
+        and not any(plan.differences for plan in others)
+    ):
+        selected.append(ARGOCD)
+    return {unit: plans[unit] for unit in selected}
 
 
-_KINDS: Final = (
+_REVIEWED_KINDS: Final = (
     "BackupStorageLocation",
     "ClusterRoleBinding",
     "CustomResourceDefinition",
@@ -186,50 +212,65 @@ _KINDS: Final = (
 objects of a large fleet would take longer than making them."""
 
 
-def warnings(root: Path, plans: Iterable[Plan]) -> list[str]:
+def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
     """A line for each thing that the clusters refuse, and for data that would be lost or out of sight."""
     plans = list(plans)
-    landing = _landing(root, plans)
+    destinations = _destinations(root, plans)
     files = [
-        ChangedFile(path=f"{plan.unit}/{path}", old=read(root / plan.unit / path), new=new)
+        ChangedFile(path=f"{plan.output_dir}/{path}", old=read_file(root / plan.output_dir / path), new=new)
         for plan in plans
-        for path, new in (*_written(plan, landing).items(), *((path, None) for path in plan.delete))
-        if path.rpartition("/")[2].startswith(_KINDS)
+        for path, new in (
+            *_files_to_review(plan, destinations).items(),
+            *((path, None) for path in plan.delete),
+        )
+        if path.rpartition("/")[2].startswith(_REVIEWED_KINDS)
     ]
     if all(file.old is None for file in files):
         return []  # New objects never get a warning here.
     # Imported here, because most runs change none of these kinds.
     from charts_py.review import report_formats
     from charts_py.review.model import Effect
-    from charts_py.review.review import verdicts
+    from charts_py.review.review import review_files
 
-    found = verdicts(files, beside(root), landing)
-    return report_formats.warnings([verdict for verdict in found if verdict.effect is not Effect.CREATED])
+    verdicts = review_files(files, working_tree(root), destinations)
+    return report_formats.warning_lines(
+        [verdict for verdict in verdicts if verdict.effect is not Effect.CREATED]
+    )
 
 
-def _written(plan: Plan, landing: Landing) -> Mapping[str, bytes]:
+def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str, bytes]:
     """What a plan writes, and what stays as it is while its part lands in another cluster."""
-    folders = {folder_of_part(f"{plan.unit}/{path}") for path in plan.desired} - {None}
-    moved = {folder for folder in folders if folder is not None and landing.moves(folder)}
-    stays = {
-        path: text for path, text in plan.desired.items() if folder_of_part(f"{plan.unit}/{path}") in moved
+    directories = {containing_layer_directory(f"{plan.output_dir}/{path}") for path in plan.desired} - {None}
+    moved = {
+        directory for directory in directories if directory is not None and destinations.moves(directory)
     }
-    return {**stays, **plan.create, **plan.update}
+    unchanged = {
+        path: text
+        for path, text in plan.desired.items()
+        if containing_layer_directory(f"{plan.output_dir}/{path}") in moved
+    }
+    return {**unchanged, **plan.create, **plan.update}
 
 
-def _landing(root: Path, plans: Sequence[Plan]) -> Landing:
+def _destinations(root: Path, plans: Sequence[WritePlan]) -> Destinations:
     """Where the parts land as they are published, and as they will be."""
-    before = delivery_files(root)
-    planned = next((plan for plan in plans if plan.unit == ARGOCD), None)
+    before = read_destination_files(root)
+    planned = next((plan for plan in plans if plan.output_dir == ARGOCD), None)
     after = before
     if planned is not None:
         paths = {f"{ARGOCD}/{path}": text for path, text in planned.desired.items()}
-        after = {path: text for path, text in paths.items() if is_delivery(path)}
-    kept = {folder_of_part(f"{plan.unit}/{path}") for plan in plans for path in plan.desired}
-    gone = {folder_of_part(f"{plan.unit}/{path}") for plan in plans for path in plan.delete}
-    return Landing(
-        before=Side(hub=hub_clusters(before)),
-        after=Side(
-            hub=hub_clusters(after), empty=frozenset(filter(None, gone - kept)), projects=projects(after)
+        after = {path: text for path, text in paths.items() if is_destination_file(path)}
+    remaining = {
+        containing_layer_directory(f"{plan.output_dir}/{path}") for plan in plans for path in plan.desired
+    }
+    with_deletions = {
+        containing_layer_directory(f"{plan.output_dir}/{path}") for plan in plans for path in plan.delete
+    }
+    return Destinations(
+        before=Revision(hub_clusters=parse_hub_clusters(before)),
+        after=Revision(
+            hub_clusters=parse_hub_clusters(after),
+            empty_layers=frozenset(filter(None, with_deletions - remaining)),
+            projects=parse_projects(after),
         ),
     )

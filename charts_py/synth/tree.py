@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, ARGOCD, GENERATED, SCHEMAS
-from charts_py.contract.settings.delivery import TOP
+from charts_py.contract.settings.delivery import REPOSITORY_ROOT
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.python_region import mark_valid
 from charts_py.resources import federation
@@ -24,7 +24,7 @@ from charts_py.tree.finding import Finding
 from charts_py.tree.schemas.check import SchemaCheck
 
 if TYPE_CHECKING:
-    from charts_py.synth.builder import Builder, Built
+    from charts_py.synth.builder import Builder, BuildResult
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,14 +49,14 @@ def build_tree(
 
     schemas = SchemaCheck(root / SCHEMAS)
     regions = [
-        mark_valid(replace(region, manifests=schemas.without_unset(region.kubernetes, region.manifests)))
+        mark_valid(replace(region, manifests=schemas.drop_unset_nulls(region.kubernetes, region.manifests)))
         for environment in environments
         for region in environment.regions
     ]
     progress.phase("build and validate", len(regions) + 1)
     builder = Builder(schemas)
-    built: dict[str, Built] = {}
-    found: dict[str, list[Finding]] = {}
+    built: dict[str, BuildResult] = {}
+    findings_by_cluster: dict[str, list[Finding]] = {}
     with (
         user_app(root) if (root / APP).is_file() else contextlib.nullcontext() as app,
         contextlib.closing(builder.regions(regions, app)) as results,
@@ -64,45 +64,53 @@ def build_tree(
         for region, result in zip(regions, results, strict=True):
             built[region.path] = result
             findings = region_findings(region, result, schemas)
-            found[region.path] = _with_app_causes(findings, region, result, builder, schemas)
+            findings_by_cluster[region.path] = _with_app_causes(findings, region, result, builder, schemas)
             progress.advance(region.path)
     if app is not None:
-        for finding in _nondeterminism(root, regions, built):
-            found[finding.cluster].append(finding)
+        for finding in _nondeterminism_findings(root, regions, built):
+            findings_by_cluster[finding.cluster].append(finding)
 
-    holds = {
-        (region.environment, region.name, part): [ObjectId.of(manifest) for manifest in held]
+    layer_objects = {
+        (region.environment, region.name, layer): [ObjectId.of(manifest) for manifest in manifests]
         for region in regions
-        for part, held in built[region.path].by_part().items()
+        for layer, manifests in built[region.path].by_layer().items()
     }
-    argocd = builder.argocd(environments, holds)
+    argocd = builder.argocd(environments, layer_objects)
     units = {f"{GENERATED}/{path}": each for path, each in built.items()} | {ARGOCD: argocd}
-    files = {f"{unit}/{path}": held for unit, each in units.items() for path, held in each.objects.items()}
-    found[ARGOCD] = schemas.run(ARGOCD, regions[0].kubernetes, argocd.manifests)
+    files = {
+        f"{unit}/{path}": manifests
+        for unit, each in units.items()
+        for path, manifests in each.objects.items()
+    }
+    findings_by_cluster[ARGOCD] = schemas.run(ARGOCD, regions[0].kubernetes, argocd.manifests)
     for finding in _argocd_findings(environments, files):
-        sources = [each for one in built.values() for each in one.sources if each.object == finding.object]
-        found[ARGOCD].append(with_app_cause(finding, sources))
+        sources = [
+            each for build in built.values() for each in build.sources if each.object == finding.object
+        ]
+        findings_by_cluster[ARGOCD].append(with_app_cause(finding, sources))
     progress.advance(ARGOCD)
-    left = waivers.remaining(environments, found, today)
+    unwaived = waivers.unwaived_findings(environments, findings_by_cluster, today)
     return Tree(
         units={unit: each.files for unit, each in units.items()},
-        findings=[finding for finding in left if finding.severity == "error"],
-        warnings=[finding for finding in left if finding.severity == "warning"],
+        findings=[finding for finding in unwaived if finding.severity == "error"],
+        warnings=[finding for finding in unwaived if finding.severity == "warning"],
     )
 
 
-def region_findings(region: Region, built: Built, schemas: SchemaCheck) -> list[Finding]:
+def region_findings(region: Region, built: BuildResult, schemas: SchemaCheck) -> list[Finding]:
     """Run the schema check and all rules on one region, before waivers."""
     findings = [
         *schemas.run(region.path, region.kubernetes, built.manifests),
-        *registry.run_region(region, federation.in_cluster(region, built.by_part()), built.left_out),
-        *registry.miscounted(region.path, len(built.manifests), list(built.objects)),
+        *registry.run_region(
+            region, federation.member_cluster_objects(region, built.by_layer()), built.omitted
+        ),
+        *registry.check_file_count(region.path, len(built.manifests), list(built.objects)),
     ]
-    return severity.graded(findings, region.checks, user_objects(region) | built.created)
+    return severity.assign_severity(findings, region.checks, user_objects(region) | built.created)
 
 
 def _with_app_causes(
-    findings: list[Finding], region: Region, built: Built, builder: Builder, schemas: SchemaCheck
+    findings: list[Finding], region: Region, built: BuildResult, builder: Builder, schemas: SchemaCheck
 ) -> list[Finding]:
     """Attribute a finding to the app if the region does not have it without the app.
 
@@ -110,20 +118,28 @@ def _with_app_causes(
     """
     if not built.sources:
         return findings
-    others = any(finding.object not in built.created for finding in findings)
-    without_app = region_findings(region, builder.region(region, None), schemas) if others else []
-    known = {(each.rule, each.object, each.field) for each in without_app}
+    affects_existing_objects = any(finding.object not in built.created for finding in findings)
+    without_app = (
+        region_findings(region, builder.region(region, None), schemas) if affects_existing_objects else []
+    )
+    baseline_findings = {(each.rule, each.object, each.field) for each in without_app}
     return [
-        each if (each.rule, each.object, each.field) in known else with_app_cause(each, built.sources)
+        each
+        if (each.rule, each.object, each.field) in baseline_findings
+        else with_app_cause(each, built.sources)
         for each in findings
     ]
 
 
-def _nondeterminism(root: Path, regions: Sequence[Region], built: Mapping[str, Built]) -> Iterator[Finding]:
+def _nondeterminism_findings(
+    root: Path, regions: Sequence[Region], built: Mapping[str, BuildResult]
+) -> Iterator[Finding]:
     """Build the app again where its output is new. Output that equals the last run's is reproducible."""
     from charts_py.synth.determinism import differences, rebuild
 
-    changed = [each for each in regions if not _is_written(root / GENERATED / each.path, built[each.path])]
+    changed = [
+        each for each in regions if not _app_files_unchanged(root / GENERATED / each.path, built[each.path])
+    ]
     if not changed:
         return
     for region, second in zip(changed, rebuild(root, changed), strict=True):
@@ -131,7 +147,7 @@ def _nondeterminism(root: Path, regions: Sequence[Region], built: Mapping[str, B
             yield with_app_cause(finding, built[region.path].sources)
 
 
-def _is_written(directory: Path, built: Built) -> bool:
+def _app_files_unchanged(directory: Path, built: BuildResult) -> bool:
     try:
         return all((directory / path).read_bytes() == built.files[path] for path in built.app_files)
     except OSError:
@@ -141,6 +157,8 @@ def _is_written(directory: Path, built: Built) -> bool:
 def _argocd_findings(
     environments: Sequence[Environment], files: Mapping[str, Sequence[Manifest]]
 ) -> list[Finding]:
-    folders = {environment.argocd.folder or TOP for environment in environments} - {TOP}
+    directories = {environment.argocd.folder or REPOSITORY_ROOT for environment in environments} - {
+        REPOSITORY_ROOT
+    }
     projects = {each.argocd.project for each in environments if each.argocd.project is not None}
-    return registry.run_argocd(files, folders, projects)
+    return registry.run_argocd(files, directories, projects)

@@ -21,8 +21,8 @@ from charts_py.contract.repository import APP
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.synth.attribution import last_line, line_of_construct, line_of_error
 
-_MODULE: Final = "novacron_fleet_app"
-_NOVACRON: Final = Path(__file__).parents[1]
+_MODULE_NAME: Final = "novacron_fleet_app"
+_NOVACRON_DIR: Final = Path(__file__).parents[1]
 _INSTALLED: Final = re.compile(r"(^|/)(site|dist)-packages/")
 
 
@@ -30,10 +30,10 @@ class AppError(FleetError):
     """The user's app failed. `region` is None if it failed before any region was built."""
 
     def __init__(self, line: Line, message: str, region: Region | None = None) -> None:
-        where = f" (region {region.path})" if region else ""
+        suffix = f" (region {region.path})" if region else ""
         first, newline, rest = message.partition("\n")
         super().__init__(
-            [Problem(file=line[0], line=line[1], column=1, message=f"{first}{where}{newline}{rest}")]
+            [Problem(file=line[0], line=line[1], column=1, message=f"{first}{suffix}{newline}{rest}")]
         )
         self.region = region
 
@@ -57,7 +57,7 @@ class UserApp:
         self._relative = cache(self._relative_path)
 
     def load(self) -> None:
-        module = sys.modules[_MODULE] = ModuleType(_MODULE)
+        module = sys.modules[_MODULE_NAME] = ModuleType(_MODULE_NAME)
         module.__file__ = str(self._root / APP)
         with self._running(None):
             exec(
@@ -72,11 +72,11 @@ class UserApp:
     def run(self, region: Region) -> AppOutput:
         """Build and synthesize the app of one region. Raises AppError."""
         with self._running(region):
-            with recording(lambda: self._line(traceback.walk_stack(sys._getframe()))) as calls:
+            with recording(lambda: self._innermost_user_line(traceback.walk_stack(sys._getframe()))) as calls:
                 app = self._build(region)
             if not isinstance(app, RegionApp):
                 message = f"build() must return the RegionApp, but it returned {type(app).__name__}"
-                raise AppError(self._definition(), message, region)
+                raise AppError(self._build_definition_line(), message, region)
             if app.region is not region and app.region != region:
                 message = (
                     "build() must pass its region to RegionApp unchanged, because other regions and Argo CD "
@@ -107,18 +107,18 @@ class UserApp:
             raise AppError(self._raised_at(error), message, region) from error
 
     def _raised_at(self, error: BaseException) -> Line:
-        return self._line(reversed(list(traceback.walk_tb(error.__traceback__))))
+        return self._innermost_user_line(reversed(list(traceback.walk_tb(error.__traceback__))))
 
-    def _line(self, frames: Iterator[tuple[FrameType, int]]) -> Line:
+    def _innermost_user_line(self, frames: Iterator[tuple[FrameType, int]]) -> Line:
         """Return the innermost frame that is the user's code."""
         for frame, number in frames:
             if frame.f_code is UserApp.run.__code__:
                 break
             if file := self._relative(frame.f_code.co_filename):
                 return file, number
-        return self._definition()
+        return self._build_definition_line()
 
-    def _definition(self) -> Line:
+    def _build_definition_line(self) -> Line:
         code = getattr(getattr(self, "_build", None), "__code__", None)
         file = code and self._relative(code.co_filename)
         return (file, code.co_firstlineno) if code and file else (APP, 1)
@@ -126,7 +126,7 @@ class UserApp:
     def _relative_path(self, file: str) -> str | None:
         """Return the path of a file of the user's in the repository, or None for any other file."""
         path = Path(file)
-        if not path.is_absolute() or path.is_relative_to(_NOVACRON):
+        if not path.is_absolute() or path.is_relative_to(_NOVACRON_DIR):
             return None
         path = path if path.is_relative_to(self._root) and ".." not in path.parts else path.resolve()
         relative = path.relative_to(self._root).as_posix() if path.is_relative_to(self._root) else None

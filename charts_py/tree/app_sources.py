@@ -14,7 +14,7 @@ from typing import Final, Literal, get_args
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import APP
-from charts_py.tree.canonical import provenance
+from charts_py.tree.canonical import provenance_header
 from charts_py.tree.finding import Cause
 
 FILE_NAME: Final = "app.sources"
@@ -45,7 +45,7 @@ def format_sources(sources: Iterable[AppSource]) -> bytes:
     rows = (
         [each.action, str(each.object), each.field, each.file, each.line] for each in sorted(set(sources))
     )
-    return "".join([f"# {provenance(APP)}\n", *(f"{json.dumps(row)}\n" for row in rows)]).encode()
+    return "".join([f"# {provenance_header(APP)}\n", *(f"{json.dumps(row)}\n" for row in rows)]).encode()
 
 
 def parse_sources(content: bytes | None) -> list[AppSource]:
@@ -73,14 +73,14 @@ def source_of(sources: Iterable[AppSource], identity: ObjectId, field: str = "")
 
     A patch of the field, of a parent or of a child takes precedence over the line that created the object.
     """
-    own = [each for each in sources if each.object == identity]
-    patches = [each for each in own if field and each.field and overlaps(each.field, field)]
+    entries = [each for each in sources if each.object == identity]
+    patches = [each for each in entries if field and each.field and overlaps(each.field, field)]
     if patches:
         return max(patches, key=lambda each: (each.field == field, len(each.field)))
-    return next((each for each in own if not each.field), None)
+    return next((each for each in entries if not each.field), None)
 
 
-def overlaps(one: str, other: str) -> bool:
+def overlaps(first: str, second: str) -> bool:
     """Whether two dotted paths are equal, or one lies inside the other."""
-    outer, inner = sorted((one, other), key=len)
+    outer, inner = sorted((first, second), key=len)
     return inner.startswith(outer) and inner[len(outer) : len(outer) + 1] in ("", ".", "[")

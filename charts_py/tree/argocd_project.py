@@ -11,36 +11,36 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from charts_py.contract.manifest import ObjectId
-from charts_py.tree.checks.accessors import at, mappings, text
+from charts_py.tree.checks.accessors import mappings, text, value_at
 
 
-def sees(project: Mapping[str, Any], cluster: str, one: ObjectId) -> bool:
+def is_visible(project: Mapping[str, Any], cluster: str, identity: ObjectId) -> bool:
     """Whether Applications of the project see an object of a cluster, which `cluster` names or which is
     Argo CD's own. project: its spec."""
-    return allows(project, one) and (
-        not one.namespace
+    return allows(project, identity) and (
+        not identity.namespace
         or any(
-            fnmatchcase(one.namespace, text(entry, "namespace"))
+            fnmatchcase(identity.namespace, text(entry, "namespace"))
             and ("server" in entry or fnmatchcase(cluster, text(entry, "name")))
             for entry in mappings(project, "destinations")
         )
     )
 
 
-def allows(project: Mapping[str, Any], one: ObjectId) -> bool:
+def allows(project: Mapping[str, Any], identity: ObjectId) -> bool:
     """Whether the project allows the object's kind."""
-    scope = "namespace" if one.namespace else "cluster"
-    if any(is_about(entry, one) for entry in mappings(project, f"{scope}ResourceBlacklist")):
+    scope = "namespace" if identity.namespace else "cluster"
+    if any(entry_matches(entry, identity) for entry in mappings(project, f"{scope}ResourceBlacklist")):
         return False
-    if at(project, f"{scope}ResourceWhitelist") is None:
+    if value_at(project, f"{scope}ResourceWhitelist") is None:
         return scope == "namespace"
-    return any(is_about(entry, one) for entry in mappings(project, f"{scope}ResourceWhitelist"))
+    return any(entry_matches(entry, identity) for entry in mappings(project, f"{scope}ResourceWhitelist"))
 
 
-def is_about(entry: Mapping[str, Any], one: ObjectId) -> bool:
+def entry_matches(entry: Mapping[str, Any], identity: ObjectId) -> bool:
     """Whether an entry of a project, or of ignoreDifferences, means the object."""
     return (
-        fnmatchcase(one.group, text(entry, "group"))
-        and fnmatchcase(one.kind, text(entry, "kind"))
-        and fnmatchcase(one.name, text(entry, "name") or "*")
+        fnmatchcase(identity.group, text(entry, "group"))
+        and fnmatchcase(identity.kind, text(entry, "kind"))
+        and fnmatchcase(identity.name, text(entry, "name") or "*")
     )

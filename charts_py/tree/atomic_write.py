@@ -10,9 +10,9 @@ def replace_file(path: Path, data: bytes) -> None:
     """Put a file in place of the one that is there, if any. Its folders are made."""
     path.parent.mkdir(parents=True, exist_ok=True)
     # The name ends in no suffix that anybody looks for: what an interrupted run leaves is never read.
-    new = path.with_name(f".{path.name}.{os.getpid()}")
+    temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:
-        new.write_bytes(data)
-        new.replace(path)
+        temporary.write_bytes(data)
+        temporary.replace(path)
     finally:
-        new.unlink(missing_ok=True)
+        temporary.unlink(missing_ok=True)

@@ -56,14 +56,14 @@ _manifests = st.dictionaries(_text, _values, min_size=1, max_size=4)
 
 @pytest.mark.slow
 @given(_manifests)
-def test_every_json_value_means_the_same_to_yaml_1_1_and_to_yaml_1_2_below_one_line_of_header(
+def test_any_json_value_round_trips_in_yaml_1_1_and_1_2_after_one_header_line(
     manifest: Any,
 ) -> None:
     content = to_yaml(manifest, "header")
 
-    for reader in (yaml.CSafeLoader, yaml.SafeLoader, _Core12Loader):
+    for loader in (yaml.CSafeLoader, yaml.SafeLoader, _Core12Loader):
         # `repr` tells 1 from 1.0 and from True, and minds the order of keys.
-        assert repr(yaml.load(content, reader)) == repr(manifest)
+        assert repr(yaml.load(content, loader)) == repr(manifest)
 
     first, rest = content.split(b"\n", 1)
     assert first == b"# header"
@@ -74,7 +74,7 @@ def test_every_json_value_means_the_same_to_yaml_1_1_and_to_yaml_1_2_below_one_l
 
 
 @pytest.mark.parametrize("text", _AMBIGUOUS)
-def test_a_string_that_some_reader_takes_for_another_type_stands_in_double_quotes(text: str) -> None:
+def test_ambiguous_string_is_double_quoted(text: str) -> None:
     line = to_yaml({"key": text}, "h").decode().splitlines()[1]
 
     assert line.startswith('key: "')
@@ -84,11 +84,11 @@ def test_a_string_that_some_reader_takes_for_another_type_stands_in_double_quote
 @pytest.mark.parametrize(
     "text", ["novacron-api", "1.2.3", "100m", "1Gi", "10.0.0.0/8", "50%", "https://a/b:80", "a b"]
 )
-def test_a_string_that_every_reader_takes_for_a_string_stands_plain(text: str) -> None:
+def test_unambiguous_string_is_not_quoted(text: str) -> None:
     assert to_yaml({"key": text}, "h").decode() == f"# h\nkey: {text}\n"
 
 
-STYLE = """\
+KUBECTL_STYLE = """\
 # h
 kind: ConfigMap
 apiVersion: v1
@@ -116,7 +116,7 @@ data:
 """
 
 
-def test_the_style_is_the_one_that_kubectl_prints() -> None:
+def test_output_style_matches_kubectl() -> None:
     manifest = {
         "kind": "ConfigMap",
         "apiVersion": "v1",
@@ -130,11 +130,11 @@ def test_the_style_is_the_one_that_kubectl_prints() -> None:
         },
     }
 
-    assert to_yaml(manifest, "h").decode() == STYLE.replace("LONG", "word " * 60 + "end")
+    assert to_yaml(manifest, "h").decode() == KUBECTL_STYLE.replace("LONG", "word " * 60 + "end")
 
 
 @pytest.mark.parametrize(
-    ("value", "written"),
+    ("value", "expected"),
     [
         (1e16, "1.0e+16"),
         (1e-7, "1.0e-07"),
@@ -145,11 +145,11 @@ def test_the_style_is_the_one_that_kubectl_prints() -> None:
         ("a\n\n", "|+\n  a\n"),
     ],
 )
-def test_what_yaml_readers_dispute_is_spelled_so_that_all_agree(value: object, written: str) -> None:
-    assert to_yaml({"key": value}, "h").decode() == f"# h\nkey: {written}\n"
+def test_values_that_parsers_disagree_on_are_written_unambiguously(value: object, expected: str) -> None:
+    assert to_yaml({"key": value}, "h").decode() == f"# h\nkey: {expected}\n"
 
 
-def test_a_value_that_is_used_twice_is_written_twice() -> None:
+def test_shared_value_is_repeated_instead_of_aliased() -> None:
     labels = {"app": "x"}
 
     content = to_yaml({"labels": labels, "selector": labels}, "h")
@@ -174,7 +174,7 @@ class _Mode(enum.StrEnum):
         ({"data": {"\ud800": 1}}, r"data['\ud800']", "surrogate"),
     ],
 )
-def test_what_json_cannot_hold_is_refused_naming_the_field(manifest: Any, field: str, reason: str) -> None:
+def test_non_json_value_is_rejected_with_its_field_path(manifest: Any, field: str, reason: str) -> None:
     with pytest.raises(UserError) as caught:
         to_yaml({"kind": "ConfigMap", "metadata": {"name": "c"}, **manifest}, "h")
 
@@ -182,7 +182,7 @@ def test_what_json_cannot_hold_is_refused_naming_the_field(manifest: Any, field:
     assert reason in str(caught.value)
 
 
-def test_a_value_that_holds_itself_is_refused() -> None:
+def test_self_referential_value_is_rejected() -> None:
     loop: dict[str, object] = {}
     loop["self"] = loop
 
@@ -190,6 +190,6 @@ def test_a_value_that_holds_itself_is_refused() -> None:
         to_yaml(loop, "h")
 
 
-def test_a_header_of_two_lines_is_refused() -> None:
+def test_multiline_header_is_rejected() -> None:
     with pytest.raises(ValueError, match="one printable line"):
         to_yaml({}, "a\nkind: Secret")

@@ -13,7 +13,7 @@ MAX_NAME_BYTES = 255
 """What ext4, XFS, APFS and NTFS allow for one name."""
 
 _KIND = re.compile(r"[A-Za-z][A-Za-z0-9]*")
-_WRITTEN_AS_IT_IS = re.compile(r"[A-Za-z0-9.-]*")
+_SAFE_CHARACTERS = re.compile(r"[A-Za-z0-9.-]*")
 _SUFFIX = ".yaml"
 
 
@@ -53,34 +53,34 @@ def directory_name(construct_id: str) -> str:
     return f"%2E{name[1:]}" if name.startswith(".") else name
 
 
-def place(objects: Iterable[tuple[str, Manifest]]) -> dict[str, Manifest]:
+def assign_paths(objects: Iterable[tuple[str, Manifest]]) -> dict[str, Manifest]:
     """The path of every object, from pairs of folder (relative, `/` between parts) and manifest.
 
     Raises UserError when two objects would share a file: the same identity twice in one folder, or paths
     that differ in upper and lower case only, which are one file on macOS and Windows.
     """
-    placed: dict[str, Manifest] = {}
-    for index, (folder, manifest) in enumerate(objects):
+    by_path: dict[str, Manifest] = {}
+    for index, (directory, manifest) in enumerate(objects):
         identity = ObjectId.of(manifest)
         try:
-            path = f"{folder}/{file_name(identity)}"
+            path = f"{directory}/{file_name(identity)}"
         except UserError as error:
             raise PlacementError(str(error), index) from error
-        if path in placed:
-            raise PlacementError(f"{folder}: {identity} is defined twice; rename one of the two", index)
-        placed[path] = manifest
-    check_case(placed)
-    return placed
+        if path in by_path:
+            raise PlacementError(f"{directory}: {identity} is defined twice; rename one of the two", index)
+        by_path[path] = manifest
+    check_case(by_path)
+    return by_path
 
 
 def check_case(paths: Iterable[str]) -> None:
     """Raise UserError if two files or folders differ in upper and lower case only."""
-    spellings: dict[str, str] = {}
+    by_casefold: dict[str, str] = {}
     for path in paths:
         end = len(path)
         while end != -1:
             part = path[:end]
-            first = spellings.setdefault(part.casefold(), part)
+            first = by_casefold.setdefault(part.casefold(), part)
             if first == part and first is not part:
                 break  # An earlier path has checked this directory and its parents.
             if first != part:
@@ -92,8 +92,8 @@ def check_case(paths: Iterable[str]) -> None:
 
 
 def _encode(text: str) -> str:
-    if _WRITTEN_AS_IT_IS.fullmatch(text):
+    if _SAFE_CHARACTERS.fullmatch(text):
         return text
     return "".join(
-        c if _WRITTEN_AS_IT_IS.fullmatch(c) else "".join(f"%{b:02X}" for b in c.encode()) for c in text
+        c if _SAFE_CHARACTERS.fullmatch(c) else "".join(f"%{b:02X}" for b in c.encode()) for c in text
     )

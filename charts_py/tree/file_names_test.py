@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
-from charts_py.tree.file_names import check_case, file_name, place
+from charts_py.tree.file_names import assign_paths, check_case, file_name
 
 _identities = st.builds(
     ObjectId,
@@ -19,16 +19,16 @@ _identities = st.builds(
 
 @pytest.mark.slow
 @given(_identities, _identities)
-def test_no_two_objects_share_a_file_name(one, other):
+def test_distinct_objects_have_distinct_file_names(one, other):
     assert (file_name(one) == file_name(other)) is (one == other)
 
 
-def test_what_parts_a_file_name_is_escaped_inside_of_a_part() -> None:
+def test_separator_and_unsafe_characters_are_percent_encoded() -> None:
     role = ObjectId(group="rbac.authorization.k8s.io", kind="ClusterRole", namespace="", name="system:a_b")
     assert file_name(role) == "ClusterRole.rbac.authorization.k8s.io_system%3Aa%5Fb.yaml"
 
 
-def test_a_name_too_long_for_a_file_system_is_refused() -> None:
+def test_file_name_over_255_bytes_is_rejected() -> None:
     with pytest.raises(UserError, match="the limit is 255"):
         file_name(ObjectId(group="", kind="ConfigMap", namespace="n" * 63, name="x" * 253))
 
@@ -37,12 +37,12 @@ def _config_map(name: str) -> dict[str, object]:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "novacron"}}
 
 
-def test_two_objects_with_one_identity_in_one_folder_are_refused() -> None:
+def test_duplicate_object_in_one_directory_is_rejected() -> None:
     with pytest.raises(UserError, match="ConfigMap novacron/a is defined twice"):
-        place([("core/api", _config_map("a")), ("core/api", _config_map("a"))])
+        assign_paths([("core/api", _config_map("a")), ("core/api", _config_map("a"))])
 
 
 @pytest.mark.parametrize("paths", [("a/Role_x.yaml", "a/Role_X.yaml"), ("core/a.yaml", "Core/b.yaml")])
-def test_paths_that_differ_in_case_only_are_refused(paths: Any) -> None:
+def test_paths_that_differ_only_in_case_are_rejected(paths: Any) -> None:
     with pytest.raises(UserError, match="differ only in case"):
         check_case(paths)

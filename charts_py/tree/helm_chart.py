@@ -20,12 +20,12 @@ from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
 from charts_py.tree.canonical import to_yaml
 
-DEFINITION: Final = "CustomResourceDefinition."
+CRD_FILE_PREFIX: Final = "CustomResourceDefinition."
 """Begins the names of their files."""
 
-METADATA: Final = "Chart.yaml"
+CHART_FILE: Final = "Chart.yaml"
 
-_KEPT_KINDS: Final = frozenset(
+_KEEP_ON_UNINSTALL_KINDS: Final = frozenset(
     {
         *("Namespace", "PersistentVolumeClaim", "PersistentVolume"),
         # These own their claims, so deleting them deletes the data.
@@ -59,44 +59,45 @@ _TEMPLATE: Final = """\
 """
 
 
-_MOST_BYTES: Final = 2**20
+_MAX_SECRET_BYTES: Final = 2**20
 """Kubernetes refuses a larger Secret. Helm keeps a release in one, with the whole chart."""
-_ROOM: Final = 16 * 2**10
+_RESERVED_BYTES: Final = 16 * 2**10
 """For what people add: their values, and a description."""
 
 
-def chart(regions: Mapping[str, Mapping[str, bytes]], version: str) -> dict[str, bytes]:
+def build_chart(regions: Mapping[str, Mapping[str, bytes]], version: str) -> dict[str, bytes]:
     """The files of a chart. regions: published files by `ENVIRONMENT/REGION` and path, in fleet order.
 
     UserError for regions whose definitions of custom resources differ, since Helm installs one set, and for
     more regions than Helm can keep.
     """
     files: dict[str, bytes] = {}
-    definitions: dict[str, tuple[str, bytes]] = {}
-    for region, published in regions.items():
-        if in_federation(published):
+    crds: dict[str, tuple[str, bytes]] = {}
+    for region, region_files in regions.items():
+        if in_federation(region_files):
             raise UserError(
                 f"cannot package {region}: it is in a federation, so Karmada deploys its API. Set "
                 f"`federation: null` for the region in the fleet file, or apply generated/{region} directly"
             )
-        for path, content in published.items():
+        for path, content in region_files.items():
             name = path.rpartition("/")[2]
-            if not name.startswith(DEFINITION):
+            if not name.startswith(CRD_FILE_PREFIX):
                 files[f"regions/{region}/{path}"] = _with_keep_policy(name, content)
                 continue
-            definition = _without_comment(content)
-            first, known = definitions.setdefault(name, (region, definition))
-            if known != definition:
+            crd = _without_header(content)
+            first, first_crd = crds.setdefault(name, (region, crd))
+            if first_crd != crd:
                 raise UserError(
                     f"{name} differs between {first} and {region}, but a chart has one set of CRDs. "
                     f"Package the regions separately: novacron package helm {region}"
                 )
-    files |= {f"crds/{name}": content for name, (_, content) in definitions.items()}
-    first_of = {region.partition("/")[0]: region.partition("/")[2] for region in reversed(list(regions))}
+    files |= {f"crds/{name}": content for name, (_, content) in crds.items()}
+    first_regions = {region.partition("/")[0]: region.partition("/")[2] for region in reversed(list(regions))}
     files |= {
-        f"values-{environment}.yaml": _values(environment, region) for environment, region in first_of.items()
+        f"values-{environment}.yaml": _values(environment, region)
+        for environment, region in first_regions.items()
     }
-    every = ", ".join(regions)
+    region_list = ", ".join(regions)
     metadata = {
         "apiVersion": "v2",
         "name": names.PRODUCT,
@@ -104,28 +105,30 @@ def chart(regions: Mapping[str, Mapping[str, bytes]], version: str) -> dict[str,
         "version": version,
         "appVersion": version,
     }
-    found = {
+    chart_files = {
         **files,
-        METADATA: "".join(f"{key}: {json.dumps(value)}\n" for key, value in metadata.items()).encode(),
+        CHART_FILE: "".join(f"{key}: {json.dumps(value)}\n" for key, value in metadata.items()).encode(),
         "values.yaml": _values(*next(iter(regions)).split("/")),
-        "templates/region.yaml": _TEMPLATE.replace("KNOWN", every).encode(),
+        "templates/region.yaml": _TEMPLATE.replace("KNOWN", region_list).encode(),
     }
-    size = _kept_bytes(found, max((b"".join(each.values()) for each in regions.values()), key=len))
-    if size > _MOST_BYTES - _ROOM:
+    size = _release_secret_bytes(
+        chart_files, max((b"".join(each.values()) for each in regions.values()), key=len)
+    )
+    if size > _MAX_SECRET_BYTES - _RESERVED_BYTES:
         # One less than by their share: what Helm keeps beside the regions is about as large as one of them.
-        most = max(1, (_MOST_BYTES - _ROOM) * len(regions) // size - 1)
+        limit = max(1, (_MAX_SECRET_BYTES - _RESERVED_BYTES) * len(regions) // size - 1)
         raise UserError(
             f"a chart with {len(regions)} regions cannot be installed: Helm's release Secret would be "
-            f"{size / 2**20:.1f} MiB, and Kubernetes allows 1 MiB. Package at most {most} regions per chart: "
+            f"{size / 2**20:.1f} MiB, and Kubernetes allows 1 MiB. Package at most {limit} regions per chart: "
             f"novacron package helm {' '.join(list(regions)[:2])}"
         )
-    return {**found, METADATA: found[METADATA] + _checksum_line(found)}
+    return {**chart_files, CHART_FILE: chart_files[CHART_FILE] + _checksum_line(chart_files)}
 
 
 def is_unmodified(files: Mapping[str, bytes]) -> bool:
     """Whether `files` are exactly a chart that `chart` returned, so that replacing them loses nothing."""
-    lines = files.get(METADATA, b"").splitlines(keepends=True)
-    return bool(lines) and lines[-1] == _checksum_line({**files, METADATA: b"".join(lines[:-1])})
+    lines = files.get(CHART_FILE, b"").splitlines(keepends=True)
+    return bool(lines) and lines[-1] == _checksum_line({**files, CHART_FILE: b"".join(lines[:-1])})
 
 
 def _checksum_line(files: Mapping[str, bytes]) -> bytes:
@@ -135,7 +138,7 @@ def _checksum_line(files: Mapping[str, bytes]) -> bytes:
 
 def _with_keep_policy(name: str, content: bytes) -> bytes:
     """The file `name`, annotated so that Helm keeps its object if deleting that would delete data."""
-    if name.partition("_")[0] not in _KEPT_KINDS:
+    if name.partition("_")[0] not in _KEEP_ON_UNINSTALL_KINDS:
         return content
     try:
         manifest = yaml.safe_load(content)
@@ -146,19 +149,19 @@ def _with_keep_policy(name: str, content: bytes) -> bytes:
     return to_yaml(manifest, "Helm keeps this object on uninstall, because deleting it would delete data.")
 
 
-def in_federation(published: Iterable[str]) -> bool:
+def in_federation(region_files: Iterable[str]) -> bool:
     """Whether a region with these files gets its API from Karmada, and so can't be installed by Helm."""
-    return any(path.startswith(f"{names.FEDERATION}/") for path in published)
+    return any(path.startswith(f"{names.FEDERATION}/") for path in region_files)
 
 
-def _kept_bytes(files: Mapping[str, bytes], rendered: bytes) -> int:
+def _release_secret_bytes(files: Mapping[str, bytes], rendered: bytes) -> int:
     """How large the Secret of a release is: as Helm writes it, in JSON, packed, and as text."""
-    held = [{"name": path, "data": base64.b64encode(content).decode()} for path, content in files.items()]
-    release = json.dumps({"chart": {"files": held}, "manifest": rendered.decode()}).encode()
+    encoded = [{"name": path, "data": base64.b64encode(content).decode()} for path, content in files.items()]
+    release = json.dumps({"chart": {"files": encoded}, "manifest": rendered.decode()}).encode()
     return len(base64.b64encode(gzip.compress(release)))
 
 
-def _without_comment(content: bytes) -> bytes:
+def _without_header(content: bytes) -> bytes:
     """The first line names the region's own fleet file."""
     comment, _, rest = content.partition(b"\n")
     return rest if comment.startswith(b"#") else content

@@ -12,17 +12,17 @@ from pathlib import Path
 
 from charts_py.contract.program.user_error import UserError
 
-_POLL_SECONDS = 0.1
+_POLL_INTERVAL_SECONDS = 0.1
 
 
 @contextlib.contextmanager
 def run_lock(
     path: Path,
     *,
-    say: Callable[[str], None],
-    wait_seconds: float = 600,
+    report: Callable[[str], None],
+    timeout_seconds: float = 600,
     now: Callable[[], float] = time.monotonic,
-    pause: Callable[[float], None] = time.sleep,
+    sleep: Callable[[float], None] = time.sleep,
 ) -> Iterator[None]:
     """Hold `path` (made if need be, `.novacron/lock` of the repository) for the time of the block.
 
@@ -39,19 +39,19 @@ def run_lock(
             "again"
         ) from error
     try:
-        deadline = now() + wait_seconds
-        told = False
+        deadline = now() + timeout_seconds
+        reported = False
         while not _try_lock(descriptor, path):
-            holder = _holder(descriptor)
+            holder = _describe_holder(descriptor)
             if now() >= deadline:
                 raise UserError(
-                    f"{path}: still held by {holder} after {wait_seconds:.0f} s; stop that run, or try "
+                    f"{path}: still held by {holder} after {timeout_seconds:.0f} s; stop that run, or try "
                     "again later"
                 )
-            if not told:
-                say(f"waiting for {holder}, up to {wait_seconds:.0f} s")
-                told = True
-            pause(_POLL_SECONDS)
+            if not reported:
+                report(f"waiting for {holder}, up to {timeout_seconds:.0f} s")
+                reported = True
+            sleep(_POLL_INTERVAL_SECONDS)
         os.ftruncate(descriptor, 0)
         os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
         yield
@@ -71,7 +71,7 @@ def _try_lock(descriptor: int, path: Path) -> bool:
     return True
 
 
-def _holder(descriptor: int) -> str:
+def _describe_holder(descriptor: int) -> str:
     # The pid is written just after the lock is taken: for an instant there may be none, or the last one's.
     pid = os.pread(descriptor, 20, 0).strip()
     return f"another novacron run (pid {pid.decode()})" if pid.isdigit() else "another novacron run"

@@ -42,61 +42,69 @@ def holder(lock: Path) -> Iterator[subprocess.Popen[str]]:
         process.kill()
 
 
-def test_a_free_lock_is_had_in_silence_and_again(lock: Path) -> None:
-    said: list[str] = []
+def test_free_lock_is_acquired_silently_and_repeatedly(lock: Path) -> None:
+    messages: list[str] = []
 
     for _ in range(2):
-        with run_lock(lock, say=said.append):
+        with run_lock(lock, report=messages.append):
             assert lock.read_text() == f"{os.getpid()}\n"
 
-    assert said == []
+    assert messages == []
 
 
-def test_waiting_is_told_once_and_has_an_end(lock: Path, holder: subprocess.Popen[str]) -> None:
-    times, said = iter(range(100)), list[str]()
+def test_waiting_for_the_lock_is_reported_once_and_times_out(
+    lock: Path, holder: subprocess.Popen[str]
+) -> None:
+    times, messages = iter(range(100)), list[str]()
 
     with (
         pytest.raises(UserError, match=rf"still held by another novacron run \(pid {holder.pid}\) after 5 s"),
-        run_lock(lock, say=said.append, wait_seconds=5, now=lambda: float(next(times)), pause=lambda _: None),
+        run_lock(
+            lock,
+            report=messages.append,
+            timeout_seconds=5,
+            now=lambda: float(next(times)),
+            sleep=lambda _: None,
+        ),
     ):
         pass
 
-    assert said == [f"waiting for another novacron run (pid {holder.pid}), up to 5 s"]
+    assert messages == [f"waiting for another novacron run (pid {holder.pid}), up to 5 s"]
 
 
-def test_a_killed_holder_leaves_the_lock_free(lock: Path, holder: subprocess.Popen[str]) -> None:
+def test_lock_is_released_when_its_holder_is_killed(lock: Path, holder: subprocess.Popen[str]) -> None:
     os.kill(holder.pid, signal.SIGKILL)
     holder.wait()
-    said: list[str] = []
+    messages: list[str] = []
 
-    with run_lock(lock, say=said.append):
+    with run_lock(lock, report=messages.append):
         pass
 
-    assert said == []
+    assert messages == []
 
 
-def test_a_child_process_that_still_has_the_file_open_does_not_keep_the_lock(lock: Path) -> None:
-    said: list[str] = []
-    with run_lock(lock, say=said.append):
+def test_forked_child_with_the_file_open_does_not_keep_the_lock(lock: Path) -> None:
+    messages: list[str] = []
+    with run_lock(lock, report=messages.append):
         child = os.fork()
         if not child:
             signal.pause()
             os._exit(0)
     try:
-        with run_lock(lock, say=said.append, wait_seconds=0):
+        with run_lock(lock, report=messages.append, timeout_seconds=0):
             pass
     finally:
         os.kill(child, signal.SIGKILL)
         os.waitpid(child, 0)
 
-    assert said == []
+    assert messages == []
 
 
-def test_a_link_in_place_of_the_lock_is_refused(lock: Path, tmp_path: Path) -> None:
+def test_symlink_in_place_of_the_lock_file_is_rejected(lock: Path, tmp_path: Path) -> None:
     lock.parent.mkdir()
     lock.symlink_to(tmp_path / "precious")
 
-    with pytest.raises(UserError, match="cannot open the lock file"), run_lock(lock, say=print):
+    with pytest.raises(UserError, match="cannot open the lock file"), run_lock(lock, report=print):
         pass
 
     assert not (tmp_path / "precious").exists()

@@ -12,17 +12,17 @@ from charts_py.tree.file_names import check_case
 
 
 @dataclass(frozen=True, kw_only=True)
-class UnitState:
+class OutputDirState:
     """A unit as it is on disk. Paths are relative to the unit, with `/` between parts."""
 
-    unit: str
+    output_dir: str
     contents: Mapping[str, bytes | None]
     """Every regular file except the index. None for a file whose content doesn't matter, and for an
     executable one, which is never ours. Of listed files the content says whether they still are ours."""
     index: bytes | None
-    folders: frozenset[str] = frozenset()
+    directories: frozenset[str] = frozenset()
     """Also the unit itself, as "", if it exists."""
-    others: Mapping[str, str] = field(default_factory=dict)
+    special_files: Mapping[str, str] = field(default_factory=dict)
     """What is neither file nor folder, such as a link, with the word for it."""
     temporary: tuple[str, ...] = ()
 
@@ -37,10 +37,10 @@ class Difference:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Plan:
+class WritePlan:
     """The steps that make a unit what it should be. Paths are relative to the unit."""
 
-    unit: str
+    output_dir: str
     desired: Mapping[str, bytes]
     create: Mapping[str, bytes]
     update: Mapping[str, bytes]
@@ -49,36 +49,36 @@ class Plan:
     """What lies there without being ours: kept, and worth telling the user."""
     temporary: tuple[str, ...]
     """Left by a killed run; removed."""
-    empty_folders: tuple[str, ...]
+    empty_dirs: tuple[str, ...]
     """Folders that nothing would be left in, deepest first; removed, as Git has no empty folders."""
-    index_now: bytes | None
-    index_meanwhile: bytes | None
+    current_index: bytes | None
+    interim_index: bytes | None
     """The names of old and new files. It is written before the first new file, so that every file of ours is
     listed at any moment. None where the index needn't change before."""
-    index_after: bytes | None
+    final_index: bytes | None
     """None where the unit is to vanish: then the index is deleted last."""
 
     @property
     def is_noop(self) -> bool:
-        work = (self.create, self.update, self.delete, self.temporary, self.empty_folders)
-        return not any(work) and self.index_now == self.index_after
+        work = (self.create, self.update, self.delete, self.temporary, self.empty_dirs)
+        return not any(work) and self.current_index == self.final_index
 
     @property
     def differences(self) -> tuple[Difference, ...]:
         """What `synth --check` lists: committed paths that are not what the fleet says, sorted."""
-        found: dict[str, Literal["missing", "changed", "left-over"]] = {
+        kinds: dict[str, Literal["missing", "changed", "left-over"]] = {
             **dict.fromkeys(self.create, "missing"),
             **dict.fromkeys(self.update, "changed"),
             **dict.fromkeys(self.delete, "left-over"),
         }
-        if self.index_now != self.index_after:
-            found[INDEX_NAME] = "left-over" if self.index_after is None else "changed"
-            if self.index_now is None:
-                found[INDEX_NAME] = "missing"
-        return tuple(Difference(path=f"{self.unit}/{path}", kind=found[path]) for path in sorted(found))
+        if self.current_index != self.final_index:
+            kinds[INDEX_NAME] = "left-over" if self.final_index is None else "changed"
+            if self.current_index is None:
+                kinds[INDEX_NAME] = "missing"
+        return tuple(Difference(path=f"{self.output_dir}/{path}", kind=kinds[path]) for path in sorted(kinds))
 
 
-def plan_unit(state: UnitState, desired: Mapping[str, bytes]) -> Plan:
+def plan_output_dir(state: OutputDirState, desired: Mapping[str, bytes]) -> WritePlan:
     """The way from `state` to `desired` (path in the unit -> content; empty: the unit is to vanish).
 
     A file that is there with the right content is adopted even if no index lists it. Raises UserError for
@@ -86,70 +86,74 @@ def plan_unit(state: UnitState, desired: Mapping[str, bytes]) -> Plan:
     a special file is where one of ours has to be.
     """
     for path in desired:
-        if not is_path(path) or path == INDEX_NAME:
+        if not is_valid_path(path) or path == INDEX_NAME:
             raise ValueError(f"{path!r} is not a valid path for a generated file")
     check_case(desired)
-    listed = frozenset() if state.index is None else parse_index(state.index, f"{state.unit}/{INDEX_NAME}")
-    obstacles = list(_obstacles(state, desired, listed))
-    if obstacles:
-        raise UserError("\n".join(sorted(obstacles)))
-
-    there = state.contents
-    delete = tuple(
-        sorted(path for path in listed if path not in desired and path in there and is_ours(there[path]))
+    listed = (
+        frozenset() if state.index is None else parse_index(state.index, f"{state.output_dir}/{INDEX_NAME}")
     )
-    foreign = there.keys() - desired.keys() - set(delete) | set(state.others)
-    create = {path: content for path, content in desired.items() if path not in there}
+    conflicts = list(_conflicts(state, desired, listed))
+    if conflicts:
+        raise UserError("\n".join(sorted(conflicts)))
+
+    on_disk = state.contents
+    delete = tuple(
+        sorted(
+            path for path in listed if path not in desired and path in on_disk and is_generated(on_disk[path])
+        )
+    )
+    foreign = on_disk.keys() - desired.keys() - set(delete) | set(state.special_files)
+    create = {path: content for path, content in desired.items() if path not in on_disk}
     unlisted = not create.keys() <= listed
-    emptied = state.folders - _folders_of([*foreign, *desired])
-    return Plan(
-        unit=state.unit,
+    emptied = state.directories - _parent_dirs([*foreign, *desired])
+    return WritePlan(
+        output_dir=state.output_dir,
         desired=desired,
         create=create,
-        update={p: content for p, content in desired.items() if p in there and there[p] != content},
+        update={p: content for p, content in desired.items() if p in on_disk and on_disk[p] != content},
         delete=delete,
         foreign=tuple(sorted(foreign)),
         temporary=state.temporary,
-        empty_folders=tuple(sorted(emptied, key=lambda path: (-path.count("/"), path))),
-        index_now=state.index,
-        index_meanwhile=format_index(listed | desired.keys()) if unlisted else None,
-        index_after=format_index(desired) if desired else None,
+        empty_dirs=tuple(sorted(emptied, key=lambda path: (-path.count("/"), path))),
+        current_index=state.index,
+        interim_index=format_index(listed | desired.keys()) if unlisted else None,
+        final_index=format_index(desired) if desired else None,
     )
 
 
-def _obstacles(state: UnitState, desired: Mapping[str, bytes], listed: frozenset[str]) -> Iterator[str]:
+def _conflicts(state: OutputDirState, desired: Mapping[str, bytes], listed: frozenset[str]) -> Iterator[str]:
     for path, content in (*desired.items(), (INDEX_NAME, state.index)):
-        if path in state.others:
+        if path in state.special_files:
             yield (
-                f"{state.unit}/{path}: is {state.others[path]}, but a generated file belongs here. Remove it."
+                f"{state.output_dir}/{path}: is {state.special_files[path]}, but a generated file belongs here. Remove it."
             )
-        elif path in state.folders:
+        elif path in state.directories:
             yield (
-                f"{state.unit}/{path}: is a directory, but a generated file belongs here. Move or delete it."
+                f"{state.output_dir}/{path}: is a directory, but a generated file belongs here. Move or delete it."
             )
         elif path in state.contents and path not in listed and state.contents[path] != content:
             yield (
-                f"{state.unit}/{path}: was not generated by NovaCron (the index does not list it), but a "
+                f"{state.output_dir}/{path}: was not generated by NovaCron (the index does not list it), but a "
                 "generated file belongs here. Move or delete it."
             )
-    for folder in _folders_of(desired):
-        if folder in state.contents or folder in state.others:
-            what = state.others.get(folder, "a file")
+    for directory in _parent_dirs(desired):
+        if directory in state.contents or directory in state.special_files:
+            file_type = state.special_files.get(directory, "a file")
             yield (
-                f"{state.unit}/{folder}: is {what}, but the generated manifests need a directory here. "
+                f"{state.output_dir}/{directory}: is {file_type}, but the generated manifests need a directory here. "
                 "Remove it."
             )
 
 
-def _folders_of(paths: Iterable[str]) -> set[str]:
-    folders = set()
+def _parent_dirs(paths: Iterable[str]) -> set[str]:
+    directories = set()
     for path in paths:
-        folders.add("")
+        directories.add("")
         end = path.rfind("/")
-        while end != -1 and path[:end] not in folders:
-            folders.add(path[:end])
+        while end != -1 and path[:end] not in directories:
+            directories.add(path[:end])
             end = path.rfind("/", 0, end)
-    return folders
+    return directories
 
 
 INDEX_NAME = ".novacron-index"
@@ -159,7 +163,7 @@ holds no hashes, so that a changed file doesn't change it, and Git can merge two
 Without `.yaml`, so that `kubectl apply -f FOLDER` and Argo CD don't take the index for a manifest."""
 
 _HEADER = "# The files in this folder that novacron made and may delete. Made by novacron: do not edit.\n"
-_CONFLICT = re.compile(r"<{7}( |$)|={7}$|>{7}( |$)|\|{7}( |$)")
+_CONFLICT_MARKER = re.compile(r"<{7}( |$)|={7}$|>{7}( |$)|\|{7}( |$)")
 _PART = r"[A-Za-z0-9%_-][A-Za-z0-9%_.:@+-]*"
 _PATH = re.compile(rf"{_PART}(/{_PART})*")
 
@@ -168,12 +172,12 @@ def format_index(paths: Iterable[str]) -> bytes:
     """The list of `paths` (relative to the unit, `/` between parts) as bytes, sorted."""
     lines = sorted(set(paths))
     for line in lines:
-        if not is_path(line):
+        if not is_valid_path(line):
             raise ValueError(f"{line!r} is not a valid relative path for a generated file")
     return (_HEADER + "".join(f"{line}\n" for line in lines)).encode()
 
 
-def parse_index(content: bytes, where: str) -> frozenset[str]:
+def parse_index(content: bytes, file_name: str) -> frozenset[str]:
     """The paths in `content`; `where` is the file's name in errors.
 
     Order and repetition don't matter, so that a union merge is a good index. Raises UserError for
@@ -184,33 +188,33 @@ def parse_index(content: bytes, where: str) -> frozenset[str]:
         line = raw.removesuffix(b"\r").decode("utf-8", "backslashreplace")
         if not line or line.startswith("#"):
             continue
-        if _CONFLICT.match(line):
+        if _CONFLICT_MARKER.match(line):
             raise UserError(
-                f"{where}:{number}: the index contains a merge conflict. Keep the lines of both sides, "
+                f"{file_name}:{number}: the index contains a merge conflict. Keep the lines of both sides, "
                 "remove the three conflict markers, and run the command again."
             )
-        if not is_path(line):
+        if not is_valid_path(line):
             raise UserError(
-                f"{where}:{number}: {line!r} is not a valid path for a generated file: it must be "
+                f"{file_name}:{number}: {line!r} is not a valid path for a generated file: it must be "
                 "relative, inside this directory and not hidden. Restore the index with `git checkout -- "
-                f"{where}`."
+                f"{file_name}`."
             )
         paths.add(line)
     return frozenset(paths)
 
 
-MARK: Final = b"Made by novacron"
+GENERATED_MARKER: Final = b"Made by novacron"
 """In the first line of all that is published, since the first release."""
 
 
-def is_ours(content: bytes | None) -> bool:
+def is_generated(content: bytes | None) -> bool:
     """Whether a listed file is still what novacron made. People may have put one of their own in its place.
 
     An empty file is what a power cut left of ours.
     """
-    return not content or MARK in content
+    return not content or GENERATED_MARKER in content
 
 
-def is_path(path: str) -> bool:
+def is_valid_path(path: str) -> bool:
     """Whether `path` could be a published file: relative, inside the unit, no part hidden."""
     return _PATH.fullmatch(path) is not None

@@ -8,42 +8,46 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.tree.write_plan import (
     INDEX_NAME,
     Difference,
-    UnitState,
+    OutputDirState,
     format_index,
-    is_path,
+    is_valid_path,
     parse_index,
-    plan_unit,
+    plan_output_dir,
 )
 
 
-def _state(contents: dict[str, bytes | None], listed: list[str] | None = None, **more: Any) -> UnitState:
+def _state(
+    contents: dict[str, bytes | None], listed: list[str] | None = None, **overrides: Any
+) -> OutputDirState:
     index = None if listed is None else format_index(listed)
-    folders = frozenset(path.rpartition("/")[0] for path in contents if "/" in path)
-    return UnitState(unit="argocd", contents=contents, index=index, **{"folders": folders, **more})
+    directories = frozenset(path.rpartition("/")[0] for path in contents if "/" in path)
+    return OutputDirState(
+        output_dir="argocd", contents=contents, index=index, **{"folders": directories, **overrides}
+    )
 
 
-def test_a_changed_value_does_not_touch_the_index() -> None:
-    plan = plan_unit(_state({"a.yaml": b"old"}, ["a.yaml"]), {"a.yaml": b"new"})
+def test_content_change_does_not_modify_the_index() -> None:
+    plan = plan_output_dir(_state({"a.yaml": b"old"}, ["a.yaml"]), {"a.yaml": b"new"})
 
     assert plan.update == {"a.yaml": b"new"}
-    assert plan.index_meanwhile is None
-    assert plan.index_after == plan.index_now
+    assert plan.interim_index is None
+    assert plan.final_index == plan.current_index
 
 
-def test_a_right_file_that_no_index_lists_is_adopted() -> None:
-    plan = plan_unit(_state({"a.yaml": b"a"}, None), {"a.yaml": b"a"})
+def test_unlisted_file_with_the_desired_content_is_adopted() -> None:
+    plan = plan_output_dir(_state({"a.yaml": b"a"}, None), {"a.yaml": b"a"})
 
     assert not plan.update
-    assert plan.index_after == format_index(["a.yaml"])
+    assert plan.final_index == format_index(["a.yaml"])
     assert plan.differences == (Difference(path=f"argocd/{INDEX_NAME}", kind="missing"),)
 
 
-def test_every_path_that_is_not_what_the_fleet_says_is_a_difference() -> None:
+def test_every_out_of_date_path_is_a_difference() -> None:
     state = _state(
         {"changed.yaml": b"x", "run.yaml": None, "old.yaml": None}, ["changed.yaml", "run.yaml", "old.yaml"]
     )
 
-    plan = plan_unit(state, {"changed.yaml": b"y", "run.yaml": b"r", "new.yaml": b"n"})
+    plan = plan_output_dir(state, {"changed.yaml": b"y", "run.yaml": b"r", "new.yaml": b"n"})
 
     assert [(difference.path, difference.kind) for difference in plan.differences] == [
         (f"argocd/{INDEX_NAME}", "changed"),
@@ -54,17 +58,17 @@ def test_every_path_that_is_not_what_the_fleet_says_is_a_difference() -> None:
     ]
 
 
-def test_all_obstacles_are_named_at_once() -> None:
+def test_all_conflicting_paths_are_reported_together() -> None:
     state = _state(
         {"foreign.yaml": b"theirs", "file": None},
         [],
-        folders=frozenset({"folder.yaml"}),
-        others={"link.yaml": "a symbolic link", "up": "a symbolic link"},
+        directories=frozenset({"folder.yaml"}),
+        special_files={"link.yaml": "a symbolic link", "up": "a symbolic link"},
     )
     desired = dict.fromkeys(["foreign.yaml", "file/a.yaml", "folder.yaml", "link.yaml", "up/a.yaml"], b"ours")
 
     with pytest.raises(UserError) as caught:
-        plan_unit(state, desired)
+        plan_output_dir(state, desired)
 
     assert [line.split(". ")[0] for line in str(caught.value).splitlines()] == [
         "argocd/file: is a file, but the generated manifests need a directory here",
@@ -76,52 +80,52 @@ def test_all_obstacles_are_named_at_once() -> None:
     ]
 
 
-def test_an_index_that_cannot_be_trusted_stops_everything() -> None:
-    state = UnitState(unit="argocd", contents={}, index=b"../../etc/passwd\n")
+def test_invalid_index_aborts_planning() -> None:
+    state = OutputDirState(output_dir="argocd", contents={}, index=b"../../etc/passwd\n")
 
     with pytest.raises(UserError, match=rf"^argocd/{INDEX_NAME}:1: "):
-        plan_unit(state, {})
+        plan_output_dir(state, {})
 
 
 @pytest.mark.parametrize("path", ["../a.yaml", ".hidden", "", "/a.yaml", INDEX_NAME])
-def test_a_path_outside_the_unit_cannot_be_asked_for(path: str) -> None:
+def test_invalid_desired_path_is_rejected(path: str) -> None:
     with pytest.raises(ValueError, match="not a valid path for a generated file"):
-        plan_unit(_state({}), {path: b""})
+        plan_output_dir(_state({}), {path: b""})
 
 
-_paths = st.from_regex(r"[a-z0-9%_-]{1,6}(/[A-Za-z0-9%_.-]{1,9}){0,2}", fullmatch=True).filter(is_path)
+_paths = st.from_regex(r"[a-z0-9%_-]{1,6}(/[A-Za-z0-9%_.-]{1,9}){0,2}", fullmatch=True).filter(is_valid_path)
 
 
 @pytest.mark.slow
 @given(st.sets(_paths, max_size=6), st.sets(_paths, max_size=6))
-def test_a_union_merge_of_two_branches_owns_the_files_of_both(ours: set[str], theirs: set[str]) -> None:
+def test_union_merge_of_two_indexes_lists_the_files_of_both(ours: set[str], theirs: set[str]) -> None:
     assert parse_index(format_index(ours) + format_index(theirs), "index") == ours | theirs
 
 
 @given(st.binary(max_size=40))
-def test_any_bytes_give_paths_inside_the_unit_or_an_error(content: bytes) -> None:
+def test_arbitrary_index_content_gives_valid_paths_or_an_error(content: bytes) -> None:
     try:
         paths = parse_index(content, "index")
     except UserError:
         return
-    assert all(map(is_path, paths))
+    assert all(map(is_valid_path, paths))
 
 
 @pytest.mark.parametrize(
     "line",
     [*["../x", "/etc/passwd", "a/../../x", "a//b", "./a", ".git/config", "a/.novacron-index", "a\\b"], "a b"],
 )
-def test_a_path_that_leaves_the_unit_or_is_hidden_is_refused(line: str) -> None:
+def test_escaping_or_hidden_path_in_index_is_rejected(line: str) -> None:
     with pytest.raises(UserError, match=r"^argocd/index:2: .*not a valid path for a generated file"):
         parse_index(f"# header\n{line}\n".encode(), "argocd/index")
 
 
-def test_a_path_that_could_not_be_read_back_is_not_written() -> None:
+def test_format_index_rejects_a_path_that_could_not_be_parsed() -> None:
     with pytest.raises(ValueError, match="not a valid relative path"):
         format_index(["a\nb"])
 
 
 @pytest.mark.parametrize("marker", ["<<<<<<< HEAD", "=======", ">>>>>>> branch", "||||||| base"])
-def test_a_merge_conflict_is_named_as_such(marker: str) -> None:
+def test_merge_conflict_in_index_is_reported(marker: str) -> None:
     with pytest.raises(UserError, match="merge conflict"):
         parse_index(f"a.yaml\n{marker}\n".encode(), "index")

@@ -19,10 +19,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.tree.write_plan import INDEX_NAME, Plan, UnitState, plan_unit
+from charts_py.tree.write_plan import INDEX_NAME, OutputDirState, WritePlan, plan_output_dir
 
 FILE_MODE = 0o644
-FOLDER_MODE = 0o755
+DIRECTORY_MODE = 0o755
 
 _ADVICE = {
     errno.ENOSPC: "free some disk space",
@@ -34,61 +34,61 @@ _ADVICE = {
 }
 
 
-def plan(root: Path, unit: str, desired: Mapping[str, bytes]) -> Plan:
+def plan_writes(root: Path, output_dir: str, desired: Mapping[str, bytes]) -> WritePlan:
     """The plan that makes `unit` hold `desired` (path in the unit -> content). Reads only.
 
-    Raises UserError: see `read_unit` and `plan_unit`.
+    Raises UserError: see `read_output_dir` and `plan_output_dir`.
     """
-    return plan_unit(read_unit(root, unit, desired), desired)
+    return plan_output_dir(read_output_dir(root, output_dir, desired), desired)
 
 
-def apply(root: Path, plans: Sequence[Plan]) -> None:
+def apply_plans(root: Path, plans: Sequence[WritePlan]) -> None:
     """Carry out `plans`, made just before and under the run lock; `root` must exist.
 
     Raises UserError if the file system refuses something. The tree is then as before, unless it refused to
     rename a finished file: then the next run does the rest.
     """
-    work = [each for each in plans if not each.is_noop]
-    staged: list[_StagedUnit] = []
+    pending = [plan for plan in plans if not plan.is_noop]
+    staged: list[_StagedOutputDir] = []
     try:
-        for each in work:
-            staged.append(unit := _StagedUnit(root, each))
-            with _explained("no manifests were written"):
-                unit.stage()
-        for unit in staged:
-            with _explained("only some manifests were written, and the next run writes the rest"):
-                unit.commit()
+        for plan in pending:
+            staged.append(staged_dir := _StagedOutputDir(root, plan))
+            with _as_user_error("no manifests were written"):
+                staged_dir.stage()
+        for staged_dir in staged:
+            with _as_user_error("only some manifests were written, and the next run writes the rest"):
+                staged_dir.commit()
     finally:
-        for unit in reversed(staged):
-            unit.discard()
+        for staged_dir in reversed(staged):
+            staged_dir.discard()
 
 
-class _StagedUnit:
-    def __init__(self, root: Path, plan: Plan) -> None:
+class _StagedOutputDir:
+    def __init__(self, root: Path, plan: WritePlan) -> None:
         self._plan = plan
         self._root = root
-        self._folder = root / plan.unit
-        self._index = self._folder / INDEX_NAME
-        self._stale = {self._folder / path for path in plan.temporary}
+        self._directory = root / plan.output_dir
+        self._index = self._directory / INDEX_NAME
+        self._stale = {self._directory / path for path in plan.temporary}
         self._renames: list[tuple[Path, Path]] = []
         self._last_rename: list[tuple[Path, Path]] = []
-        self._known_folders = {root}
-        self._folders: dict[str, Path] = {}
+        self._known_dirs = {root}
+        self._dir_cache: dict[str, Path] = {}
         """Those that files were written into, by their path in the unit."""
-        self._made_folders: list[Path] = []
+        self._created_dirs: list[Path] = []
 
     def stage(self) -> None:
         """Write everything beside its target; nothing published changes."""
         plan = self._plan
-        index = plan.index_now
+        index = plan.current_index
         # A new unit is found again by what lies in its top folder, so the index is its first file there.
-        if plan.index_meanwhile is not None:
-            self._write(self._renames, INDEX_NAME, plan.index_meanwhile)
-            index = plan.index_meanwhile
+        if plan.interim_index is not None:
+            self._write(self._renames, INDEX_NAME, plan.interim_index)
+            index = plan.interim_index
         for path, content in (*plan.create.items(), *plan.update.items()):
             self._write(self._renames, path, content)
-        if plan.index_after is not None and plan.index_after != index:
-            self._write(self._last_rename, INDEX_NAME, plan.index_after)
+        if plan.final_index is not None and plan.final_index != index:
+            self._write(self._last_rename, INDEX_NAME, plan.final_index)
 
     def commit(self) -> None:
         """Rename and delete: index of old and new, files, deletions, final index."""
@@ -96,41 +96,43 @@ class _StagedUnit:
         for temporary, target in self._renames:
             temporary.replace(target)
         for path in (*plan.delete, *(path for path in plan.temporary if "/" in path)):
-            (self._folder / path).unlink(missing_ok=True)
-        for path in plan.empty_folders:
-            _remove_if_empty(self._folder / path)
+            (self._directory / path).unlink(missing_ok=True)
+        for path in plan.empty_dirs:
+            _remove_if_empty(self._directory / path)
         for temporary, target in self._last_rename:
             temporary.replace(target)
         # In the top folder these mark the unit as ours, so they go after everything else that is left over.
         for stale in self._stale:
             stale.unlink(missing_ok=True)
-        if plan.index_after is None:
-            self._vanish()
-        for done in (self._renames, self._last_rename, self._made_folders):
-            done.clear()
+        if plan.final_index is None:
+            self._remove_output_dir()
+        for completed in (self._renames, self._last_rename, self._created_dirs):
+            completed.clear()
 
     def discard(self) -> None:
         """Remove what was staged and not committed. Never raises: the next run would remove it as well."""
         for temporary, _ in (*self._renames, *self._last_rename):
             with contextlib.suppress(OSError):
                 temporary.unlink()
-        for folder in reversed(self._made_folders):
+        for directory in reversed(self._created_dirs):
             with contextlib.suppress(OSError):
-                folder.rmdir()
+                directory.rmdir()
 
-    def _vanish(self) -> None:
+    def _remove_output_dir(self) -> None:
         self._index.unlink(missing_ok=True)
-        folder = self._folder
-        while folder != self._root and _remove_if_empty(folder):
-            folder = folder.parent
+        directory = self._directory
+        while directory != self._root and _remove_if_empty(directory):
+            directory = directory.parent
 
     def _write(self, renames: list[tuple[Path, Path]], path: str, content: bytes) -> None:
         parent, _, name = path.rpartition("/")
-        folder = self._folders.get(parent) or self._folders.setdefault(parent, self._folder / parent)
-        target = folder / name
+        directory = self._dir_cache.get(parent) or self._dir_cache.setdefault(
+            parent, self._directory / parent
+        )
+        target = directory / name
         try:
-            self._make_folder(folder)
-            temporary = folder / f"{TEMPORARY_PREFIX}{len(self._renames)}"
+            self._create_directory(directory)
+            temporary = directory / f"{TEMPORARY_PREFIX}{len(self._renames)}"
             with temporary.open("wb" if temporary in self._stale else "xb") as file:
                 renames.append((temporary, target))
                 os.fchmod(file.fileno(), FILE_MODE)
@@ -139,23 +141,23 @@ class _StagedUnit:
             error.filename = str(target)
             raise
 
-    def _make_folder(self, folder: Path) -> None:
-        if folder in self._known_folders:
+    def _create_directory(self, directory: Path) -> None:
+        if directory in self._known_dirs:
             return
-        self._make_folder(folder.parent)
+        self._create_directory(directory.parent)
         try:
-            folder.mkdir()
+            directory.mkdir()
         except FileExistsError:
             pass
         else:
-            self._made_folders.append(folder)
-            folder.chmod(FOLDER_MODE)
-        self._known_folders.add(folder)
+            self._created_dirs.append(directory)
+            directory.chmod(DIRECTORY_MODE)
+        self._known_dirs.add(directory)
 
 
-def _remove_if_empty(folder: Path) -> bool:
+def _remove_if_empty(directory: Path) -> bool:
     try:
-        folder.rmdir()
+        directory.rmdir()
     except FileNotFoundError:
         return True
     except OSError as error:
@@ -166,14 +168,16 @@ def _remove_if_empty(folder: Path) -> bool:
 
 
 @contextlib.contextmanager
-def _explained(outcome: str) -> Iterator[None]:
+def _as_user_error(outcome: str) -> Iterator[None]:
     """Turn an OSError into a UserError that says `outcome` and what to do."""
     try:
         yield
     except OSError as error:
         advice = _ADVICE.get(error.errno or 0, "fix this")
-        where = f"{error.filename}: " if error.filename else ""
-        raise UserError(f"{where}{error.strerror}; {outcome}; {advice} and run the command again") from error
+        location = f"{error.filename}: " if error.filename else ""
+        raise UserError(
+            f"{location}{error.strerror}; {outcome}; {advice} and run the command again"
+        ) from error
 
 
 TEMPORARY_PREFIX = ".novacron-tmp-"
@@ -181,7 +185,7 @@ TEMPORARY_PREFIX = ".novacron-tmp-"
 them."""
 
 
-def read_unit(root: Path, unit: str, desired: Collection[str] = ()) -> UnitState:
+def read_output_dir(root: Path, output_dir: str, desired: Collection[str] = ()) -> OutputDirState:
     """`unit` (a path under `root`, as `generated/production/us-east-1`) as it is on disk, if it is there.
 
     It has the contents of the files that are `desired` or listed by the index. No link is followed.
@@ -189,42 +193,42 @@ def read_unit(root: Path, unit: str, desired: Collection[str] = ()) -> UnitState
     Raises UserError when the unit or a folder above it is a link or a file, or cannot be read.
     """
     files: dict[str, int] = {}
-    folders: list[str] = []
-    others: dict[str, str] = {}
+    directories: list[str] = []
+    special_files: dict[str, str] = {}
     temporary: list[str] = []
-    base = root / unit
-    pending = [""] if _is_folder(root, unit) else []
+    base = root / output_dir
+    pending = [""] if _directory_exists(root, output_dir) else []
     try:
         while pending:
-            folder = pending.pop()
-            folders.append(folder)
-            with os.scandir(f"{base}/{folder}" if folder else base) as entries:
+            directory = pending.pop()
+            directories.append(directory)
+            with os.scandir(f"{base}/{directory}" if directory else base) as entries:
                 for entry in entries:
-                    path = f"{folder}/{entry.name}" if folder else entry.name
+                    path = f"{directory}/{entry.name}" if directory else entry.name
                     if entry.is_dir(follow_symlinks=False):
                         pending.append(path)
                     elif not entry.is_file(follow_symlinks=False):
-                        others[path] = "a symbolic link" if entry.is_symlink() else "a special file"
+                        special_files[path] = "a symbolic link" if entry.is_symlink() else "a special file"
                     elif entry.name.startswith(TEMPORARY_PREFIX):
                         temporary.append(path)
                     else:
                         files[path] = entry.stat(follow_symlinks=False).st_mode
     except OSError as error:
         raise UserError(f"{error.filename}: cannot be read: {error.strerror}") from error
-    with _explained("no manifests were written"):
+    with _as_user_error("no manifests were written"):
         index = (base / INDEX_NAME).read_bytes() if files.pop(INDEX_NAME, None) is not None else None
-        wanted = {*desired, *(index or b"").decode(errors="replace").splitlines()}
+        relevant = {*desired, *(index or b"").decode(errors="replace").splitlines()}
         # Git would show an executable file as a change.
         contents = {
-            path: _read(f"{base}/{path}") if path in wanted and not mode & 0o111 else None
+            path: _read(f"{base}/{path}") if path in relevant and not mode & 0o111 else None
             for path, mode in files.items()
         }
-    return UnitState(
-        unit=unit,
+    return OutputDirState(
+        output_dir=output_dir,
         contents=contents,
         index=index,
-        folders=frozenset(folders),
-        others=others,
+        directories=frozenset(directories),
+        special_files=special_files,
         temporary=tuple(temporary),
     )
 
@@ -238,37 +242,37 @@ def _read(path: str) -> bytes:
         os.close(descriptor)
 
 
-def find_units(root: Path, folder: str) -> tuple[str, ...]:
+def find_output_dirs(root: Path, directory: str) -> tuple[str, ...]:
     """The units that an earlier run, finished or killed, made directly under `folder`, sorted.
 
     With `generated/production` for `folder` these are the regions of production, removed ones included.
     """
-    if not _is_folder(root, folder):
+    if not _directory_exists(root, directory):
         return ()
-    found = []
+    output_dirs = []
     try:
-        with os.scandir(root / folder) as entries:
+        with os.scandir(root / directory) as entries:
             for entry in entries:
-                if entry.is_dir(follow_symlinks=False) and _is_unit(entry.path):
-                    found.append(f"{folder}/{entry.name}")
+                if entry.is_dir(follow_symlinks=False) and _is_output_dir(entry.path):
+                    output_dirs.append(f"{directory}/{entry.name}")
     except OSError as error:
         raise UserError(f"{error.filename}: cannot be read: {error.strerror}") from error
-    return tuple(sorted(found))
+    return tuple(sorted(output_dirs))
 
 
-def _is_unit(folder: str) -> bool:
+def _is_output_dir(directory: str) -> bool:
     # A new unit's first file is the temporary form of its index; a run killed before the first or after the
     # last file leaves folders that hold nothing.
-    with os.scandir(folder) as entries:
+    with os.scandir(directory) as entries:
         names = [entry.name for entry in entries]
-    ours = any(name == INDEX_NAME or name.startswith(TEMPORARY_PREFIX) for name in names)
-    return ours or not any(files for _, _, files in os.walk(folder))
+    is_generated = any(name == INDEX_NAME or name.startswith(TEMPORARY_PREFIX) for name in names)
+    return is_generated or not any(files for _, _, files in os.walk(directory))
 
 
-def _is_folder(root: Path, unit: str) -> bool:
+def _directory_exists(root: Path, output_dir: str) -> bool:
     """Whether the unit exists. Raises UserError unless it and everything between is a real folder."""
     path = str(root)
-    for part in ("", *unit.split("/")):
+    for part in ("", *output_dir.split("/")):
         path = f"{path}/{part}" if part else path
         try:
             # The root itself may be a link: that is the user's choice of a place.
@@ -278,9 +282,9 @@ def _is_folder(root: Path, unit: str) -> bool:
         except OSError as error:
             raise UserError(f"{path}: cannot be read: {error.strerror}") from error
         if not stat.S_ISDIR(mode):
-            what = "a symbolic link" if stat.S_ISLNK(mode) else "a file"
+            file_type = "a symbolic link" if stat.S_ISLNK(mode) else "a file"
             raise UserError(
-                f"{path}: is {what}, but the generated manifests need a directory here. Rename it and run "
+                f"{path}: is {file_type}, but the generated manifests need a directory here. Rename it and run "
                 "the command again."
             )
     return True

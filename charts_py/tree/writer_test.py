@@ -10,30 +10,30 @@ import pytest
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.tree import writer
-from charts_py.tree.write_plan import INDEX_NAME, MARK
-from charts_py.tree.writer import TEMPORARY_PREFIX, find_units, read_unit
+from charts_py.tree.write_plan import GENERATED_MARKER, INDEX_NAME
+from charts_py.tree.writer import TEMPORARY_PREFIX, find_output_dirs, read_output_dir
 
-Wish = Mapping[str, Mapping[str, bytes]]
+DesiredFiles = Mapping[str, Mapping[str, bytes]]
 """Unit -> path in it -> content."""
 
 _REGION = "generated/production"
-_OLD: Wish = {
+_OLD: DesiredFiles = {
     f"{_REGION}/us": {
-        "core/a.yaml": MARK + b"old a",
-        "core/b.yaml": MARK + b"old b",
-        "dwcp/c.yaml": MARK + b"c",
+        "core/a.yaml": GENERATED_MARKER + b"old a",
+        "core/b.yaml": GENERATED_MARKER + b"old b",
+        "dwcp/c.yaml": GENERATED_MARKER + b"c",
     },
-    f"{_REGION}/eu": {"core/a.yaml": MARK + b"old a"},
-    "argocd": {"novacron-core.yaml": MARK + b"old"},
+    f"{_REGION}/eu": {"core/a.yaml": GENERATED_MARKER + b"old a"},
+    "argocd": {"novacron-core.yaml": GENERATED_MARKER + b"old"},
 }
-_NEW: Wish = {
+_NEW: DesiredFiles = {
     f"{_REGION}/us": {
-        "core/a.yaml": MARK + b"new a, longer",
-        "dwcp/c.yaml": MARK + b"c",
-        "monitoring/d.yaml": MARK + b"new d",
+        "core/a.yaml": GENERATED_MARKER + b"new a, longer",
+        "dwcp/c.yaml": GENERATED_MARKER + b"c",
+        "monitoring/d.yaml": GENERATED_MARKER + b"new d",
     },
-    f"{_REGION}/ap": {"core/a.yaml": MARK + b"new a"},
-    "argocd": {"novacron-core.yaml": MARK + b"new"},
+    f"{_REGION}/ap": {"core/a.yaml": GENERATED_MARKER + b"new a"},
+    "argocd": {"novacron-core.yaml": GENERATED_MARKER + b"new"},
 }
 _FOREIGN = {
     f"{_REGION}/us/core/notes.md": b"mine",
@@ -43,20 +43,29 @@ _FOREIGN = {
 }
 
 
-def _files(wish: Wish) -> dict[str, bytes]:
-    return {f"{unit}/{path}": content for unit, desired in wish.items() for path, content in desired.items()}
+def _files(outputs: DesiredFiles) -> dict[str, bytes]:
+    return {
+        f"{output_dir}/{path}": content
+        for output_dir, desired in outputs.items()
+        for path, content in desired.items()
+    }
 
 
-def _publish(root: Path, wish: Wish) -> None:
-    units: Wish = {**{unit: {} for unit in find_units(root, _REGION)}, **wish}
-    writer.apply(root, [writer.plan(root, unit, desired) for unit, desired in units.items()])
+def _write(root: Path, outputs: DesiredFiles) -> None:
+    output_dirs: DesiredFiles = {
+        **{output_dir: {} for output_dir in find_output_dirs(root, _REGION)},
+        **outputs,
+    }
+    writer.apply_plans(
+        root, [writer.plan_writes(root, output_dir, desired) for output_dir, desired in output_dirs.items()]
+    )
 
 
-def _tree(root: Path) -> dict[str, bytes]:
+def _read_files(root: Path) -> dict[str, bytes]:
     return {str(path.relative_to(root)): path.read_bytes() for path in root.rglob("*") if path.is_file()}
 
 
-def _folders(root: Path) -> set[str]:
+def _directories(root: Path) -> set[str]:
     return {str(path.relative_to(root)) for path in root.rglob("*") if path.is_dir()}
 
 
@@ -67,101 +76,101 @@ def _with_foreign_files(root: Path) -> Path:
     return root
 
 
-def _clean_publish(root: Path, wish: Wish) -> tuple[dict[str, bytes], set[str]]:
+def _write_from_scratch(root: Path, outputs: DesiredFiles) -> tuple[dict[str, bytes], set[str]]:
     root.mkdir()
-    _publish(_with_foreign_files(root), wish)
-    return _tree(root), _folders(root)
+    _write(_with_foreign_files(root), outputs)
+    return _read_files(root), _directories(root)
 
 
-def test_what_is_published_is_exactly_what_was_wanted(tmp_path: Path) -> None:
-    _publish(tmp_path, _NEW)
+def test_written_files_equal_the_desired_files(tmp_path: Path) -> None:
+    _write(tmp_path, _NEW)
 
-    tree = _tree(tmp_path)
-    assert {path: content for path, content in tree.items() if not path.endswith(INDEX_NAME)} == _files(_NEW)
+    files = _read_files(tmp_path)
+    assert {path: content for path, content in files.items() if not path.endswith(INDEX_NAME)} == _files(_NEW)
 
 
-def test_publishing_again_writes_nothing(tmp_path: Path) -> None:
-    _publish(tmp_path, _OLD)
+def test_second_write_of_the_same_files_changes_nothing(tmp_path: Path) -> None:
+    _write(tmp_path, _OLD)
     before = {path: (path.stat().st_ino, path.stat().st_ctime_ns) for path in tmp_path.rglob("*")}
 
-    _publish(tmp_path, _OLD)
+    _write(tmp_path, _OLD)
 
     assert {path: (path.stat().st_ino, path.stat().st_ctime_ns) for path in tmp_path.rglob("*")} == before
 
 
-def test_a_removed_region_leaves_only_what_is_not_ours(tmp_path: Path) -> None:
-    _publish(_with_foreign_files(tmp_path), _OLD)
+def test_removing_a_region_keeps_only_user_files(tmp_path: Path) -> None:
+    _write(_with_foreign_files(tmp_path), _OLD)
 
-    _publish(tmp_path, {unit: {} for unit in _OLD})
+    _write(tmp_path, {output_dir: {} for output_dir in _OLD})
 
-    assert _tree(tmp_path) == _FOREIGN
+    assert _read_files(tmp_path) == _FOREIGN
 
 
-def test_a_file_that_somebody_put_in_place_of_ours_stays_when_the_fleet_needs_it_no_longer(
+def test_user_file_that_replaced_a_generated_file_is_not_deleted(
     tmp_path: Path,
 ) -> None:
-    _publish(tmp_path, _OLD)
-    own = tmp_path / _REGION / "us/core/b.yaml"
-    own.write_bytes(b"kind: Mine")
+    _write(tmp_path, _OLD)
+    user_file = tmp_path / _REGION / "us/core/b.yaml"
+    user_file.write_bytes(b"kind: Mine")
 
-    _publish(tmp_path, _NEW)
-    _publish(tmp_path, _NEW)
+    _write(tmp_path, _NEW)
+    _write(tmp_path, _NEW)
 
-    assert own.read_bytes() == b"kind: Mine"
+    assert user_file.read_bytes() == b"kind: Mine"
 
 
-def test_a_file_made_executable_is_put_right(tmp_path: Path) -> None:
-    _publish(tmp_path, _OLD)
+def test_executable_generated_file_gets_its_mode_reset(tmp_path: Path) -> None:
+    _write(tmp_path, _OLD)
     edited = tmp_path / "argocd/novacron-core.yaml"
     edited.chmod(0o755)
 
-    _publish(tmp_path, _OLD)
+    _write(tmp_path, _OLD)
 
     assert stat.S_IMODE(edited.stat().st_mode) == 0o644
 
 
-def test_a_read_only_file_of_ours_is_replaced(tmp_path: Path) -> None:
-    _publish(tmp_path, _OLD)
+def test_read_only_generated_file_is_replaced(tmp_path: Path) -> None:
+    _write(tmp_path, _OLD)
     (tmp_path / "argocd/novacron-core.yaml").chmod(0o444)
 
-    _publish(tmp_path, _NEW)
+    _write(tmp_path, _NEW)
 
-    assert (tmp_path / "argocd/novacron-core.yaml").read_bytes() == MARK + b"new"
+    assert (tmp_path / "argocd/novacron-core.yaml").read_bytes() == GENERATED_MARKER + b"new"
 
 
-def test_a_full_disk_leaves_the_tree_as_it_was(tmp_path: Path) -> None:
-    _publish(_with_foreign_files(tmp_path), _OLD)
-    before = _tree(tmp_path), _folders(tmp_path)
-    wish = {**_NEW, "argocd": {"novacron-core.yaml": b"x" * 5000}}
+def test_full_disk_leaves_all_files_unchanged(tmp_path: Path) -> None:
+    _write(_with_foreign_files(tmp_path), _OLD)
+    before = _read_files(tmp_path), _directories(tmp_path)
+    outputs = {**_NEW, "argocd": {"novacron-core.yaml": b"x" * 5000}}
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
 
     resource.setrlimit(resource.RLIMIT_FSIZE, (4096, limits[1]))
     try:
         with pytest.raises(UserError, match=r"novacron-core\.yaml: .*; no manifests were written; "):
-            _publish(tmp_path, wish)
+            _write(tmp_path, outputs)
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
 
-    assert (_tree(tmp_path), _folders(tmp_path)) == before
+    assert (_read_files(tmp_path), _directories(tmp_path)) == before
 
 
-def test_an_obstacle_in_one_unit_leaves_all_units_as_they_were(tmp_path: Path) -> None:
-    _publish(tmp_path, _OLD)
+def test_conflict_in_one_output_dir_leaves_all_of_them_unchanged(tmp_path: Path) -> None:
+    _write(tmp_path, _OLD)
     (tmp_path / "argocd/novacron-core.yaml").unlink()
     (tmp_path / "argocd/novacron-core.yaml").symlink_to("/etc/hostname")
-    before = _tree(tmp_path)
+    before = _read_files(tmp_path)
 
     with pytest.raises(UserError, match="symbolic link"):
-        _publish(tmp_path, _NEW)
+        _write(tmp_path, _NEW)
 
-    assert _tree(tmp_path) == before
+    assert _read_files(tmp_path) == before
 
 
-def test_an_interrupt_before_the_first_rename_changes_nothing(
+def test_interrupt_before_the_first_rename_changes_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    _publish(tmp_path, _OLD)
-    before = _tree(tmp_path), _folders(tmp_path)
+    _write(tmp_path, _OLD)
+    before = _read_files(tmp_path), _directories(tmp_path)
     calls = []
 
     def interrupted(descriptor: int, mode: int) -> None:
@@ -171,113 +180,116 @@ def test_an_interrupt_before_the_first_rename_changes_nothing(
 
     monkeypatch.setattr(os, "fchmod", interrupted)
     with pytest.raises(KeyboardInterrupt):
-        _publish(tmp_path, _NEW)
+        _write(tmp_path, _NEW)
 
-    assert (_tree(tmp_path), _folders(tmp_path)) == before
+    assert (_read_files(tmp_path), _directories(tmp_path)) == before
 
 
-def _assert_nothing_is_half_done(root: Path) -> None:
+def _assert_no_partial_files(root: Path) -> None:
     """Every file is the old or the new one, in whole; every foreign file is as it was."""
-    tree = _tree(root)
-    assert {path: tree.get(path) for path in _FOREIGN} == _FOREIGN
+    files = _read_files(root)
+    assert {path: files.get(path) for path in _FOREIGN} == _FOREIGN
     old, new = _files(_OLD), _files(_NEW)
-    for path, content in tree.items():
+    for path, content in files.items():
         name = path.rpartition("/")[2]
         if path not in _FOREIGN and name != INDEX_NAME and not name.startswith(TEMPORARY_PREFIX):
             assert content in (old.get(path), new.get(path)), path
-    assert tree.keys() >= old.keys() & new.keys()
+    assert files.keys() >= old.keys() & new.keys()
 
 
 def _kill_self_at_step(number: int) -> None:
     """Arrange for `kill -9` just before the `number`-th change to the file system (0: the first)."""
-    left = number
+    remaining = number
 
     def count(event: str, arguments: tuple[object, ...]) -> None:
-        nonlocal left
+        nonlocal remaining
         changes = event in ("os.rename", "os.remove", "os.mkdir", "os.rmdir", "os.chmod")
         if changes or (event == "open" and arguments[1] in ("xb", "wb")):
-            if not left:
+            if not remaining:
                 os.kill(os.getpid(), signal.SIGKILL)
-            left -= 1
+            remaining -= 1
 
     sys.addaudithook(count)
 
 
 @pytest.mark.slow
-def test_a_run_killed_before_any_of_its_steps_is_finished_by_the_next_one(tmp_path: Path) -> None:
-    clean = {id(wish): _clean_publish(tmp_path / f"clean{n}", wish) for n, wish in enumerate((_OLD, _NEW))}
+def test_run_killed_at_any_step_is_completed_by_the_next_run(tmp_path: Path) -> None:
+    clean = {
+        id(outputs): _write_from_scratch(tmp_path / f"clean{n}", outputs)
+        for n, outputs in enumerate((_OLD, _NEW))
+    }
     (root := tmp_path / "root").mkdir()
-    _publish(_with_foreign_files(root), _OLD)
+    _write(_with_foreign_files(root), _OLD)
     steps = 0
     killed = True
     while killed:
         # A second run dies in the mess of the first, on its way to the other state; the third one finishes.
-        for wish, step in ((_NEW, steps), (_OLD, steps * 7 % 30)):
+        for outputs, step in ((_NEW, steps), (_OLD, steps * 7 % 30)):
             if not (child := os.fork()):
                 try:
                     _kill_self_at_step(step)
-                    _publish(root, wish)
+                    _write(root, outputs)
                 finally:
                     os._exit(0)
             _, status = os.waitpid(child, 0)
-            _assert_nothing_is_half_done(root)
-            if wish is _NEW:
+            _assert_no_partial_files(root)
+            if outputs is _NEW:
                 killed = os.WIFSIGNALED(status)
         final = (_OLD, _NEW)[steps % 2]
-        _publish(root, final)
-        assert (_tree(root), _folders(root)) == clean[id(final)]
-        _publish(root, _OLD)
+        _write(root, final)
+        assert (_read_files(root), _directories(root)) == clean[id(final)]
+        _write(root, _OLD)
         steps += 1
 
     assert steps > 30
 
 
-def test_files_folders_links_and_temporary_files_are_told_apart(tmp_path: Path) -> None:
-    unit = tmp_path / "argocd"
-    (unit / "core").mkdir(parents=True)
-    (unit / "core" / "a.yaml").touch()
-    (unit / "core" / f"{TEMPORARY_PREFIX}3").touch()
-    (unit / "link").symlink_to("core")
-    os.mkfifo(unit / "pipe")
+def test_scan_distinguishes_files_directories_links_and_temporary_files(tmp_path: Path) -> None:
+    output_dir = tmp_path / "argocd"
+    (output_dir / "core").mkdir(parents=True)
+    (output_dir / "core" / "a.yaml").touch()
+    (output_dir / "core" / f"{TEMPORARY_PREFIX}3").touch()
+    (output_dir / "link").symlink_to("core")
+    os.mkfifo(output_dir / "pipe")
 
-    scan = read_unit(tmp_path, "argocd")
+    scan = read_output_dir(tmp_path, "argocd")
 
     assert list(scan.contents) == ["core/a.yaml"]
-    assert scan.folders == {"", "core"}
-    assert scan.others == {"link": "a symbolic link", "pipe": "a special file"}
+    assert scan.directories == {"", "core"}
+    assert scan.special_files == {"link": "a symbolic link", "pipe": "a special file"}
     assert scan.temporary == (f"core/{TEMPORARY_PREFIX}3",)
 
 
-def test_a_link_above_the_unit_is_refused(tmp_path: Path) -> None:
+def test_symlink_above_the_output_dir_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "elsewhere" / "staging").mkdir(parents=True)
     (tmp_path / "generated").symlink_to("elsewhere")
 
     with pytest.raises(UserError, match="generated: is a symbolic link, but"):
-        read_unit(tmp_path, "generated/staging")
+        read_output_dir(tmp_path, "generated/staging")
 
 
-def test_a_file_in_place_of_the_unit_is_refused(tmp_path: Path) -> None:
+def test_file_in_place_of_the_output_dir_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "argocd").touch()
 
     with pytest.raises(UserError, match="argocd: is a file"):
-        read_unit(tmp_path, "argocd")
+        read_output_dir(tmp_path, "argocd")
 
 
-def test_the_root_itself_may_be_a_link(tmp_path: Path) -> None:
+def test_root_may_be_a_symlink(tmp_path: Path) -> None:
     (tmp_path / "real" / "argocd").mkdir(parents=True)
     (tmp_path / "real" / "argocd" / "a.yaml").touch()
     (tmp_path / "root").symlink_to("real")
 
-    assert list(read_unit(tmp_path / "root", "argocd").contents) == ["a.yaml"]
+    assert list(read_output_dir(tmp_path / "root", "argocd").contents) == ["a.yaml"]
 
 
-def test_units_are_found_by_an_index_or_by_what_a_killed_run_left(tmp_path: Path) -> None:
+def test_output_dirs_are_recognized_by_index_or_leftovers_of_a_killed_run(tmp_path: Path) -> None:
     (tmp_path / "generated/staging/ap/core").mkdir(parents=True)
     for region, name in [("eu", INDEX_NAME), ("us", f"{TEMPORARY_PREFIX}0"), ("notes", "readme.md")]:
         (tmp_path / "generated" / "staging" / region).mkdir(parents=True)
         (tmp_path / "generated" / "staging" / region / name).touch()
 
-    assert find_units(tmp_path, "generated/staging") == tuple(
+    assert find_output_dirs(tmp_path, "generated/staging") == tuple(
         f"generated/staging/{r}" for r in ("ap", "eu", "us")
     )
-    assert find_units(tmp_path, "generated/production") == ()
+    assert find_output_dirs(tmp_path, "generated/production") == ()

@@ -8,14 +8,14 @@ import pytest
 
 from tests.fakes.real_etcd import etcd, start_etcd, tools
 from tests.fakes.region_services import node_agent
-from tests.fakes.regional_api import Place, opened
+from tests.fakes.regional_api import ApiHarness, running_api
 
 __all__ = ["etcd", "start_etcd", "tools"]
 
 
 @pytest.fixture
 @asynccontextmanager
-async def place(tmp_path: Path) -> AsyncIterator[Place]:
+async def api(tmp_path: Path) -> AsyncIterator[ApiHarness]:
     """A region whose store has the test's own folder, and whose consensus is away."""
-    async with node_agent(tmp_path) as store, opened(store) as place:
-        yield place
+    async with node_agent(tmp_path) as store, running_api(store) as server:
+        yield server

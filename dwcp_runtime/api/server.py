@@ -21,25 +21,25 @@ from prometheus_client import CollectorRegistry
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
 from charts_py.contract.processes import commands, shutdown_timing
-from charts_py.contract.program.exit_code import FAULT
+from charts_py.contract.program.exit_code import INTERNAL_ERROR
 from charts_py.contract.settings.workloads import SignOn
-from dwcp_runtime.api.application import application
+from dwcp_runtime.api.application import build_routes
 from dwcp_runtime.api.auth.guard import Guard
-from dwcp_runtime.api.auth.refused_requests import Refused, RefusedRequests
-from dwcp_runtime.api.auth.token_directory import TokenFolder
-from dwcp_runtime.api.http.connection import MOST_CONNECTIONS, Server
-from dwcp_runtime.api.region.status_cache import RegionAnswer
-from dwcp_runtime.api.region.status_collector import Asker, Places
-from dwcp_runtime.api.replica_store import Store
-from dwcp_runtime.api.replication.job_store import ReplicationStore
+from dwcp_runtime.api.auth.refused_requests import RefusalLog, RefusedRequest
+from dwcp_runtime.api.auth.token_directory import TokenDirectory
+from dwcp_runtime.api.http.connection import MAX_CONNECTIONS, Server
+from dwcp_runtime.api.region.status_cache import RegionStatusCache
+from dwcp_runtime.api.region.status_collector import ComponentAddresses, StatusCollector
+from dwcp_runtime.api.replica_store import ReplicaStoreClient
+from dwcp_runtime.api.replication.job_store import JobStore
 from dwcp_runtime.api.replication.replication_worker import ReplicationWorker
-from dwcp_runtime.api.serving.middleware import Front
-from dwcp_runtime.api.serving.processes import BACKLOG, Ending, Processes, allow_files
-from dwcp_runtime.api.serving.shared_metrics import Board, Counts
+from dwcp_runtime.api.serving.middleware import Middleware
+from dwcp_runtime.api.serving.processes import BACKLOG, ExitReason, ProcessSupervisor, raise_file_limit
+from dwcp_runtime.api.serving.shared_metrics import ProcessMetrics, SharedMetrics
 from dwcp_runtime.process import logs, metrics, traces
 from dwcp_runtime.process.clocks import Clocks
 
-UPKEEP_SECONDS: Final = 1.0
+UPKEEP_INTERVAL_SECONDS: Final = 1.0
 """Between two looks at the tokens and at refused requests, and two signs of life."""
 
 _log = logs.logger("api")
@@ -49,7 +49,7 @@ _log = logs.logger("api")
 class ServerOptions:
     region: str
     environment: str
-    places: Places = field(default_factory=Places)
+    places: ComponentAddresses = field(default_factory=ComponentAddresses)
     store_token: Path = Path(commands.AGENT_TOKEN_MOUNT, names.DWCP_TOKEN_KEY)
     tls: Path = Path(commands.TLS_MOUNT)
     """The folder with the certificate by which consensus knows the API. Without the folder it is asked over
@@ -57,114 +57,145 @@ class ServerOptions:
     tokens: Path | None = None
     sign_on: SignOn | None = None
     processes: int = 1
-    leave_seconds: int = shutdown_timing.API_LEAVE_SECONDS
+    leave_seconds: int = shutdown_timing.API_LAME_DUCK_SECONDS
     """How long the server goes on accepting after SIGTERM."""
     drain_seconds: int = shutdown_timing.API_DRAIN_SECONDS
 
 
-def run(options: ServerOptions, *, http: list[socket.socket], scraped: socket.socket) -> Ending:
+def run(
+    options: ServerOptions, *, api_sockets: list[socket.socket], metrics_socket: socket.socket
+) -> ExitReason:
     """Serve until a signal. There is one socket in `http` for each process; all of them share `scraped`."""
-    board = Board(options.processes)
+    shared_metrics = SharedMetrics(options.processes)
     # Containers often begin with 1024. The rest is for what is asked of the region's parts.
-    allow_files(MOST_CONNECTIONS + 1000)
+    raise_file_limit(MAX_CONNECTIONS + 1000)
 
-    def process(number: int) -> int:
+    def run_worker(number: int) -> int:
         try:
             with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
-                runner.run(serve(options, http=http[number], scraped=scraped, board=board, number=number))
+                runner.run(
+                    serve(
+                        options,
+                        api_socket=api_sockets[number],
+                        metrics_socket=metrics_socket,
+                        shared_metrics=shared_metrics,
+                        number=number,
+                    )
+                )
         except Exception as error:
             logs.fault(_log, "fault", error)
-            return FAULT
+            return INTERNAL_ERROR
         return 0
 
-    logs.event(_log, "serving", port=http[0].getsockname()[1], processes=options.processes)
+    logs.event(_log, "serving", port=api_sockets[0].getsockname()[1], processes=options.processes)
     # What is loaded by now is shared by all processes as long as the collector doesn't write into it.
     gc.freeze()
-    return Processes(
-        process,
+    return ProcessSupervisor(
+        run_worker,
         count=options.processes,
-        alive=lambda number: board.part(number).last_alive,
+        last_heartbeat=lambda number: shared_metrics.for_process(number).last_heartbeat,
         drain_seconds=options.drain_seconds,
     ).supervise()
 
 
 async def serve(
-    options: ServerOptions, *, http: socket.socket, scraped: socket.socket, board: Board, number: int
+    options: ServerOptions,
+    *,
+    api_socket: socket.socket,
+    metrics_socket: socket.socket,
+    shared_metrics: SharedMetrics,
+    number: int,
 ) -> None:
     """One process: serve until a signal, and then to the end of the drain."""
     traces.start(names.API)
-    counts = board.part(number)
-    tokens = TokenFolder(options.tokens)
-    asker = Asker(options.places)
+    process_metrics = shared_metrics.for_process(number)
+    tokens = TokenDirectory(options.tokens)
+    collector = StatusCollector(options.places)
     clocks = Clocks(f"the API server {platform.node()}")
-    store = Store(options.places.store, token=options.store_token, clocks=clocks)
-    orders = ReplicationStore(options.places.consensus, tls=options.tls, clocks=clocks)
-    worker = ReplicationWorker(orders, store, clocks, name=platform.node(), failing=counts.failing)
-    refusals = RefusedRequests()
+    store = ReplicaStoreClient(options.places.store, token_file=options.store_token, clocks=clocks)
+    job_store = JobStore(options.places.consensus, tls=options.tls, clocks=clocks)
+    worker = ReplicationWorker(
+        job_store, store, clocks, name=platform.node(), report_failing=process_metrics.set_failing_jobs
+    )
+    refusals = RefusalLog()
 
-    def refused(request: Refused) -> None:
-        counts.refused(request.reason)
+    def on_refused(request: RefusedRequest) -> None:
+        process_metrics.record_refusal(request.reason)
         refusals.add(request, time.monotonic())
 
-    region = RegionAnswer(
-        asker.ask, orders.all, region=options.region, environment=options.environment, clocks=clocks
+    status_cache = RegionStatusCache(
+        collector.collect,
+        job_store.list_jobs,
+        region=options.region,
+        environment=options.environment,
+        clocks=clocks,
     )
     sign_on = options.sign_on
-    routes = application(region.get, store, orders, name=options.region, signs_on=sign_on is not None)
-    guard = Guard(
-        lambda: tokens.known, refused, now=clocks.moment, store_token=options.store_token, sign_on=sign_on
+    routes = build_routes(
+        status_cache.get, store, job_store, region_name=options.region, sso_enabled=sign_on is not None
     )
-    leaving = Leaving()
-    leaving.listen_to_signals()
-    scrapes = await _scrapes(metrics.registry(board, tokens), scraped)
-    works = [_upkeep(counts, tokens, refusals, leaving)]
+    guard = Guard(
+        lambda: tokens.records,
+        on_refused,
+        now=clocks.now_datetime,
+        store_token=options.store_token,
+        sign_on=sign_on,
+    )
+    shutdown = ShutdownEvent()
+    shutdown.install_signal_handlers()
+    metrics_server = await _start_metrics_server(metrics.registry(shared_metrics, tokens), metrics_socket)
+    coroutines = [_upkeep(process_metrics, tokens, refusals, shutdown)]
     # One process of each pod waits for its turn. A region without a store has no orders.
     if number == 0 and options.places.store is not None:
-        works.append(worker.run())
-    tasks = [asyncio.create_task(work) for work in works]
+        coroutines.append(worker.run())
+    tasks = [asyncio.create_task(coroutine) for coroutine in coroutines]
     try:
-        await answer_until(leaving, Front(routes, guard, counts, leaving.is_set), http, options)
+        await serve_until_shutdown(
+            shutdown, Middleware(routes, guard, process_metrics, shutdown.is_set), api_socket, options
+        )
     finally:
         for task in tasks:
             task.cancel()
         await asyncio.wait(tasks)
-        for each in (orders, asker, store):
-            await each.close()
+        for client in (job_store, collector, store):
+            await client.close()
         refusals.flush(math.inf)
-        await scrapes.cleanup()
+        await metrics_server.cleanup()
         await asyncio.to_thread(traces.stop)
 
 
-class Leaving(asyncio.Event):
+class ShutdownEvent(asyncio.Event):
     """Set when the process is to end."""
 
-    at_once = False
+    immediate = False
     """Somebody at a terminal waits, and no balancer."""
 
-    def listen_to_signals(self) -> None:
+    def install_signal_handlers(self) -> None:
         """The first signal begins the end. What a second one means is decided by the parent process."""
-        for each in (signal.SIGINT, signal.SIGTERM):
-            asyncio.get_running_loop().add_signal_handler(each, self._hear, each)
+        for signum in (signal.SIGINT, signal.SIGTERM):
+            asyncio.get_running_loop().add_signal_handler(signum, self._on_signal, signum)
 
-    def _hear(self, sig: int) -> None:
-        self.at_once = sig == signal.SIGINT
+    def _on_signal(self, signum: int) -> None:
+        self.immediate = signum == signal.SIGINT
         self.set()
 
 
-async def answer_until(leaving: Leaving, front: Front, http: socket.socket, options: ServerOptions) -> None:
+async def serve_until_shutdown(
+    shutdown: ShutdownEvent, middleware: Middleware, api_socket: socket.socket, options: ServerOptions
+) -> None:
     """Go on accepting for a while then, and end when all is answered that was accepted."""
-    server = Server(front.answer)
-    listening = await asyncio.get_running_loop().create_server(server, sock=http, backlog=BACKLOG)
+    server = Server(middleware.handle)
+    listener = await asyncio.get_running_loop().create_server(server, sock=api_socket, backlog=BACKLOG)
     try:
-        await leaving.wait()
-        await asyncio.sleep(0 if leaving.at_once else options.leave_seconds)
+        await shutdown.wait()
+        await asyncio.sleep(0 if shutdown.immediate else options.leave_seconds)
     finally:
-        listening.close()
+        listener.close()
         server.pre_shutdown()
         await server.shutdown(max(1, options.drain_seconds - options.leave_seconds))
 
 
-async def _scrapes(registry: CollectorRegistry, scraped: socket.socket) -> web.AppRunner:
+async def _start_metrics_server(registry: CollectorRegistry, metrics_socket: socket.socket) -> web.AppRunner:
     async def scrape(_request: web.Request) -> web.Response:
         return web.Response(
             body=metrics.exposition(registry),
@@ -175,19 +206,19 @@ async def _scrapes(registry: CollectorRegistry, scraped: socket.socket) -> web.A
     app.add_routes([web.get(http_paths.METRICS, scrape)])
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=1.0)
     await runner.setup()
-    await web.SockSite(runner, scraped).start()
+    await web.SockSite(runner, metrics_socket).start()
     return runner
 
 
 async def _upkeep(
-    counts: Counts, tokens: TokenFolder, refusals: RefusedRequests, leaving: asyncio.Event
+    process_metrics: ProcessMetrics, tokens: TokenDirectory, refusals: RefusalLog, shutdown: asyncio.Event
 ) -> None:
     parent = os.getppid()
     while True:
-        counts.alive(time.monotonic())
+        process_metrics.heartbeat(time.monotonic())
         await asyncio.to_thread(tokens.refresh)
         refusals.flush(time.monotonic())
         if os.getppid() != parent:
             # The parent process was killed. Nobody else would ever end this one.
-            leaving.set()
-        await asyncio.sleep(UPKEEP_SECONDS)
+            shutdown.set()
+        await asyncio.sleep(UPKEEP_INTERVAL_SECONDS)

@@ -13,7 +13,7 @@ from tests.released.data import HERE
 
 API = "--api https://api.example --token-file token"
 
-RELEASED = {
+RELEASED_OPTIONS = {
     title.removeprefix("options of dwcp "): [*options, "--version"]
     for title, options in json.loads((HERE / "public/c649cb1.json").read_bytes())["commands"].items()
     if title.startswith("options of dwcp ")
@@ -21,8 +21,8 @@ RELEASED = {
 
 
 def parse(line):
-    words = shlex.split(line)
-    return dwcp.build_parser(words).parse_args(words)
+    argv = shlex.split(line)
+    return dwcp.build_parser(argv).parse_args(argv)
 
 
 @pytest.mark.parametrize(
@@ -56,19 +56,19 @@ def test_runtime_accepts_aliases_and_durations():
 
 
 def test_timeouts_accept_durations_and_keep_their_defaults():
-    assert transfer_options.patience(parse("ls h --timeout 2h")) == 7200
-    assert transfer_options.patience(parse("ls h")) == 60
+    assert transfer_options.retry_timeout(parse("ls h --timeout 2h")) == 7200
+    assert transfer_options.retry_timeout(parse("ls h")) == 60
     for command in ("drill vm --from .", f"recover {API}", f"move vm h {API}"):
-        assert drill.timeout(parse(f"{command} --timeout 90s")) == 90
-        assert drill.timeout(parse(command)) == 300
+        assert drill.parse_timeout(parse(f"{command} --timeout 90s")) == 90
+        assert drill.parse_timeout(parse(command)) == 300
 
 
-@pytest.mark.parametrize("command", RELEASED)
+@pytest.mark.parametrize("command", RELEASED_OPTIONS)
 def test_unambiguous_prefix_of_a_released_option_still_selects_that_option(command):
     parser = dwcp.build_parser([command])._actions[-1].choices[command]
     # Formatting the usage for each error would take most of the time.
     parser.format_usage = lambda: ""
-    options = RELEASED[command]
+    options = RELEASED_OPTIONS[command]
     for option in options:
         # A flag with a value, or an option without its value, causes an error that names the option.
         suffix = "=1" if parser._option_string_actions[option].nargs == 0 else ""

@@ -13,7 +13,7 @@ from dwcp_runtime.cli.shared import exit_codes
 
 
 @pytest.fixture
-def folder(tmp_path, monkeypatch):
+def working_dir(tmp_path, monkeypatch):
     """Where the command is run, with a file of each kind that it may be told of."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "circle").symlink_to("circle")
@@ -28,7 +28,7 @@ RECEIVE = "receive --insecure --listen 127.0.0.1:0"
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("command", "message"),
     [
         ("get --insecure 127.0.0.1:1 x", "has no file name"),
         ("get --insecure 127.0.0.1:1/ x", "has no file name"),
@@ -73,12 +73,14 @@ RECEIVE = "receive --insecure --listen 127.0.0.1:0"
         ("drill web-1 --api https://api.example --token-file token", "token does not contain a token"),
     ],
 )
-def test_a_command_of_dwcp_that_cannot_work_does_nothing(folder, capsys, words, said):
-    before = set(folder.iterdir())
-    assert main(shlex.split(words)) == exit_codes.BAD_INPUT
-    told = capsys.readouterr().err
-    assert told.startswith("dwcp: ") and said in told and "Errno" not in told
-    assert set(folder.iterdir()) == before
+def test_invalid_dwcp_command_exits_with_bad_input_and_creates_no_files(
+    working_dir, capsys, command, message
+):
+    before = set(working_dir.iterdir())
+    assert main(shlex.split(command)) == exit_codes.BAD_INPUT
+    stderr = capsys.readouterr().err
+    assert stderr.startswith("dwcp: ") and message in stderr and "Errno" not in stderr
+    assert set(working_dir.iterdir()) == before
 
 
 CONSENSUS = "consensus --name lab-0 --peers lab-{i}=127.0.0.{i+1}"
@@ -86,7 +88,7 @@ OPERATOR = "operator --server http://127.0.0.1:1 --region lab-1 --listen 127.0.0
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("command", "message"),
     [
         ("", "ROLE"),
         ("netwrk", "invalid choice"),
@@ -122,18 +124,18 @@ OPERATOR = "operator --server http://127.0.0.1:1 --region lab-1 --listen 127.0.0
         ("consensus save", "pass --peers PATTERN or set POD_NAMESPACE"),
         ("consensus status --agent 127.0.0.1:1", "expected http://HOST:PORT"),
         # As in a container whose volumes are missing.
-        (shlex.join(commands.arguments("network")), "--config FILE or set NOVACRON_CONFIG"),
+        (shlex.join(commands.role_arguments("network")), "--config FILE or set NOVACRON_CONFIG"),
     ],
 )
-@pytest.mark.usefixtures("folder")
-def test_a_program_of_the_runtime_that_cannot_work_does_not_begin(capsys, words, said):
-    assert runtime.run(shlex.split(words)) == runtime_exit_codes.BAD_INPUT
-    told = capsys.readouterr().err
-    assert said in told and "Traceback" not in told
+@pytest.mark.usefixtures("working_dir")
+def test_invalid_runtime_command_exits_with_bad_input_and_no_traceback(capsys, command, message):
+    assert runtime.run(shlex.split(command)) == runtime_exit_codes.BAD_INPUT
+    stderr = capsys.readouterr().err
+    assert message in stderr and "Traceback" not in stderr
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("command", "message"),
     [
         (
             "api --tokens . --processes 1 --listen {}",
@@ -150,11 +152,11 @@ def test_a_program_of_the_runtime_that_cannot_work_does_not_begin(capsys, words,
         (f"{OPERATOR} --environment lab --name o-0 --metrics-port {{port}}", "address already in use"),
     ],
 )
-@pytest.mark.usefixtures("folder")
-def test_a_port_in_use_ends_a_program_with_its_own_code(capsys, words, said):
-    with socket.create_server(("127.0.0.1", 0), reuse_port=True) as taken:
-        port = taken.getsockname()[1]
-        where = f"127.0.0.1:{port}"
-        assert runtime.run(words.format(where, port=port).split()) == runtime_exit_codes.NO_PORT
+@pytest.mark.usefixtures("working_dir")
+def test_port_in_use_exits_with_no_port_code(capsys, command, message):
+    with socket.create_server(("127.0.0.1", 0), reuse_port=True) as occupied:
+        port = occupied.getsockname()[1]
+        address = f"127.0.0.1:{port}"
+        assert runtime.run(command.format(address, port=port).split()) == runtime_exit_codes.NO_PORT
     (line,) = capsys.readouterr().err.splitlines()
-    assert said.format(where) in line
+    assert message.format(address) in line

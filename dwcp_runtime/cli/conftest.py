@@ -15,17 +15,17 @@ import pytest
 from charts_py.contract.processes import commands
 from dwcp_runtime.cli.dwcp import main
 from dwcp_runtime.transport.get.server import GetServer
-from dwcp_runtime.transport.query.server import AskServer
+from dwcp_runtime.transport.query.server import QueryServer
 from tests.fakes.transfer_ends import receiving
 
 Dwcp = Callable[..., tuple[int, list[str], str]]
 
 
 @pytest.fixture(autouse=True)
-def no_pod(monkeypatch: pytest.MonkeyPatch) -> None:
+def clear_pod_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     """No program finds out that it runs in one, where the tests do."""
-    told = [value for name, value in vars(commands).items() if name.endswith("_VARIABLE")]
-    for variable in ("KUBERNETES_SERVICE_HOST", *told):
+    variables = [value for name, value in vars(commands).items() if name.endswith("_VARIABLE")]
+    for variable in ("KUBERNETES_SERVICE_HOST", *variables):
         monkeypatch.delenv(variable, raising=False)
 
 
@@ -36,13 +36,13 @@ def receiver(tmp_path: Path) -> Iterator[Any]:
 
     async def serve() -> None:
         async with receiving(tmp_path / "there") as ends:
-            gets = GetServer(ends.folder, on_ended=lambda progress: None)
-            ends.receiver.on_get = gets.serve
-            ends.receiver.on_ask = AskServer(ends.folder, send_many=gets.send_many).serve
+            get_server = GetServer(ends.directory, on_ended=lambda progress: None)
+            ends.receiver.on_get = get_server.serve
+            ends.receiver.on_ask = QueryServer(ends.directory, send_many=get_server.send_many).serve
             stop, loop = asyncio.Event(), asyncio.get_running_loop()
             started.set_result((ends, lambda: loop.call_soon_threadsafe(stop.set)))
             await stop.wait()
-            await gets.interrupt()
+            await get_server.interrupt()
 
     thread = threading.Thread(target=lambda: asyncio.run(serve()))
     thread.start()
@@ -53,7 +53,7 @@ def receiver(tmp_path: Path) -> Iterator[Any]:
 
 
 @pytest.fixture(autouse=True)
-def signals() -> Iterator[None]:
+def restore_signal_handlers() -> Iterator[None]:
     """A program that runs in the process of the tests takes none of them away."""
     before = {number: signal.getsignal(number) for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)}
     yield
@@ -66,9 +66,11 @@ def dwcp(receiver: Any, capsys: pytest.CaptureFixture[str]) -> Dwcp:
     """Runs a command, in which `{}` is where the receiver listens: the exit code, the lines of the output,
     and what was said."""
 
-    def run(*words: object) -> tuple[int, list[str], str]:
-        code = main([str(word).format(f"127.0.0.1:{receiver.port}") for word in words] + ["--insecure"])
-        told = capsys.readouterr()
-        return code, told.out.splitlines(), told.err
+    def run(*argv: object) -> tuple[int, list[str], str]:
+        code = main(
+            [str(argument).format(f"127.0.0.1:{receiver.port}") for argument in argv] + ["--insecure"]
+        )
+        output = capsys.readouterr()
+        return code, output.out.splitlines(), output.err
 
     return run

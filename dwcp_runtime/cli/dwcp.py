@@ -34,7 +34,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return program.run(build_parser(sys.argv[1:] if arguments is None else arguments), arguments)
 
 
-def build_parser(words: Sequence[str]) -> CommandParser:
+def build_parser(argv: Sequence[str]) -> CommandParser:
     parser = CommandParser(
         prog="dwcp",
         description="Transfer files and replicate VMs between hosts with DWCP (Distributed WAN "
@@ -42,14 +42,14 @@ def build_parser(words: Sequence[str]) -> CommandParser:
         example="dwcp receive /srv/images --insecure\ndwcp send disk.img 127.0.0.1/disk.img --insecure",
     )
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
-    asked = MODULES.get(words[0]) if words else None
-    for module in [asked] if asked else dict.fromkeys(MODULES.values()):
+    requested = MODULES.get(argv[0]) if argv else None
+    for module in [requested] if requested else dict.fromkeys(MODULES.values()):
         import_module(f"dwcp_runtime.cli.{module}").add(commands)
     return parser
 
 
 def enter() -> NoReturn:
-    console.leave(main())
+    console.exit_now(main())
 
 
 if __name__ == "__main__":

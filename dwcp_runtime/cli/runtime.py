@@ -10,15 +10,15 @@ from charts_py.contract.processes.commands import RUNTIME
 from charts_py.contract.program.command_line import CommandParser
 from dwcp_runtime.cli.roles import api, consensus, node_agent, operator
 from dwcp_runtime.cli.shared import program
-from dwcp_runtime.cli.shared.console import leave
+from dwcp_runtime.cli.shared.console import exit_now
 
 
-def run(words: Sequence[str]) -> int:
-    return program.run(build_parser(), words)
+def run(argv: Sequence[str]) -> int:
+    return program.run(build_parser(), argv)
 
 
 def main() -> NoReturn:
-    leave(run(sys.argv[1:]))
+    exit_now(run(sys.argv[1:]))
 
 
 def build_parser() -> CommandParser:

@@ -13,7 +13,7 @@
    leader's agent changes the group, and it asks a quorum first whether what it saw still holds.
 3. The decisions are pure and stand alone: who votes (`membership`), the snapshots, space and repairs
    (`maintenance`), the time-outs that fit the lines (`timing`), one restart at a time.
-4. `GroupRecord` writes down which group that is, and ends a member whose group was made anew without it.
+4. `ClusterRecorder` writes down which group that is, and ends a member whose group was made anew without it.
 5. When the quorum is lost for good, a person runs `dwcp-runtime consensus recover`. `recovery` plans by what
    the disks that are left hold, and leaves the plan in a data folder, whose agent carries it out.
 

@@ -23,26 +23,26 @@ from tests.fakes.local_member import address, options_of
 
 
 @pytest.fixture(autouse=True)
-def hasty(monkeypatch):
+def short_intervals(monkeypatch):
     for name in ("RECONCILE_SECONDS", "RETRY_SECONDS"):
         monkeypatch.setattr(agent_module, name, 0.1)
 
 
-def put_etcd(folder, script):
+def replace_etcd(directory, script):
     """Have this shell script as etcd."""
-    (folder / "new").write_text(f"#!/bin/sh\n{script}\n")
-    (folder / "new").chmod(0o755)
-    (folder / "new").rename(folder / "etcd")
+    (directory / "new").write_text(f"#!/bin/sh\n{script}\n")
+    (directory / "new").chmod(0o755)
+    (directory / "new").rename(directory / "etcd")
 
 
 @pytest.fixture
-def own_tools(tools, tmp_path):
+def replaceable_tools(tools, tmp_path):
     """Tools whose etcd can be replaced."""
-    folder = tmp_path / "tools"
-    folder.mkdir()
-    (folder / "etcdutl").symlink_to(tools / "etcdutl")
-    put_etcd(folder, f'exec "{tools}/etcd" "$@"')
-    return folder
+    directory = tmp_path / "tools"
+    directory.mkdir()
+    (directory / "etcdutl").symlink_to(tools / "etcdutl")
+    replace_etcd(directory, f'exec "{tools}/etcd" "$@"')
+    return directory
 
 
 @pytest.fixture
@@ -54,40 +54,40 @@ def member(tools, tmp_path):
 @asynccontextmanager
 async def serving(*options):
     """Agents that run until the context ends."""
-    agents = [Agent(each) for each in options]
-    running = [asyncio.create_task(each.run(signals=False)) for each in agents]
+    agents = [Agent(item) for item in options]
+    running = [asyncio.create_task(item.run(signals=False)) for item in agents]
     try:
         yield agents, running
     finally:
-        for each in agents:
-            each.stop()
+        for item in agents:
+            item.stop()
         await asyncio.gather(*running, return_exceptions=True)
 
 
-async def until(holds, running):
+async def until(condition, running):
     """Wait for something that agents do; the error of one that ends meanwhile is raised."""
     async with asyncio.timeout(60):
-        while not holds():
+        while not condition():
             done, _ = await asyncio.wait(running, timeout=0.02, return_when=asyncio.FIRST_COMPLETED)
-            for each in done:
-                pytest.fail(f"the agent has ended: {each.result()}")
+            for task in done:
+                pytest.fail(f"the agent has ended: {task.result()}")
 
 
 @pytest.fixture
-def pair(member, own_tools, tmp_path):
+def pair(member, replaceable_tools, tmp_path):
     """Its options and those of one that joins it, whose etcd can be replaced."""
     joining = address(1)
     peers = PeerMap(members=(member.me, joining))
-    second = options_of(tmp_path / "1", joining, peers=peers, tools=own_tools, grant=member.grant)
+    second = options_of(tmp_path / "1", joining, peers=peers, tools=replaceable_tools, grant=member.grant)
     return replace(member, peers=peers), second
 
 
-def instance(options):
+def disk_id(options):
     return json.loads((options.data / "disk.json").read_bytes())["instance"]
 
 
-def waits_for(agent, words):
-    return lambda: words in " ".join(agent.status().waiting_for)
+def waits_for(agent, text):
+    return lambda: text in " ".join(agent.status().waiting_for)
 
 
 def is_member(agent):
@@ -95,88 +95,89 @@ def is_member(agent):
 
 
 @pytest.mark.slow
-async def test_a_disk_keeps_its_name_while_the_etcd_that_is_to_join_cannot_be_started(pair, tools, own_tools):
+async def test_disk_keeps_its_id_while_joining_etcd_cannot_start(pair, tools, replaceable_tools):
     first, second = pair
-    async with serving(first, second) as ((founder, joining), running):
-        (own_tools / "etcd").unlink()
+    async with serving(first, second) as ((first_agent, joining), running):
+        (replaceable_tools / "etcd").unlink()
         await until(waits_for(joining, "cannot start etcd"), running)
-        before = instance(second)
+        before = disk_id(second)
         await asyncio.sleep(1)
-        assert instance(second) == before
-        put_etcd(own_tools, f'exec "{tools}/etcd" "$@"')
+        assert disk_id(second) == before
+        replace_etcd(replaceable_tools, f'exec "{tools}/etcd" "$@"')
         await until(is_member(joining), running)
-        assert instance(second) == before
+        assert disk_id(second) == before
         # A group that is recovered from a disk of the next seconds would add it as one more member.
-        assert not (await founder.etcd.range(cluster_keys.joining_key(second.me.name))).kvs
+        assert not (await first_agent.etcd.range(cluster_keys.joining_key(second.me.name))).kvs
 
 
 @pytest.mark.slow
-async def test_a_disk_that_is_full_at_the_first_join_is_waited_for_under_its_name(
-    pair, tools, own_tools, monkeypatch
-):
+async def test_disk_that_is_full_during_first_join_keeps_its_id(pair, tools, replaceable_tools, monkeypatch):
     write = data_dir.write_synced
     first, second = pair
     full = False
 
-    def written(path, content):
+    def write_unless_full(path, content):
         if full and path.is_relative_to(second.data):
             raise OSError(errno.ENOSPC, "No space left on device", str(path))
         write(path, content)
 
-    monkeypatch.setattr(data_dir, "write_synced", written)
+    monkeypatch.setattr(data_dir, "write_synced", write_unless_full)
     async with serving(first, second) as ((_, joining), running):
         # As etcd ends where it can't begin its log.
-        put_etcd(own_tools, "sleep 0.3; exit 1")
+        replace_etcd(replaceable_tools, "sleep 0.3; exit 1")
         await until(lambda: joining._state.process, running)
         full = True
         await until(waits_for(joining, "No space left on device"), running)
-        before = instance(second)
-        put_etcd(own_tools, f'exec "{tools}/etcd" "$@"')
+        before = disk_id(second)
+        replace_etcd(replaceable_tools, f'exec "{tools}/etcd" "$@"')
         full = False
         await until(is_member(joining), running)
-        assert instance(second) == before
+        assert disk_id(second) == before
 
 
-def told(agent, kind):
+def condition_message(agent, kind):
     """What the agent says of this, while something is wrong with it."""
     return next((each.message for each in agent.status().conditions if each.type == kind), "")
 
 
-async def test_an_etcd_that_the_kernel_ended_for_lack_of_memory_is_told_with_what_to_do(
-    member, tools, own_tools, tmp_path, monkeypatch
+async def test_oom_killed_etcd_is_reported_with_a_remedy(
+    member, tools, replaceable_tools, tmp_path, monkeypatch
 ):
-    kernel = tmp_path / "oom_kills"
-    kernel.write_text("0")
-    monkeypatch.setattr(agent_module.memory, "kills", lambda: int(kernel.read_text() or 0))
-    put_etcd(own_tools, f'[ "$1" = --version ] && exec "{tools}/etcd" "$@"; echo 1 > {kernel}; kill -9 $$')
-    async with serving(replace(member, tools=own_tools)) as ((agent,), running):
+    kill_counter = tmp_path / "oom_kills"
+    kill_counter.write_text("0")
+    monkeypatch.setattr(agent_module.memory, "oom_kills", lambda: int(kill_counter.read_text() or 0))
+    replace_etcd(
+        replaceable_tools,
+        f'[ "$1" = --version ] && exec "{tools}/etcd" "$@"; echo 1 > {kill_counter}; kill -9 $$',
+    )
+    async with serving(replace(member, tools=replaceable_tools)) as ((agent,), running):
         await until(waits_for(agent, "it was OOM-killed"), running)
         assert agent.status().memory_kills == 1
-        put_etcd(own_tools, f'exec "{tools}/etcd" "$@"')
+        replace_etcd(replaceable_tools, f'exec "{tools}/etcd" "$@"')
         await until(is_member(agent), running)
-        assert "raise consensus.resources" in told(agent, "EnoughMemory")
+        assert "raise consensus.resources" in condition_message(agent, "EnoughMemory")
 
 
-async def test_a_snapshot_that_has_no_room_is_told_until_one_is_taken(member):
+async def test_snapshot_without_disk_space_is_reported_until_one_succeeds(member):
     async with serving(member) as ((agent,), running):
-        there, agent.snapshots._free = agent.snapshots._free, lambda folder: 1000
-        await until(lambda: "has 1000 bytes free" in told(agent, "SnapshotTaken"), running)
-        agent.snapshots._free = there
+        real_free, agent.snapshots._free = agent.snapshots._free, lambda directory: 1000
+        await until(lambda: "has 1000 bytes free" in condition_message(agent, "SnapshotTaken"), running)
+        agent.snapshots._free = real_free
         await agent.snapshot()
-        assert told(agent, "SnapshotTaken") == ""
+        assert condition_message(agent, "SnapshotTaken") == ""
 
 
-async def test_a_member_whose_description_is_damaged_still_says_what_it_waits_for(member):
+async def test_corrupt_disk_json_is_reported_in_status(member):
     member.data.mkdir()
     (member.data / "disk.json").write_bytes(b"{")
     async with serving(member) as ((agent,), running):
         await until(waits_for(agent, "disk.json cannot be read"), running)
 
 
-async def test_an_empty_disk_waits_and_says_why_when_the_group_was_founded_with_another_one(pair):
+async def test_empty_disk_waits_if_cluster_was_bootstrapped_from_another_disk(pair):
     first, second = pair
-    async with serving(first) as ((founder,), running):
-        await until(is_member(founder), running)
+    async with serving(first) as ((first_agent,), running):
+        await until(is_member(first_agent), running)
     shutil.rmtree(first.data)
     async with serving(first, second) as (agents, running):
         for agent in agents:
@@ -184,10 +185,10 @@ async def test_an_empty_disk_waits_and_says_why_when_the_group_was_founded_with_
 
 
 @pytest.mark.slow
-async def test_older_data_of_its_own_lets_no_member_vote_without_what_it_has_acknowledged(member, tmp_path):
+async def test_member_does_not_start_with_an_older_copy_of_its_own_data(member, tmp_path):
     data, copy = member.data / "etcd", tmp_path / "copy"
     async with serving(member) as ((agent,), running):
-        await until(lambda: agent.own.data.state().voters, running)
+        await until(lambda: agent.member.data.state().wait_for_voters, running)
         shutil.copytree(data, copy)
         await agent.etcd.put(b"a", b"1")
     shutil.rmtree(data)
@@ -197,37 +198,37 @@ async def test_older_data_of_its_own_lets_no_member_vote_without_what_it_has_ack
 
 
 @pytest.mark.slow
-async def test_a_member_that_is_told_to_end_while_it_joins_goes_on_with_the_same_disk(pair, tools, own_tools):
+async def test_member_stopped_while_joining_resumes_with_the_same_disk_id(pair, tools, replaceable_tools):
     first, second = pair
-    put_etcd(own_tools, f'[ "$1" = --version ] && exec "{tools}/etcd" "$@"; exec sleep 60')
+    replace_etcd(replaceable_tools, f'[ "$1" = --version ] && exec "{tools}/etcd" "$@"; exec sleep 60')
     async with serving(first):
         async with serving(second) as ((joining,), running):
             await until(lambda: joining._state.process, running)
-            before = instance(second)
-        put_etcd(own_tools, f'exec "{tools}/etcd" "$@"')
+            before = disk_id(second)
+        replace_etcd(replaceable_tools, f'exec "{tools}/etcd" "$@"')
         async with serving(second) as ((joining,), running):
             await until(is_member(joining), running)
-            assert instance(second) == before
+            assert disk_id(second) == before
 
 
 @pytest.mark.slow
-async def test_the_only_voter_takes_up_new_timings(member):
+async def test_single_voter_applies_new_timings(member):
     async with serving(member) as ((agent,), running):
         await until(is_member(agent), running)
         slow = Timings(heartbeat_ms=120, election_ms=1200)
         await agent.etcd.put(cluster_keys.TIMINGS, cluster_keys.timings_value(slow, 1))
-        taken_up = TimingStatus(**slow._asdict())
-        await until(lambda: agent.status().leads and agent.status().timings_running == taken_up, running)
+        expected = TimingStatus(**slow._asdict())
+        await until(lambda: agent.status().is_leader and agent.status().timings_running == expected, running)
 
 
-class LongReconciler:
+class BlockingReconciler:
     """As one that waits for a store to be defragmented."""
 
     def __init__(self):
-        self.begun, self.cancelled = asyncio.Event(), False
+        self.started, self.cancelled = asyncio.Event(), False
 
     async def reconcile(self):
-        self.begun.set()
+        self.started.set()
         try:
             await asyncio.Event().wait()
         except asyncio.CancelledError:
@@ -236,49 +237,49 @@ class LongReconciler:
 
 
 @asynccontextmanager
-async def busy(member):
+async def reconciling_agent(member):
     """An agent that reconciles, and its end."""
-    agent, reconciler = Agent(member), LongReconciler()
+    agent, reconciler = Agent(member), BlockingReconciler()
     agent._reconciler = reconciler
     running = asyncio.create_task(agent.run(signals=False))
-    await reconciler.begun.wait()
+    await reconciler.started.wait()
     yield agent, running
     assert reconciler.cancelled
 
 
-async def test_a_signal_is_heard_while_a_reconciliation_takes_long(member):
-    async with busy(member) as (agent, running):
+async def test_stop_signal_interrupts_a_long_reconciliation(member):
+    async with reconciling_agent(member) as (agent, running):
         agent.stop()
         assert await asyncio.wait_for(running, 10) is True
 
 
-async def test_a_signal_is_heard_while_a_recovery_takes_long(member, monkeypatch):
-    begun = asyncio.Event()
+async def test_stop_signal_interrupts_a_long_recovery(member, monkeypatch):
+    started = asyncio.Event()
 
     async def carry_out(_):
-        begun.set()
+        started.set()
         await asyncio.Event().wait()
 
-    monkeypatch.setattr(Recovery, "carry_out", carry_out)
+    monkeypatch.setattr(Recovery, "execute", carry_out)
     agent = Agent(member)
     running = asyncio.create_task(agent.run(signals=False))
-    await begun.wait()
+    await started.wait()
     agent.stop()
     assert await asyncio.wait_for(running, 10) is True
-    assert not agent.own.data.has_log()
+    assert not agent.member.data.has_log()
 
 
-async def test_a_second_signal_ends_an_etcd_that_does_not_end(member, tools, own_tools, caplog):
+async def test_second_signal_kills_etcd_that_ignores_sigterm(member, tools, replaceable_tools, caplog):
     caplog.set_level(logging.INFO, logs.ROOT)
-    deaf = f"trap '' TERM; : > {own_tools}/begun; exec sleep 60"
-    put_etcd(own_tools, f'[ "$1" = --version ] && exec "{tools}/etcd" "$@"; {deaf}')
-    async with busy(replace(member, tools=own_tools)) as (agent, running):
-        while not (own_tools / "begun").exists():
+    ignore_sigterm = f"trap '' TERM; : > {replaceable_tools}/begun; exec sleep 60"
+    replace_etcd(replaceable_tools, f'[ "$1" = --version ] && exec "{tools}/etcd" "$@"; {ignore_sigterm}')
+    async with reconciling_agent(replace(member, tools=replaceable_tools)) as (agent, running):
+        while not (replaceable_tools / "begun").exists():
             await asyncio.sleep(0.01)
         agent.stop()
         done, _ = await asyncio.wait({running}, timeout=0.3)
         assert not done
         agent.stop()
         assert await asyncio.wait_for(running, 5) is False
-    (ended,) = [each for each in caplog.records if each.message == "ended"]
-    assert ended.dwcp_fields == {"outcome": "dropped"}
+    (exit_record,) = [each for each in caplog.records if each.message == "ended"]
+    assert exit_record.dwcp_fields == {"outcome": "dropped"}

@@ -2,45 +2,45 @@
 
 import pytest
 
-from dwcp_runtime.consensus.agent_recovery_test import ordered, planned
-from dwcp_runtime.consensus.conftest import Lab, ended_afterwards
+from dwcp_runtime.consensus.agent_recovery_test import create_plan, submit_plan
+from dwcp_runtime.consensus.conftest import Lab, killing_agents_on_exit
 from tests.fakes.key_client import get, put
 
 
 @pytest.fixture
-def neighbour(lab, tools, tmp_path):
+def neighbor(lab, tools, tmp_path):
     """Its members are where `lab` looks for lab-8 and so on."""
     root = tmp_path / "neighbour"
     root.mkdir()
-    with ended_afterwards(Lab(tools, root, beside=lab, first=9)) as made:
-        yield made
+    with killing_agents_on_exit(Lab(tools, root, beside=lab, first=9)) as other_lab:
+        yield other_lab
 
 
 @pytest.mark.long(seconds=15)
-def test_a_group_is_founded_beside_another_one(lab, neighbour):
-    neighbour.start_group(0)
-    put(neighbour, 0, "a", b"theirs")
-    lab.start_group(0, 1, 2)
+def test_cluster_bootstraps_next_to_another_cluster(lab, neighbor):
+    neighbor.start_cluster(0)
+    put(neighbor, 0, "a", b"theirs")
+    lab.start_cluster(0, 1, 2)
     put(lab, 0, "a", b"ours")
-    assert get(neighbour, 0, "a") == b"theirs"
-    neighbour.voters(0, 0)
-    told = lab.run("status", "--agent", lab.agent(0)).stdout
-    assert f"another cluster at these peer addresses: {neighbour.net}.{neighbour.first}:2379" in told
+    assert get(neighbor, 0, "a") == b"theirs"
+    neighbor.wait_for_voters(0, 0)
+    output = lab.run("status", "--agent", lab.agent_url(0)).stdout
+    assert f"another cluster at these peer addresses: {neighbor.net}.{neighbor.first}:2379" in output
 
 
 @pytest.mark.long(seconds=30)
-def test_a_member_that_restarts_beside_a_group_that_was_made_anew_keeps_its_data(lab, neighbour):
-    lab.start_group(0)
+def test_member_keeps_its_data_when_restarted_next_to_a_recovered_cluster(lab, neighbor):
+    lab.start_cluster(0)
     put(lab, 0, "a", b"ours")
-    assert lab.run("snapshot", "--agent", lab.agent(0)).returncode == 0
+    assert lab.run("snapshot", "--agent", lab.agent_url(0)).returncode == 0
     snapshot = max((lab.root / "0" / "snapshots").glob("*.db"))
-    lab.end(0)
-    (neighbour.root / "0").mkdir()
-    path, _ = planned(neighbour, 0, "--snapshot", str(snapshot))
-    ordered(neighbour, 0, path)
-    assert neighbour.start_group(0)["epoch"] == 2
-    put(neighbour, 0, "a", b"theirs")
-    lab.start_group(0)
+    lab.stop(0)
+    (neighbor.root / "0").mkdir()
+    path, _ = create_plan(neighbor, 0, "--snapshot", str(snapshot))
+    submit_plan(neighbor, 0, path)
+    assert neighbor.start_cluster(0)["epoch"] == 2
+    put(neighbor, 0, "a", b"theirs")
+    lab.start_cluster(0)
     assert get(lab, 0, "a") == b"ours"
-    assert get(neighbour, 0, "a") == b"theirs"
+    assert get(neighbor, 0, "a") == b"theirs"
     assert not (lab.root / "0" / "set-aside").exists()

@@ -10,8 +10,8 @@ from tests.fakes.key_client import get, put
 
 
 @pytest.mark.long(seconds=15)
-def test_agents_found_one_group_and_keep_it_through_kills_and_lost_disks(lab):
-    status = lab.start_group(2, 1, 0)
+def test_agents_bootstrap_one_cluster_that_survives_kills_and_lost_disks(lab):
+    status = lab.start_cluster(2, 1, 0)
     assert status["leader"] == "lab-0"
     put(lab, 1, "a", b"1")
 
@@ -19,7 +19,7 @@ def test_agents_found_one_group_and_keep_it_through_kills_and_lost_disks(lab):
     lab.wait(1, lambda status: status.get("leader") in ("lab-1", "lab-2"))
     put(lab, 2, "a", b"2")
     lab.start(0)
-    lab.voters(0, 0, 1, 2)
+    lab.wait_for_voters(0, 0, 1, 2)
     assert get(lab, 0, "a") == b"2"
 
     member = lab.status(0)["member_id"]
@@ -28,7 +28,7 @@ def test_agents_found_one_group_and_keep_it_through_kills_and_lost_disks(lab):
     lab.wait(
         0, lambda status: status.get("role") == "learner" or status.get("member_id") not in (None, member)
     )
-    status = lab.voters(0, 0, 1, 2)
+    status = lab.wait_for_voters(0, 0, 1, 2)
     assert status["member_id"] != member
     assert get(lab, 0, "a") == b"2"
 
@@ -36,7 +36,7 @@ def test_agents_found_one_group_and_keep_it_through_kills_and_lost_disks(lab):
     lab.wait(
         leader, lambda status: all(each["reachable"] for each in status.get("members", [{"reachable": 0}]))
     )
-    lab.end(leader)
+    lab.stop(leader)
     assert lab.agents[leader].returncode == 0
     assert not (lab.root / str(leader) / "etcd.pid").exists()
     events = [json.loads(line)["event"] for line in (lab.root / f"log{leader}").read_text().splitlines()]
@@ -44,39 +44,39 @@ def test_agents_found_one_group_and_keep_it_through_kills_and_lost_disks(lab):
 
 
 @pytest.mark.long(seconds=12)
-def test_a_group_goes_down_to_the_wanted_voters_and_who_is_left_over_says_so(lab):
-    lab.start_group(0, 1, 2)
-    wanted = urllib.request.Request(f"{lab.agent(1)}/v1/members", data=b'{"voters": 1}', method="POST")
-    urllib.request.urlopen(wanted, timeout=10).read()
-    lab.voters(0, 0)
+def test_scale_down_to_desired_voters_retires_the_other_members(lab):
+    lab.start_cluster(0, 1, 2)
+    request = urllib.request.Request(f"{lab.agent_url(1)}/v1/members", data=b'{"voters": 1}', method="POST")
+    urllib.request.urlopen(request, timeout=10).read()
+    lab.wait_for_voters(0, 0)
     for ordinal in (1, 2):
         status = lab.wait(ordinal, lambda status: status.get("phase") == "retired")
         assert "raise the number" in status["waiting_for"][0]
-    assert lab.run("snapshot", "--agent", lab.agent(1)).returncode == 0
+    assert lab.run("snapshot", "--agent", lab.agent_url(1)).returncode == 0
 
 
 def health(lab, ordinal):
     """What an agent answers: the status, and the reason of the quorum's condition."""
     try:
-        answer = urllib.request.urlopen(f"{lab.agent(ordinal)}/health", timeout=10)
-    except urllib.error.HTTPError as refused:
-        answer = refused
-    return answer.status, json.loads(answer.read())["conditions"][0]["reason"]
+        response = urllib.request.urlopen(f"{lab.agent_url(ordinal)}/health", timeout=10)
+    except urllib.error.HTTPError as error:
+        response = error
+    return response.status, json.loads(response.read())["conditions"][0]["reason"]
 
 
 @pytest.mark.long(seconds=12)
-def test_a_learner_is_healthy_as_long_as_the_voters_have_a_quorum_that_it_is_a_part_of(lab):
-    lab.start_group(0, 1, 2)
+def test_learner_is_healthy_only_while_the_voters_have_a_quorum(lab):
+    lab.start_cluster(0, 1, 2)
     lab.start(3)
     lab.wait(3, lambda status: status.get("role") == "learner" and status["quorum"] is not None)
     assert health(lab, 3) == (200, "MajorityAnswers")
-    told = lab.run("status", "--agent", lab.agent(3))
-    assert told.returncode == 0
-    assert "3 of 3 voters are healthy" in told.stdout
+    result = lab.run("status", "--agent", lab.agent_url(3))
+    assert result.returncode == 0
+    assert "3 of 3 voters are healthy" in result.stdout
     lab.kill(0, 1)
     lab.wait(3, lambda status: status["quorum"] is not None and not status["quorum"]["held"])
     assert health(lab, 3) == (503, "MajorityLost")
-    assert lab.run("status", "--agent", lab.agent(3)).returncode == 5
+    assert lab.run("status", "--agent", lab.agent_url(3)).returncode == 5
     lab.kill(2)
     lab.wait(3, lambda status: status["quorum"] is None)
     assert health(lab, 3) == (503, "NotTold")

@@ -11,27 +11,27 @@ from typing import Final
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState, GrantState
 from dwcp_runtime.consensus.decisions.view import Timings
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
-from dwcp_runtime.consensus.etcd.formats.messages import KeyValue, mod_is, put_op
+from dwcp_runtime.consensus.etcd.formats.messages import KeyValue, compare_revision, put_op
 from dwcp_runtime.consensus.member.bootstrap_lock import GrantError
-from dwcp_runtime.consensus.member.local_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.observe import Observation
 from dwcp_runtime.process import logs
 
-FENCE_SECONDS: Final = 10.0
+FENCE_CHECK_INTERVAL_SECONDS: Final = 10.0
 """Between two looks whether the group was made anew."""
 
 _log = logs.logger("consensus")
 
 
-class GroupRecord:
+class ClusterRecorder:
     """Of the own member's group."""
 
-    def __init__(self, own: OwnMember, *, clock: Callable[[], float] = time.monotonic) -> None:
-        self._own = own
-        self._data = own.data
+    def __init__(self, member: LocalMember, *, clock: Callable[[], float] = time.monotonic) -> None:
+        self._member = member
+        self._data = member.data
         self._clock = clock
         self._checked_at = float("-inf")
-        self.founding = False
+        self.bootstrap_pending = False
         """Whether the grant is still to say that the group is founded."""
 
     async def write(self, observation: Observation, running: Timings) -> None:
@@ -56,36 +56,36 @@ class GroupRecord:
         if status.leader == status.member_id:
             if observation.shared.epoch != state.epoch:
                 # A recovery has made the group from data in which the old epoch is written.
-                await self._own.etcd.put(cluster_keys.EPOCH, str(state.epoch).encode())
+                await self._member.etcd.put(cluster_keys.EPOCH, str(state.epoch).encode())
             if observation.shared.mark is None:
-                state = await self._mark(state, status.cluster_id)
-        if self.founding and not status.learner:
-            await self._record_founding(state)
+                state = await self._write_mark(state, status.cluster_id)
+        if self.bootstrap_pending and not status.learner:
+            await self._record_bootstrap(state)
 
-    async def _mark(self, state: DiskState, cluster_id: int) -> DiskState:
+    async def _write_mark(self, state: DiskState, cluster_id: int) -> DiskState:
         """Write the mark into a group that was founded or made anew with it, or give one to a group that has
         none. Whoever leads next at the same moment doesn't write another one."""
-        etcd = self._own.etcd
-        found = next(iter((await etcd.range(cluster_keys.GROUP)).kvs), KeyValue())
-        mark = cluster_keys.mark_in(found.value, cluster_id)
+        etcd = self._member.etcd
+        entry = next(iter((await etcd.range(cluster_keys.MARK)).kvs), KeyValue())
+        mark = cluster_keys.parse_mark(entry.value, cluster_id)
         if mark is None:
-            mark = state.mark or state.instance or self._own.name
-            compare = [mod_is(cluster_keys.GROUP, found.mod_revision)]
-            marked = put_op(cluster_keys.GROUP, cluster_keys.mark_value(mark, cluster_id))
-            if not (await etcd.txn(compare, [marked])).succeeded:
+            mark = state.mark or state.instance or self._member.name
+            compare = [compare_revision(cluster_keys.MARK, entry.mod_revision)]
+            put_mark = put_op(cluster_keys.MARK, cluster_keys.mark_value(mark, cluster_id))
+            if not (await etcd.txn(compare, [put_mark])).succeeded:
                 # The next observation has it.
                 return state
         return self._data.update(mark=mark)
 
-    async def _record_founding(self, state: DiskState) -> None:
+    async def _record_bootstrap(self, state: DiskState) -> None:
         epoch = state.epoch or 1
-        written = put_op(cluster_keys.EPOCH, str(epoch).encode())
-        await self._own.etcd.txn([mod_is(cluster_keys.EPOCH, 0)], [written])
-        grant = await self._own.grant.read()
-        self.founding = False
+        put_epoch = put_op(cluster_keys.EPOCH, str(epoch).encode())
+        await self._member.etcd.txn([compare_revision(cluster_keys.EPOCH, 0)], [put_epoch])
+        grant = await self._member.grant.read()
+        self.bootstrap_pending = False
         try:
-            await self._own.grant.record(
-                holder=grant.holder or state.instance or self._own.name,
+            await self._member.grant.record(
+                holder=grant.holder or state.instance or self._member.name,
                 epoch=max(epoch, grant.epoch),
                 mark=state.mark,
             )
@@ -95,7 +95,7 @@ class GroupRecord:
             return
         logs.event(_log, "bootstrap-recorded", epoch=epoch)
 
-    async def outdated(self, *, led: bool) -> bool:
+    async def is_outdated(self, *, has_leader: bool) -> bool:
         """Whether the group was made anew without this member, so that its etcd must not go on voting: by the
         epoch of the grant, or of the group that others are in. False without a look if the last one was a
         moment ago.
@@ -104,22 +104,22 @@ class GroupRecord:
         asked, too.
         """
         now = self._clock()
-        if now - self._checked_at < FENCE_SECONDS:
+        if now - self._checked_at < FENCE_CHECK_INTERVAL_SECONDS:
             return False
         self._checked_at = now
-        disk, grant = await self._own.known()
-        epoch, given = disk.epoch or 1, grant.state is GrantState.GIVEN
-        newest = grant.epoch if given else 0
-        finder = self._own.finder
+        disk, grant = await self._member.read_disk_and_grant()
+        epoch, grant_exists = disk.epoch or 1, grant.state is GrantState.GIVEN
+        newest = grant.epoch if grant_exists else 0
+        finder = self._member.finder
         # Strangers are asked again, so that the status doesn't speak of them for longer than they are there.
-        if not led or not given or finder.strangers:
-            group = (await finder.find(disk, grant)).own
-            newest = max(newest, group.epoch if group is not None else 0)
+        if not has_leader or not grant_exists or finder.foreign_addresses:
+            discovered = (await finder.find(disk, grant)).own
+            newest = max(newest, discovered.epoch if discovered is not None else 0)
         if newest > epoch:
             logs.event(_log, "outdated", level=logging.WARNING, epoch=epoch, newest=newest)
             return True
         unmarked = grant.mark is None and disk.mark is not None
-        behind = given and (grant.epoch < epoch or not grant.founded or unmarked)
-        if led and (behind or grant.state is GrantState.ABSENT):
-            self.founding = True
+        behind = grant_exists and (grant.epoch < epoch or not grant.founded or unmarked)
+        if has_leader and (behind or grant.state is GrantState.ABSENT):
+            self.bootstrap_pending = True
         return False

@@ -3,13 +3,13 @@ from contextlib import asynccontextmanager
 import pytest
 from yarl import URL
 
-from dwcp_runtime.consensus.cluster_recorder import GroupRecord
-from dwcp_runtime.consensus.decisions.bootstrap import Answering, GrantState, Group
+from dwcp_runtime.consensus.cluster_recorder import ClusterRecorder
+from dwcp_runtime.consensus.decisions.bootstrap import Cluster, DiscoveredClusters, GrantState
 from dwcp_runtime.consensus.decisions.view import Timings
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
-from dwcp_runtime.consensus.observe_test import OWN, observing
+from dwcp_runtime.consensus.observe_test import LOCAL_STATUS, observing
 from tests.fakes.clock import Clock
-from tests.fakes.local_member import address, options_of, own_member
+from tests.fakes.local_member import address, open_member, options_of
 
 RUNNING = Timings(heartbeat_ms=150, election_ms=1500)
 
@@ -19,124 +19,126 @@ def recording(etcd, tools, tmp_path):
     """The record of a member with this name of its disk, whose etcd runs, and what it sees of its group."""
 
     @asynccontextmanager
-    async def made(disk="disk", **written):
+    async def made(disk="disk", **disk_state):
         me = address(client_port=URL(etcd.client_url).port)
         options = options_of(tmp_path / disk, me, tools=tools, grant=tmp_path / "grant")
-        async with own_member(options) as own, observing(etcd.client_url) as observer:
-            own.data.update(instance=disk, **written)
+        async with open_member(options) as member, observing(etcd.client_url) as observer:
+            member.data.update(instance=disk, **disk_state)
 
-            async def write(record):
+            async def write(recorder):
                 """By what was seen before anybody has written."""
-                await record.write(seen, RUNNING)
-                return (await observer.observe(OWN)).shared.mark
+                await recorder.write(observation, RUNNING)
+                return (await observer.observe(LOCAL_STATUS)).shared.mark
 
-            seen = await observer.observe(OWN)
-            yield own, write
+            observation = await observer.observe(LOCAL_STATUS)
+            yield member, write
 
     return made
 
 
-async def test_a_group_without_a_mark_gets_one_and_every_member_the_same(recording):
+async def test_unmarked_cluster_gets_one_mark_shared_by_all_members(recording):
     async with recording("a") as (one, write), recording("b") as (other, write_too):
-        assert await write(GroupRecord(one)) == "a"
-        assert await write_too(GroupRecord(other)) == "a"
+        assert await write(ClusterRecorder(one)) == "a"
+        assert await write_too(ClusterRecorder(other)) == "a"
         assert [each.data.state().mark for each in (one, other)] == ["a", "a"]
 
 
-async def test_a_group_that_was_made_anew_takes_the_mark_of_the_disk_and_not_of_its_data(recording, client):
-    await client.put(cluster_keys.GROUP, cluster_keys.mark_value("of-a-snapshot", 7))
-    async with recording(mark="ours") as (own, write):
-        assert await write(GroupRecord(own)) == "ours"
+async def test_recovered_cluster_takes_the_mark_from_the_disk_not_from_restored_keys(recording, client):
+    await client.put(cluster_keys.MARK, cluster_keys.mark_value("of-a-snapshot", 7))
+    async with recording(mark="ours") as (member, write):
+        assert await write(ClusterRecorder(member)) == "ours"
 
 
-async def test_a_group_that_lives_is_written_to_the_disk_the_group_and_the_grant(recording, client, tmp_path):
-    async with recording() as (own, write):
-        record = GroupRecord(own)
-        record.founding = True
-        await write(record)
-        state = own.data.state()
+async def test_running_cluster_is_recorded_on_disk_in_etcd_and_in_the_grant(recording, client, tmp_path):
+    async with recording() as (member, write):
+        recorder = ClusterRecorder(member)
+        recorder.bootstrap_pending = True
+        await write(recorder)
+        state = member.data.state()
         assert (state.member_id, state.epoch) == ((await client.status()).member_id, 1)
         assert (state.voters, state.timings) == (("lab-0",), RUNNING)
         assert (await client.range(cluster_keys.EPOCH)).kvs[0].value == b"1"
-        found = await own.grant.read()
-        assert (found.state, found.epoch, found.founded) == (GrantState.GIVEN, 1, True)
+        grant = await member.grant.read()
+        assert (grant.state, grant.epoch, grant.founded) == (GrantState.GIVEN, 1, True)
         (tmp_path / "grant").unlink()
-        await write(record)
-        assert (await own.grant.read()).state is GrantState.ABSENT
-        for content, kept in ((None, found), ("{", None)):
-            record.founding = True
+        await write(recorder)
+        assert (await member.grant.read()).state is GrantState.ABSENT
+        for content, expected in ((None, grant), ("{", None)):
+            recorder.bootstrap_pending = True
             if content:
                 (tmp_path / "grant").write_text(content)
-            await write(record)
-            assert not record.founding
-            assert (await own.grant.read()) == kept or (tmp_path / "grant").read_text() == content
+            await write(recorder)
+            assert not recorder.bootstrap_pending
+            assert (await member.grant.read()) == expected or (tmp_path / "grant").read_text() == content
 
 
-class Peers:
+class FakeFinder:
     """Others that answer as a group of some epoch."""
 
-    strangers = ()
+    foreign_addresses = ()
 
     def __init__(self, epoch):
-        self.group = Group(cluster_id=8, epoch=epoch, members=())
-        self.asked = 0
+        self.cluster = Cluster(cluster_id=8, epoch=epoch, members=())
+        self.calls = 0
 
     async def find(self, disk, grant):
-        self.asked += 1
-        return Answering(own=self.group)
+        self.calls += 1
+        return DiscoveredClusters(own=self.cluster)
 
     async def close(self):
         """As a finder."""
 
 
 @pytest.fixture
-def looked(tools, tmp_path):
+def check_outdated(tools, tmp_path):
     """Whether a member of epoch 2 finds itself outdated, and is to record its founding again, where the grant
     says this and the others are of that epoch; and how often these were asked."""
 
-    async def look(said, others, *, led=True, mark=None):
-        if said:
-            (tmp_path / "grant").write_text(said)
-        grant = None if said is None else tmp_path / "grant"
-        async with own_member(options_of(tmp_path / "data", tools=tools, grant=grant)) as own:
-            await own.finder.close()
-            own.finder, record = Peers(others), GroupRecord(own, clock=Clock())
-            own.data.update(epoch=2, mark=mark)
-            return await record.outdated(led=led), record.founding, own.finder.asked
+    async def check(grant_text, peer_epoch, *, has_leader=True, mark=None):
+        if grant_text:
+            (tmp_path / "grant").write_text(grant_text)
+        grant = None if grant_text is None else tmp_path / "grant"
+        async with open_member(options_of(tmp_path / "data", tools=tools, grant=grant)) as member:
+            await member.finder.close()
+            member.finder, recorder = FakeFinder(peer_epoch), ClusterRecorder(member, clock=Clock())
+            member.data.update(epoch=2, mark=mark)
+            return (
+                await recorder.is_outdated(has_leader=has_leader),
+                recorder.bootstrap_pending,
+                member.finder.calls,
+            )
 
-    return look
+    return check
 
 
-def given(epoch, *, founded="true", **more):
-    fields = ", ".join(f'"{name}": "{value}"' for name, value in {"holder": "disk", **more}.items())
+def grant_json(epoch, *, founded="true", **extra):
+    fields = ", ".join(f'"{name}": "{value}"' for name, value in {"holder": "disk", **extra}.items())
     return f'{{{fields}, "epoch": {epoch}, "founded": {founded}}}'
 
 
-@pytest.mark.parametrize("said", [None, "", "{"], ids=["unnamed", "gone", "damaged"])
-async def test_where_no_grant_says_it_the_others_are_asked_even_while_the_own_group_has_a_leader(
-    looked, said
-):
-    assert await looked(said, 3) == (True, False, 1)
-    assert (await looked(said, 2))[0] is False
+@pytest.mark.parametrize("grant_text", [None, "", "{"], ids=["unnamed", "gone", "damaged"])
+async def test_peers_are_queried_without_a_usable_grant_even_if_there_is_a_leader(check_outdated, grant_text):
+    assert await check_outdated(grant_text, 3) == (True, False, 1)
+    assert (await check_outdated(grant_text, 2))[0] is False
 
 
-async def test_a_grant_that_says_the_own_epoch_spares_asking_the_others(looked):
-    assert await looked(given(2), 3) == (False, False, 0)
-    assert await looked(given(2), 3, led=False) == (True, False, 1)
+async def test_peers_are_not_queried_if_the_grant_is_current_and_there_is_a_leader(check_outdated):
+    assert await check_outdated(grant_json(2), 3) == (False, False, 0)
+    assert await check_outdated(grant_json(2), 3, has_leader=False) == (True, False, 1)
 
 
 @pytest.mark.parametrize(
-    "said", ["", given(1), given(2, founded="false")], ids=["gone", "older", "unfounded"]
+    "grant_text", ["", grant_json(1), grant_json(2, founded="false")], ids=["gone", "older", "unfounded"]
 )
-async def test_a_grant_that_is_gone_or_behind_is_recorded_again_by_a_group_that_lives(looked, said):
-    assert (await looked(said, 1, led=False))[:2] == (False, False)
-    assert (await looked(said, 1))[:2] == (False, True)
+async def test_missing_or_stale_grant_is_recorded_again_once_there_is_a_leader(check_outdated, grant_text):
+    assert (await check_outdated(grant_text, 1, has_leader=False))[:2] == (False, False)
+    assert (await check_outdated(grant_text, 1))[:2] == (False, True)
 
 
-async def test_the_grant_of_another_group_ends_nobody_and_one_without_a_mark_gets_it(looked):
-    assert (await looked(given(9, mark="theirs"), 1, mark="ours"))[:2] == (False, False)
-    assert (await looked(given(2), 1, mark="ours"))[:2] == (False, True)
+async def test_foreign_grant_does_not_fence_and_unmarked_grant_gets_the_mark(check_outdated):
+    assert (await check_outdated(grant_json(9, mark="theirs"), 1, mark="ours"))[:2] == (False, False)
+    assert (await check_outdated(grant_json(2), 1, mark="ours"))[:2] == (False, True)
 
 
-async def test_without_any_grant_nothing_is_recorded(looked):
-    assert (await looked(None, 1))[:2] == (False, False)
+async def test_nothing_is_recorded_without_a_configured_grant(check_outdated):
+    assert (await check_outdated(None, 1))[:2] == (False, False)

@@ -34,7 +34,7 @@ class Etcd:
     data: Path
 
 
-SOON = ("--heartbeat-interval", "20", "--election-timeout", "200")
+FAST_ELECTION_ARGS = ("--heartbeat-interval", "20", "--election-timeout", "200")
 """A group of one elects itself after a part of its election timeout."""
 
 
@@ -51,7 +51,7 @@ def start_etcd(tools: Path, tmp_path: Path) -> Iterator[Callable[..., Etcd]]:
     """Starts members. `cluster`: the other members of a group to join, as etcd's option spells them."""
     running: list[subprocess.Popen[bytes]] = []
 
-    def start(name: str = "only", *words: str, cluster: str = "", client: int = 0, peer: int = 0) -> Etcd:
+    def start(name: str = "only", *args: str, cluster: str = "", client: int = 0, peer: int = 0) -> Etcd:
         client, peer = client or worker.port(), peer or worker.port()
         client_url, peer_url = f"http://127.0.0.1:{client}", f"http://127.0.0.1:{peer}"
         command = [str(tools / "etcd"), "--name", name, "--data-dir", str(tmp_path / name)]
@@ -59,10 +59,10 @@ def start_etcd(tools: Path, tmp_path: Path) -> Iterator[Callable[..., Etcd]]:
         command += ["--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url]
         command += ["--initial-cluster", f"{cluster}{',' if cluster else ''}{name}={peer_url}"]
         command += ["--initial-cluster-state", "existing" if cluster else "new"]
-        command += ["--unsafe-no-fsync", "--log-level", "error", "--max-learners", "11", *words]
+        command += ["--unsafe-no-fsync", "--log-level", "error", "--max-learners", "11", *args]
         process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         running.append(process)
-        _until_answered(f"{client_url}/version")
+        _wait_for_url(f"{client_url}/version")
         return Etcd(process=process, client_url=client_url, peer_url=peer_url, data=tmp_path / name)
 
     yield start
@@ -74,35 +74,35 @@ def start_etcd(tools: Path, tmp_path: Path) -> Iterator[Callable[..., Etcd]]:
 @pytest.fixture
 def etcd(start_etcd: Callable[..., Etcd]) -> Etcd:
     """lab-0, a group of one."""
-    started = start_etcd("lab-0", *SOON)
-    _until_answered(f"{started.client_url}/health")
+    started = start_etcd("lab-0", *FAST_ELECTION_ARGS)
+    _wait_for_url(f"{started.client_url}/health")
     return started
 
 
 async def add_voter(
-    group: EtcdClient, start: Callable[..., Etcd], name: str, *others: Etcd, options: Sequence[str] = ()
+    client: EtcdClient, start: Callable[..., Etcd], name: str, *others: Etcd, options: Sequence[str] = ()
 ) -> Etcd:
     """Start one more member that votes. A voter that is added before it runs would stop a small group."""
     peer = worker.port()
-    learner = await group.add_learner(f"http://127.0.0.1:{peer}")
+    learner = await client.add_learner(f"http://127.0.0.1:{peer}")
     cluster = ",".join(f"{each.data.name}={each.peer_url}" for each in others)
     started = await asyncio.to_thread(start, name, *options, cluster=cluster, peer=peer)
     while True:
         try:
-            await group.promote(learner.id)
+            await client.promote(learner.id)
             return started
         except RejectedError:
             await asyncio.sleep(0.05)
 
 
-def _until_answered(url: str, seconds: float = 20.0) -> None:
-    end = time.monotonic() + seconds
+def _wait_for_url(url: str, seconds: float = 20.0) -> None:
+    deadline = time.monotonic() + seconds
     while True:
         try:
             urllib.request.urlopen(url, timeout=2).read()
             return
         except OSError:
-            if time.monotonic() > end:
+            if time.monotonic() > deadline:
                 raise
             time.sleep(0.02)
 
@@ -124,7 +124,7 @@ class Lab:
         self.first = first
         self.agents: dict[int, subprocess.Popen[bytes]] = {}
 
-    def words(self, ordinal: int) -> list[str]:
+    def member_args(self, ordinal: int) -> list[str]:
         peers = f"lab-{{i}}={self.net}.{{i+{self.first}}}:2380:2379:9090:{LAB_METRICS_PORT}"
         return [
             *("--insecure", "--name", f"lab-{ordinal}", "--peers", peers),
@@ -132,9 +132,9 @@ class Lab:
             *("--founding-grant", str(self.root / "grant")),
         ]
 
-    def run(self, *words: str) -> subprocess.CompletedProcess[str]:
+    def run(self, *args: str) -> subprocess.CompletedProcess[str]:
         """A command of `dwcp-runtime consensus`, to its end."""
-        command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", "consensus", *words]
+        command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", "consensus", *args]
         environment = {**os.environ, "PYTHONPATH": str(CHECKOUT)}
         return subprocess.run(
             command, capture_output=True, text=True, timeout=60, check=False, env=environment
@@ -142,7 +142,7 @@ class Lab:
 
     def start(self, *ordinals: int) -> None:
         for ordinal in ordinals:
-            command = [sys.executable, "-m", "tests.fast_agent", "consensus", *self.words(ordinal)]
+            command = [sys.executable, "-m", "tests.fast_agent", "consensus", *self.member_args(ordinal)]
             self.agents[ordinal] = subprocess.Popen(
                 [*command, "--unsafe-no-fsync", "--log", "json"],
                 env={**os.environ, "PYTHONPATH": str(CHECKOUT)},
@@ -150,71 +150,71 @@ class Lab:
                 stderr=(self.root / f"log{ordinal}").open("ab"),
             )
 
-    def start_group(self, *ordinals: int) -> Any:
+    def start_cluster(self, *ordinals: int) -> Any:
         """Start agents, until each of them says that they are the voters of one group. Returns the status of
         the first."""
         self.start(*ordinals)
-        first, *_ = [self.voters(each, *sorted(ordinals)) for each in ordinals]
+        first, *_ = [self.wait_for_voters(each, *sorted(ordinals)) for each in ordinals]
         return first
 
-    def end(self, ordinal: int, how: int = signal.SIGTERM) -> None:
-        self.agents[ordinal].send_signal(how)
+    def stop(self, ordinal: int, signum: int = signal.SIGTERM) -> None:
+        self.agents[ordinal].send_signal(signum)
         self.agents[ordinal].wait(30)
 
     def kill(self, *ordinals: int, gone: Sequence[int] = ()) -> None:
         """`gone`: those of them that lose their disks."""
         for ordinal in ordinals:
-            self.end(ordinal, signal.SIGKILL)
+            self.stop(ordinal, signal.SIGKILL)
         for ordinal in gone:
             shutil.rmtree(self.root / str(ordinal))
 
-    def save(self, folder: Path) -> subprocess.CompletedProcess[str]:
+    def save(self, directory: Path) -> subprocess.CompletedProcess[str]:
         """Save a snapshot there, as a backup does."""
-        where = ("--peers", f"lab-{{i}}={self.net}.{{i+{self.first}}}", "--tools", str(self.tools))
-        return self.run("save", "--insecure", *where, "--to", str(folder), "--json")
+        peer_args = ("--peers", f"lab-{{i}}={self.net}.{{i+{self.first}}}", "--tools", str(self.tools))
+        return self.run("save", "--insecure", *peer_args, "--to", str(directory), "--json")
 
-    def agent(self, ordinal: int) -> str:
+    def agent_url(self, ordinal: int) -> str:
         return f"http://{self.net}.{ordinal + self.first}:9090"
 
-    def keys(self, ordinal: int) -> tuple[str, ssl.SSLContext | None]:
+    def client_endpoint(self, ordinal: int) -> tuple[str, ssl.SSLContext | None]:
         """The URL of an agent for those who may use all of it, and what they show there."""
-        return self.agent(ordinal), None
+        return self.agent_url(ordinal), None
 
     def status(self, ordinal: int) -> dict[str, Any]:
         """What an agent says of itself; empty while it says nothing."""
         try:
-            with urllib.request.urlopen(self.agent(ordinal) + "/status", timeout=5) as answer:
-                found: dict[str, Any] = json.load(answer)
-                return found
+            with urllib.request.urlopen(self.agent_url(ordinal) + "/status", timeout=5) as response:
+                status: dict[str, Any] = json.load(response)
+                return status
         except OSError:
             return {}
 
-    def wait(self, ordinal: int, good: Callable[[dict[str, Any]], bool], seconds: float = 60.0) -> Any:
+    def wait(self, ordinal: int, condition: Callable[[dict[str, Any]], bool], seconds: float = 60.0) -> Any:
         """Wait until an agent says something; returns its status then."""
-        end = time.monotonic() + seconds
-        while not good(status := self.status(ordinal)):
-            if time.monotonic() > end:
+        deadline = time.monotonic() + seconds
+        while not condition(status := self.status(ordinal)):
+            if time.monotonic() > deadline:
                 log = (self.root / f"log{ordinal}").read_text()[-3000:]
                 pytest.fail(f"lab-{ordinal} never came so far; it is {status}\n{log}")
             time.sleep(0.2)
         return status
 
-    def voters(self, ordinal: int, *names: int) -> Any:
+    def wait_for_voters(self, ordinal: int, *names: int) -> Any:
         """Wait until the group has exactly these voters, and all of them answer."""
 
-        def good(status: dict[str, Any]) -> bool:
-            answering = [m["name"] for m in status.get("members", ()) if m["reachable"] and not m["learner"]]
+        def has_voters(status: dict[str, Any]) -> bool:
+            reachable = [m["name"] for m in status.get("members", ()) if m["reachable"] and not m["learner"]]
             return (
-                answering
+                reachable
                 == [f"lab-{name}" for name in names]
                 == [m["name"] for m in status.get("members", ())]
             )
 
-        return self.wait(ordinal, good)
+        return self.wait(ordinal, has_voters)
 
 
 @contextmanager
-def ended_afterwards(lab: Lab) -> Iterator[Lab]:
+def killing_agents_on_exit(lab: Lab) -> Iterator[Lab]:
     """Its agents end with the context."""
     try:
         yield lab
@@ -232,8 +232,8 @@ def lab_kind() -> type[Lab]:
 
 @pytest.fixture
 def lab(lab_kind: type[Lab], tools: Path, tmp_path: Path) -> Iterator[Lab]:
-    with ended_afterwards(lab_kind(tools, tmp_path)) as made:
-        yield made
+    with killing_agents_on_exit(lab_kind(tools, tmp_path)) as lab:
+        yield lab
 
 
 @pytest.fixture

@@ -35,19 +35,19 @@ from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import (
     EtcdStatus,
     MemberEntry,
+    compare_value,
     delete_op,
     put_op,
-    value_is,
 )
 from dwcp_runtime.process import logs
 
-MOVE_COUNTS_SECONDS: Final = 3600
+MOVE_WINDOW_SECONDS: Final = 3600
 """How long a move of leadership counts among the last ones: the lease of its key."""
 
 
 async def execute(
     action: Action,
-    own: EtcdClient,
+    local: EtcdClient,
     *,
     member: Callable[[int], EtcdClient | None],
     snapshot: Callable[[], Awaitable[object]],
@@ -55,53 +55,53 @@ async def execute(
     """`own` is the leader; `member` gives the client of another member by its id. Raises EtcdError."""
     match action:
         case AddLearner(peer_url=peer_url, instance=instance):
-            added = await own.add_learner(peer_url)
-            await own.put(cluster_keys.admitted_key(added.id), instance.encode())
+            added = await local.add_learner(peer_url)
+            await local.put(cluster_keys.admitted_key(added.id), instance.encode())
         case Promote(id=learner):
-            await own.promote(learner)
-        case Remove(id=gone):
-            await own.remove(gone)
-            await own.delete(cluster_keys.admitted_key(gone))
+            await local.promote(learner)
+        case Remove(id=removed_id):
+            await local.remove(removed_id)
+            await local.delete(cluster_keys.admitted_key(removed_id))
         case MoveLeader(to=to, for_placement=counted):
             if counted:
                 # Counted before the move, after which this member doesn't lead. A failed move counts, too.
-                lease = (await own.grant_lease(MOVE_COUNTS_SECONDS)).id
-                await own.put(cluster_keys.MOVES + f"{lease:x}".encode(), b"", lease=lease)
-            await own.move_leader(to)
+                lease = (await local.grant_lease(MOVE_WINDOW_SECONDS)).id
+                await local.put(cluster_keys.MOVES + f"{lease:x}".encode(), b"", lease=lease)
+            await local.move_leader(to)
         case SetWantedTimings(timings=timings, generation=generation):
-            await own.put(cluster_keys.TIMINGS, cluster_keys.timings_value(timings, generation))
+            await local.put(cluster_keys.TIMINGS, cluster_keys.timings_value(timings, generation))
         case AllowRestart(name=name):
-            await own.txn([], [put_op(cluster_keys.RESTARTING, name.encode())])
+            await local.txn([], [put_op(cluster_keys.RESTARTING, name.encode())])
         case ClearRestart(name=name):
-            compare = [value_is(cluster_keys.RESTARTING, name.encode())]
-            await own.txn(compare, [delete_op(cluster_keys.RESTARTING)])
+            compare = [compare_value(cluster_keys.RESTARTING, name.encode())]
+            await local.txn(compare, [delete_op(cluster_keys.RESTARTING)])
         case TakeSnapshot():
             await snapshot()
         case Compact(revision=revision):
             # etcd may have done it meanwhile, by its clock.
             with suppress(CompactedError):
-                await own.compact(revision)
-        case Defragment(id=fragmented):
-            etcd = member(fragmented)
+                await local.compact(revision)
+        case Defragment(id=fragmented_id):
+            etcd = member(fragmented_id)
             if etcd is not None:
                 await etcd.defragment()
-        case DisarmNoSpace(id=full):
-            await own.disarm(full, "NOSPACE")
+        case DisarmNoSpace(id=alarmed_id):
+            await local.disarm(alarmed_id, "NOSPACE")
 
 
-CHECK_SECONDS: Final = 1.5
+CHECK_TIMEOUT_SECONDS: Final = 1.5
 """How long each of the check's two requests may take. Without an answer the action is not carried out."""
 
 
-async def ask_why_stale(view: View, etcd: EtcdClient) -> str | None:
+async def check_view(view: View, etcd: EtcdClient) -> str | None:
     """Asks the own member and a quorum why `view` is out of date; None if it isn't. Raises EtcdError."""
-    entries = await etcd.members(linearizable=True, timeout=CHECK_SECONDS)
+    entries = await etcd.members(linearizable=True, timeout=CHECK_TIMEOUT_SECONDS)
     # Asked last: leadership may have changed while the quorum was asked.
-    status = await etcd.status(timeout=CHECK_SECONDS)
-    return why_stale(view, status, entries)
+    status = await etcd.status(timeout=CHECK_TIMEOUT_SECONDS)
+    return stale_reason(view, status, entries)
 
 
-def why_stale(view: View, status: EtcdStatus, entries: tuple[MemberEntry, ...]) -> str | None:
+def stale_reason(view: View, status: EtcdStatus, entries: tuple[MemberEntry, ...]) -> str | None:
     """What has changed since `view` and matters for a leader's decision; None if nothing has."""
     if status.term != view.term:
         return f"the Raft term changed from {view.term} to {status.term}"
@@ -112,7 +112,7 @@ def why_stale(view: View, status: EtcdStatus, entries: tuple[MemberEntry, ...]) 
     return None
 
 
-HAND_OVER_SECONDS: Final = 5.0
+TRANSFER_TIMEOUT_SECONDS: Final = 5.0
 """How long leadership may take to go to another member before etcd is stopped anyway."""
 
 _log = logs.logger("consensus")
@@ -127,14 +127,14 @@ def successor(view: View | None) -> Member | None:
     return max(others, key=lambda member: member.raft_index or 0, default=None)
 
 
-async def hand_over(view: View | None, etcd: EtcdClient) -> None:
+async def transfer_leadership(view: View | None, etcd: EtcdClient) -> None:
     """Hand leadership over through the own member. If that fails, the others elect a leader."""
-    to = successor(view)
-    if to is None:
+    new_leader = successor(view)
+    if new_leader is None:
         return
     try:
-        async with asyncio.timeout(HAND_OVER_SECONDS):
-            await etcd.move_leader(to.id)
-        logs.event(_log, "leadership-transferred", to=to.name)
+        async with asyncio.timeout(TRANSFER_TIMEOUT_SECONDS):
+            await etcd.move_leader(new_leader.id)
+        logs.event(_log, "leadership-transferred", log=new_leader.name)
     except (EtcdError, TimeoutError) as error:
         logs.event(_log, "leadership-transfer-failed", level=logging.WARNING, error=str(error))

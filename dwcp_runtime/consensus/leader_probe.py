@@ -17,45 +17,45 @@ from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
 
-PATIENCE_SECONDS: Final = 3.0
+RESPONSE_TIMEOUT_SECONDS: Final = 3.0
 """How long a leader that has answered may leave the member without an answer. An election is mostly over
 earlier, and the new leader answers what was asked of the former one."""
 
-FIRST_SECONDS: Final = 1.0
+FIRST_RESPONSE_TIMEOUT_SECONDS: Final = 1.0
 """How long to wait for the first answer. A member that has just got a leader is not called ready before."""
 
 
-class LeaderAnswers:
+class LeaderProbe:
     """Of one member. Belongs to one event loop."""
 
     def __init__(self, etcd: EtcdClient, *, clock: Callable[[], float] = time.monotonic) -> None:
         self._etcd = etcd
         self._clock = clock
-        self._answered = asyncio.Event()
-        self._question: asyncio.Task[None] | None = None
-        self._unanswered_since: float | None = None
+        self._responded = asyncio.Event()
+        self._request: asyncio.Task[None] | None = None
+        self._pending_since: float | None = None
 
-    def forget(self) -> None:
+    def reset(self) -> None:
         """Call it while the member has no leader, or leads."""
-        self._answered.clear()
+        self._responded.clear()
 
-    async def still(self) -> bool:
+    async def is_responsive(self) -> bool:
         """Whether the leader has answered lately. It asks again, and waits for no answer but the first: call
         it every second or so."""
         now = self._clock()
-        since = self._unanswered_since = now if self._unanswered_since is None else self._unanswered_since
-        if self._question is None or self._question.done():
-            self._question = asyncio.get_running_loop().create_task(self._ask())
-        if not self._answered.is_set():
+        since = self._pending_since = now if self._pending_since is None else self._pending_since
+        if self._request is None or self._request.done():
+            self._request = asyncio.get_running_loop().create_task(self._probe())
+        if not self._responded.is_set():
             with suppress(TimeoutError):
-                await asyncio.wait_for(self._answered.wait(), FIRST_SECONDS)
-            return self._answered.is_set()
-        if now - since >= PATIENCE_SECONDS:
-            self._answered.clear()
-        return self._answered.is_set()
+                await asyncio.wait_for(self._responded.wait(), FIRST_RESPONSE_TIMEOUT_SECONDS)
+            return self._responded.is_set()
+        if now - since >= RESPONSE_TIMEOUT_SECONDS:
+            self._responded.clear()
+        return self._responded.is_set()
 
-    async def _ask(self) -> None:
+    async def _probe(self) -> None:
         with suppress(EtcdError):
             await self._etcd.range(cluster_keys.EPOCH)
-            self._unanswered_since = None
-            self._answered.set()
+            self._pending_since = None
+            self._responded.set()

@@ -3,20 +3,20 @@ import asyncio
 import pytest
 
 from dwcp_runtime.consensus import leader_probe
-from dwcp_runtime.consensus.etcd.errors import NoAnswerError
-from dwcp_runtime.consensus.leader_probe import PATIENCE_SECONDS, LeaderAnswers
+from dwcp_runtime.consensus.etcd.errors import NoResponseError
+from dwcp_runtime.consensus.leader_probe import RESPONSE_TIMEOUT_SECONDS, LeaderProbe
 from tests.fakes.clock import Clock
 
 
-class Member:
+class FakeEtcd:
     """An etcd whose leader answers at once, or not before the test says so."""
 
     def __init__(self):
-        self.heard = True
+        self.responsive = True
         self.waiting = []
 
     async def range(self, _key):
-        if not self.heard:
+        if not self.responsive:
             self.waiting.append(asyncio.get_running_loop().create_future())
             await self.waiting[-1]
 
@@ -24,37 +24,37 @@ class Member:
 @pytest.fixture
 def follower(monkeypatch):
     """The own etcd, a clock, and what is tested."""
-    monkeypatch.setattr(leader_probe, "FIRST_SECONDS", 0.01)
-    member, clock = Member(), Clock()
-    return member, clock, LeaderAnswers(member, clock=clock)
+    monkeypatch.setattr(leader_probe, "FIRST_RESPONSE_TIMEOUT_SECONDS", 0.01)
+    member, clock = FakeEtcd(), Clock()
+    return member, clock, LeaderProbe(member, clock=clock)
 
 
-async def test_a_leader_that_stops_answering_is_found_out_within_seconds_and_believed_again_at_once(follower):
-    member, clock, leader = follower
-    assert await leader.still()
+async def test_unresponsive_leader_is_detected_after_the_timeout_and_recovers_on_a_response(follower):
+    member, clock, probe = follower
+    assert await probe.is_responsive()
     clock.now += 60
-    member.heard = False
-    assert await leader.still(), "nobody asked meanwhile"
-    clock.now += PATIENCE_SECONDS - 0.1
-    assert await leader.still()
+    member.responsive = False
+    assert await probe.is_responsive(), "nobody asked meanwhile"
+    clock.now += RESPONSE_TIMEOUT_SECONDS - 0.1
+    assert await probe.is_responsive()
     clock.now += 0.1
-    assert not await leader.still()
+    assert not await probe.is_responsive()
     await asyncio.sleep(0)
     assert len(member.waiting) == 1
-    member.waiting[0].set_exception(NoAnswerError("in vain"))
+    member.waiting[0].set_exception(NoResponseError("in vain"))
     await asyncio.sleep(0.01)
-    assert not await leader.still()
+    assert not await probe.is_responsive()
     member.waiting[1].set_result(None)
     await asyncio.sleep(0.01)
-    assert await leader.still()
+    assert await probe.is_responsive()
 
 
-async def test_a_member_with_a_new_leader_is_not_ready_before_that_one_has_answered(follower):
-    member, _, leader = follower
-    assert await leader.still()
-    leader.forget()
-    member.heard = False
-    assert not await leader.still()
-    leader.forget()
+async def test_new_leader_is_not_responsive_until_its_first_response(follower):
+    member, _, probe = follower
+    assert await probe.is_responsive()
+    probe.reset()
+    member.responsive = False
+    assert not await probe.is_responsive()
+    probe.reset()
     member.waiting[0].set_result(None)
-    assert await leader.still()
+    assert await probe.is_responsive()

@@ -28,7 +28,7 @@ class Measurements:
         self._peers = peers
         self._etcd = etcd
         self.round_trips = RoundTrips()
-        self.disk_time = DiskTime()
+        self.fsync_latency = FsyncLatency()
 
     async def run(self, state: AgentState) -> None:
         """Until cancelled. `state` says who is a member."""
@@ -38,21 +38,21 @@ class Measurements:
             try:
                 await self.round_trips.measure(peer for peer in self._peers.members if peer.name in others)
                 if state.process is not None:
-                    self.disk_time = self.disk_time.after(await self._etcd.metrics())
+                    self.fsync_latency = self.fsync_latency.updated(await self._etcd.metrics())
             except EtcdError:
                 pass
             except Exception as error:
                 # One failed measurement must not be the last.
                 logs.fault(_log, "measuring-fault", error)
-            await asyncio.sleep(MEASURE_SECONDS)
+            await asyncio.sleep(MEASURE_INTERVAL_SECONDS)
 
 
-WINDOW: Final = 9
+MEDIAN_WINDOW: Final = 9
 """The median is taken of so many measurements. Up to four disturbed ones don't change it much."""
 
-MEASURE_SECONDS: Final = 5.0
+MEASURE_INTERVAL_SECONDS: Final = 5.0
 
-DIAL_SECONDS: Final = 4.0
+CONNECT_TIMEOUT_SECONDS: Final = 4.0
 """How long a connection may take to open. A member that takes longer is not measured."""
 
 
@@ -61,49 +61,49 @@ class RoundTrips:
 
     def __init__(self, clock: Callable[[], float] = time.perf_counter) -> None:
         self._clock = clock
-        self._seen: dict[str, deque[float]] = {}
+        self._samples: dict[str, deque[float]] = {}
 
     @property
     def medians(self) -> Mapping[str, float]:
         """Seconds there and back, by name."""
-        return {name: statistics.median(seen) for name, seen in self._seen.items() if seen}
+        return {name: statistics.median(samples) for name, samples in self._samples.items() if samples}
 
-    def note(self, name: str, seconds: float) -> None:
-        self._seen.setdefault(name, deque(maxlen=WINDOW)).append(seconds)
+    def add_sample(self, name: str, seconds: float) -> None:
+        self._samples.setdefault(name, deque(maxlen=MEDIAN_WINDOW)).append(seconds)
 
     async def measure(self, peers: Iterable[PeerAddress]) -> None:
         """Measure each member once, all at the same time, by a connection to its metrics port: in a mesh,
         one to its other port for HTTP ends at the own sidecar."""
         peers = tuple(peers)
-        for name in self._seen.keys() - {peer.name for peer in peers}:
-            del self._seen[name]
+        for name in self._samples.keys() - {peer.name for peer in peers}:
+            del self._samples[name]
         # The time that DNS takes must not count, so `_measure` looks an address up before it takes the time.
         await asyncio.gather(*(self._measure(peer) for peer in peers))
 
     async def _measure(self, peer: PeerAddress) -> None:
         try:
-            async with asyncio.timeout(DIAL_SECONDS):
+            async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
                 loop = asyncio.get_running_loop()
                 (family, _, _, _, address), *_ = await loop.getaddrinfo(
                     peer.host, peer.metrics_port, type=socket.SOCK_STREAM
                 )
-                begun = self._clock()
+                started_at = self._clock()
                 _, writer = await asyncio.open_connection(str(address[0]), peer.metrics_port, family=family)
         except (OSError, TimeoutError):
             return
-        self.note(peer.name, self._clock() - begun)
+        self.add_sample(peer.name, self._clock() - started_at)
         writer.close()
 
 
 _SUM: Final = re.compile(rb"^etcd_disk_wal_fsync_duration_seconds_sum (\S+)$", re.MULTILINE)
 _COUNT: Final = re.compile(rb"^etcd_disk_wal_fsync_duration_seconds_count (\S+)$", re.MULTILINE)
 
-LEAST_FLUSHES: Final = 16
+MIN_FSYNCS: Final = 16
 """A mean is taken of at least so many flushes."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class DiskTime:
+class FsyncLatency:
     """The mean time of the last flushes, and from where the next ones are counted."""
 
     seconds: float | None = None
@@ -113,19 +113,19 @@ class DiskTime:
     count: float = 0.0
     """etcd's number of flushes at the same time."""
 
-    def after(self, metrics: bytes) -> DiskTime:
+    def updated(self, metrics: bytes) -> FsyncLatency:
         """The new value, by etcd's metrics of now. Unchanged if they don't have the histogram. If etcd has
         restarted since, its sums begin at zero, and the next mean begins there, too."""
         total, count = _SUM.search(metrics), _COUNT.search(metrics)
         if total is None or count is None:
             return self
         try:
-            now_total, now_count = float(total[1]), float(count[1])
+            current_total, current_count = float(total[1]), float(count[1])
         except ValueError:
             return self
-        if now_count < self.count:
-            return DiskTime(seconds=self.seconds, total=now_total, count=now_count)
-        if now_count - self.count < LEAST_FLUSHES:
+        if current_count < self.count:
+            return FsyncLatency(seconds=self.seconds, total=current_total, count=current_count)
+        if current_count - self.count < MIN_FSYNCS:
             return self
-        mean = (now_total - self.total) / (now_count - self.count)
-        return DiskTime(seconds=mean, total=now_total, count=now_count)
+        mean = (current_total - self.total) / (current_count - self.count)
+        return FsyncLatency(seconds=mean, total=current_total, count=current_count)

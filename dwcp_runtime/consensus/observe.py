@@ -15,7 +15,7 @@ from charts_py.contract.access import http_paths
 from dwcp_runtime.consensus.decisions import cluster_identity
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap, ordinal_of
 from dwcp_runtime.consensus.decisions.view import Member, SharedState, View
-from dwcp_runtime.consensus.etcd.client import Contexts, EtcdClient
+from dwcp_runtime.consensus.etcd.client import EtcdClient, TlsContextFactory
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats.messages import (
     NO_SPACE_ALARM,
@@ -23,23 +23,23 @@ from dwcp_runtime.consensus.etcd.formats.messages import (
     MemberEntry,
     RaisedAlarm,
 )
-from dwcp_runtime.consensus.leader_probe import LeaderAnswers
-from dwcp_runtime.consensus.member.options import STORE_BYTES
+from dwcp_runtime.consensus.leader_probe import LeaderProbe
+from dwcp_runtime.consensus.member.options import DEFAULT_QUOTA_BYTES
 from dwcp_runtime.consensus.status import cluster_status, health
-from dwcp_runtime.consensus_client.status import GroupStatus, Phase, read_status
+from dwcp_runtime.consensus_client.status import ClusterStatus, Phase, read_status
 
-STATUS_SECONDS: Final = 1.5
+STATUS_TIMEOUT_SECONDS: Final = 1.5
 """How long a member may take to give its status. A slower one counts as unreachable in that observation."""
 
-CONFIRM_SECONDS: Final = 3.0
+QUORUM_READ_TIMEOUT_SECONDS: Final = 3.0
 """How long a quorum may take to confirm what the leader knows."""
 
-ASK_OTHERS_SECONDS: Final = 5.0
+PEER_POLL_INTERVAL_SECONDS: Final = 5.0
 """A follower asks the other members for their status no more often than that while all follow one leader, and
 every agent the other agents. The leader asks the members each time."""
 
 
-_SILENT: Final = GroupStatus(name="", phase=Phase.WAITING)
+_EMPTY_REPORT: Final = ClusterStatus(name="", phase=Phase.WAITING)
 """Of a member whose agent says nothing."""
 
 
@@ -49,9 +49,9 @@ class Observation:
     shared: SharedState
     view: View | None
     """None for a learner, whose etcd gives no member list."""
-    answered: bool = True
+    leader_responsive: bool = True
     """Whether the leader answers the own member: see `leader_answers`."""
-    voter_report: GroupStatus | None = None
+    voter_report: ClusterStatus | None = None
     """For a learner: what a voter's agent says of the group. It is shown, and no decision uses it."""
 
 
@@ -60,33 +60,33 @@ class Observer:
 
     def __init__(
         self,
-        own_url: str,
+        local_url: str,
         peers: PeerMap,
         *,
-        contexts: Contexts,
+        contexts: TlsContextFactory,
         clock: Callable[[], float] = time.monotonic,
-        store_bytes: int = STORE_BYTES,
+        store_bytes: int = DEFAULT_QUOTA_BYTES,
     ) -> None:
-        self._own_url = own_url
+        self._local_url = local_url
         self._store_bytes = store_bytes
         self._peers = peers
         self._contexts = contexts
         self._clock = clock
         self._clients: dict[str, EtcdClient] = {}
-        self._leader_answers = LeaderAnswers(self.etcd(own_url), clock=clock)
-        self._agents: aiohttp.ClientSession | None = None
-        self._missed: dict[int, float] = {}
+        self._leader_probe = LeaderProbe(self.etcd(local_url), clock=clock)
+        self._session: aiohttp.ClientSession | None = None
+        self._unreachable_since: dict[int, float] = {}
         self._statuses: dict[int, EtcdStatus | None] = {}
-        self._reports: dict[str, GroupStatus] = {}
-        self._members_asked_at = float("-inf")
-        self._agents_asked_at = float("-inf")
+        self._reports: dict[str, ClusterStatus] = {}
+        self._members_polled_at = float("-inf")
+        self._agents_polled_at = float("-inf")
 
     async def close(self) -> None:
         await asyncio.gather(*(etcd.close() for etcd in self._clients.values()))
         self._clients.clear()
-        if self._agents is not None:
-            await self._agents.close()
-            self._agents = None
+        if self._session is not None:
+            await self._session.close()
+            self._session = None
 
     def etcd(self, url: str) -> EtcdClient:
         return self._clients.setdefault(url, EtcdClient(url, self._contexts))
@@ -94,41 +94,43 @@ class Observer:
     def member(self, name: str) -> EtcdClient | None:
         """The client of another member; None if nobody knows where it is."""
         peer = self._peers.by_name(name)
-        return self.etcd(peer.client_url(tls=self._own_url.startswith("https"))) if peer is not None else None
+        return (
+            self.etcd(peer.client_url(tls=self._local_url.startswith("https"))) if peer is not None else None
+        )
 
-    async def observe(self, own: GroupStatus, *, snapshot_age: float | None = None) -> Observation:
+    async def observe(self, local_status: ClusterStatus, *, snapshot_age: float | None = None) -> Observation:
         """`own`: what the agent knows of its member without asking etcd. `snapshot_age`: see `View`. Raises
         EtcdError when the own member doesn't answer."""
-        etcd = self.etcd(self._own_url)
-        status = await etcd.status(timeout=STATUS_SECONDS)
+        etcd = self.etcd(self._local_url)
+        status = await etcd.status(timeout=STATUS_TIMEOUT_SECONDS)
         leading = status.leader == status.member_id != 0
         if status.learner:
-            shared = await etcd.shared(serializable=True, timeout=STATUS_SECONDS)
+            shared = await etcd.shared_state(serializable=True, timeout=STATUS_TIMEOUT_SECONDS)
             report = await self._voter_report(status)
             return Observation(status=status, shared=shared, view=None, voter_report=report)
         try:
-            entries, shared = await self._group(etcd, confirmed=leading)
+            entries, shared = await self._read_cluster(etcd, confirmed=leading)
         except EtcdError:
             if not leading:
                 raise
             # A leader that has lost its quorum and doesn't know it yet. It must not decide anything.
             status = structs.replace(status, leader=0)
             leading = False
-            entries, shared = await self._group(etcd, confirmed=False)
-        answered = True
+            entries, shared = await self._read_cluster(etcd, confirmed=False)
+        leader_responsive = True
         if leading or not status.leader:
-            self._leader_answers.forget()
+            self._leader_probe.reset()
         else:
-            answered = await self._leader_answers.still()
+            leader_responsive = await self._leader_probe.is_responsive()
         now = self._clock()
         # After a change of leaders old answers name the former one, as if nobody followed the new one.
         outdated = status.leader and any(
             each is not None and each.leader != status.leader for each in self._statuses.values()
         )
-        if leading or outdated or now - self._members_asked_at >= ASK_OTHERS_SECONDS:
-            self._members_asked_at = now
-            await self._ask_members(entries, status)
-        await self._ask_agents(
+        if leading or outdated or now - self._members_polled_at >= PEER_POLL_INTERVAL_SECONDS:
+            self._members_polled_at = now
+            await self._poll_members(entries, status)
+        await self._poll_agents(
             (each.name for each in entries if each.id != status.member_id), status.cluster_id
         )
         self._statuses[status.member_id] = status
@@ -137,104 +139,112 @@ class Observer:
             if leading and any(each is not None and each.errors for each in self._statuses.values())
             else ()
         )
-        view = self._view(status, entries, shared, alarms, own)
+        view = self._build_view(status, entries, shared, alarms, local_status)
         view = replace(view, snapshot_age=snapshot_age)
-        return Observation(status=status, shared=shared, view=view, answered=answered)
+        return Observation(status=status, shared=shared, view=view, leader_responsive=leader_responsive)
 
-    async def _group(
+    async def _read_cluster(
         self, etcd: EtcdClient, *, confirmed: bool
     ) -> tuple[tuple[MemberEntry, ...], SharedState]:
         """The member list and the shared state, `confirmed` by a quorum or as the own member has them."""
-        entries = await etcd.members(linearizable=confirmed, timeout=CONFIRM_SECONDS)
-        return entries, await etcd.shared(serializable=not confirmed, timeout=CONFIRM_SECONDS)
+        entries = await etcd.members(linearizable=confirmed, timeout=QUORUM_READ_TIMEOUT_SECONDS)
+        return entries, await etcd.shared_state(
+            serializable=not confirmed, timeout=QUORUM_READ_TIMEOUT_SECONDS
+        )
 
-    async def _ask_members(self, entries: tuple[MemberEntry, ...], own: EtcdStatus) -> None:
-        others = [entry for entry in entries if entry.id != own.member_id]
-        answers = await asyncio.gather(*(self._status_of(entry) for entry in others))
-        self._statuses = {entry.id: answer for entry, answer in zip(others, answers, strict=True)}
+    async def _poll_members(self, entries: tuple[MemberEntry, ...], local_status: EtcdStatus) -> None:
+        others = [entry for entry in entries if entry.id != local_status.member_id]
+        responses = await asyncio.gather(*(self._fetch_status(entry) for entry in others))
+        self._statuses = {entry.id: response for entry, response in zip(others, responses, strict=True)}
 
-    async def _status_of(self, entry: MemberEntry) -> EtcdStatus | None:
+    async def _fetch_status(self, entry: MemberEntry) -> EtcdStatus | None:
         if not entry.client_urls:
             return None
         try:
-            status = await self.etcd(entry.client_urls[0]).status(timeout=STATUS_SECONDS)
+            status = await self.etcd(entry.client_urls[0]).status(timeout=STATUS_TIMEOUT_SECONDS)
         except EtcdError:
             return None
         # Another member may be at the address by now, of this group or of another one.
         return status if status.member_id == entry.id else None
 
-    async def _voter_report(self, learner: EtcdStatus) -> GroupStatus | None:
+    async def _voter_report(self, learner: EtcdStatus) -> ClusterStatus | None:
         before = cluster_status.best_report(self._reports.values(), learner)
         # The members by the last report, or else every address, though there are pods at few of them.
-        await self._ask_agents((each.name for each in (before or self._peers).members), learner.cluster_id)
+        await self._poll_agents((each.name for each in (before or self._peers).members), learner.cluster_id)
         return cluster_status.best_report(self._reports.values(), learner)
 
-    async def reports(self, members: Iterable[str], cluster_id: int | None) -> Mapping[str, GroupStatus]:
+    async def reports(self, members: Iterable[str], cluster_id: int | None) -> Mapping[str, ClusterStatus]:
         """What the agents of these members of the group say, by name. They are asked while the own etcd
         doesn't answer."""
-        await self._ask_agents(members, cluster_id)
+        await self._poll_agents(members, cluster_id)
         return self._reports
 
-    async def _ask_agents(self, members: Iterable[str], cluster_id: int | None) -> None:
+    async def _poll_agents(self, members: Iterable[str], cluster_id: int | None) -> None:
         """Unless they were asked a moment ago. What an agent of another group says is left out."""
-        if self._clock() - self._agents_asked_at < ASK_OTHERS_SECONDS:
+        if self._clock() - self._agents_polled_at < PEER_POLL_INTERVAL_SECONDS:
             return
-        self._agents_asked_at = self._clock()
+        self._agents_polled_at = self._clock()
         names = [name for name in members if name]
-        reports = await asyncio.gather(*(self._report_of(name) for name in names))
+        reports = await asyncio.gather(*(self._fetch_report(name) for name in names))
         self._reports = {
             name: report
             for name, report in zip(names, reports, strict=True)
             if report is not None and report.cluster_id == cluster_id
         }
 
-    async def _report_of(self, name: str) -> GroupStatus | None:
+    async def _fetch_report(self, name: str) -> ClusterStatus | None:
         address = self._peers.by_name(name)
         if address is None:
             return None
-        if self._agents is None:
-            self._agents = aiohttp.ClientSession(
-                timeout=aiohttp.ClientTimeout(total=STATUS_SECONDS), trust_env=False
+        if self._session is None:
+            self._session = aiohttp.ClientSession(
+                timeout=aiohttp.ClientTimeout(total=STATUS_TIMEOUT_SECONDS), trust_env=False
             )
-        return await agent_report(address, self._agents)
+        return await fetch_agent_status(address, self._session)
 
-    def _view(
+    def _build_view(
         self,
         status: EtcdStatus,
         entries: tuple[MemberEntry, ...],
         shared: SharedState,
         alarms: tuple[RaisedAlarm, ...],
-        own: GroupStatus,
+        local_status: ClusterStatus,
     ) -> View:
         now, leader = self._clock(), next((each.name for each in entries if each.id == status.leader), None)
         members = []
         for entry in entries:
-            report = own if entry.id == status.member_id else self._reports.get(entry.name, _SILENT)
+            report = (
+                local_status if entry.id == status.member_id else self._reports.get(entry.name, _EMPTY_REPORT)
+            )
             # One that hears the leader, and that the leader does not hear, has no vote that counts.
-            heard = report.leader != leader or not health.unanswered(report)
+            reaches_leader = report.leader != leader or not health.leader_unresponsive(report)
             raised = frozenset(each.alarm for each in alarms if each.member == entry.id)
-            member = self._member(entry, report, leader=status.leader if heard else None)
+            member = self._build_member(entry, report, leader=status.leader if reaches_leader else None)
             members.append(replace(member, instance=shared.admitted.get(entry.id), alarms=raised))
-        self._missed = {each.id: self._missed.get(each.id, now) for each in members if not each.reachable}
-        strangers = {
-            each: cluster_identity.why_not_invited(each, shared.mark, self._peers) for each in shared.joiners
+        self._unreachable_since = {
+            each.id: self._unreachable_since.get(each.id, now) for each in members if not each.reachable
+        }
+        refusals = {
+            each: cluster_identity.join_refusal(each, shared.mark, self._peers) for each in shared.joiners
         }
         full = {each.member for each in alarms if each.alarm == NO_SPACE_ALARM}
         return View(
-            **{**vars(shared), "joiners": tuple(each for each, why in strangers.items() if why is None)},
-            strangers=tuple(why for why in strangers.values() if why is not None),
+            **{**vars(shared), "joiners": tuple(each for each, reason in refusals.items() if reason is None)},
+            join_refusals=tuple(reason for reason in refusals.values() if reason is not None),
             now=now,
             me=status.member_id,
             leader=status.leader or None,
             term=status.term,
-            members=tuple(replace(each, unreachable_since=self._missed.get(each.id)) for each in members),
+            members=tuple(
+                replace(each, unreachable_since=self._unreachable_since.get(each.id)) for each in members
+            ),
             revision=status.header.revision,
             # etcd 3.5 doesn't say it.
             quota=status.db_quota or self._store_bytes,
             removed_without_space=tuple(sorted(full - {entry.id for entry in entries})),
         )
 
-    def _member(self, entry: MemberEntry, report: GroupStatus, *, leader: int | None) -> Member:
+    def _build_member(self, entry: MemberEntry, report: ClusterStatus, *, leader: int | None) -> Member:
         """By what its etcd and its agent have said. `leader`: whom it must name to be reachable. 0 is for one
         who knows of none either: it would vote in an election."""
         status = self._statuses.get(entry.id)
@@ -251,17 +261,17 @@ class Observer:
             db_in_use=status.db_in_use if status is not None else None,
             commit_seconds=report.commit_seconds,
             round_trips=report.round_trips,
-            timings=cluster_status.timings_of(report.timings_running),
+            timings=cluster_status.timings_from_status(report.timings_running),
             ca_digest=report.ca_digest,
             ca_file_digest=report.ca_file_digest,
             restart_due=report.restart_due,
         )
 
 
-async def agent_report(peer: PeerAddress, session: aiohttp.ClientSession) -> GroupStatus | None:
+async def fetch_agent_status(peer: PeerAddress, session: aiohttp.ClientSession) -> ClusterStatus | None:
     """None if the agent doesn't answer within the session's time, or with something else."""
     try:
-        async with session.get(peer.http_url + http_paths.CONSENSUS_STATUS) as answer:
-            return read_status(await answer.read())
+        async with session.get(peer.http_url + http_paths.CONSENSUS_STATUS) as response:
+            return read_status(await response.read())
     except (aiohttp.ClientError, OSError, TimeoutError, ValueError):
         return None

@@ -11,13 +11,13 @@ from dwcp_runtime.consensus.etcd.client import EtcdClient, no_tls
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import AddedMember
-from dwcp_runtime.consensus.member.options import STORE_BYTES
+from dwcp_runtime.consensus.member.options import DEFAULT_QUOTA_BYTES
 from dwcp_runtime.consensus.observe import Observer
 from dwcp_runtime.consensus.status import cluster_status
-from dwcp_runtime.consensus_client.status import GroupStatus, Phase, Quorum, TimingStatus
+from dwcp_runtime.consensus_client.status import ClusterStatus, Phase, Quorum, TimingStatus
 from tests.fakes.clock import Clock
 
-OWN = GroupStatus(
+LOCAL_STATUS = ClusterStatus(
     name="lab-0",
     phase=Phase.RUNNING,
     timings_running=TimingStatus(heartbeat_ms=100, election_ms=1000),
@@ -40,15 +40,15 @@ def observer(etcd):
     return observing(etcd.client_url)
 
 
-async def test_a_leader_sees_its_group_and_what_is_agreed_on(client, observer):
+async def test_leader_observes_members_joiners_and_shared_state(client, observer):
     joiner = Joiner(name="lab-3", peer_url="http://127.0.0.4:2380", instance="disk")
     await client.put(cluster_keys.joining_key("lab-3"), cluster_keys.joiner_value(joiner))
     await client.put(cluster_keys.VOTERS, b"3")
     learner = await client.add_learner("http://127.0.0.2:2380")
     await client.put(cluster_keys.admitted_key(learner.id), b"disk")
-    view = (await observer.observe(OWN)).view
+    view = (await observer.observe(LOCAL_STATUS)).view
     assert view.leading
-    assert view.wanted_voters == 3
+    assert view.desired_voters == 3
     (joiner,) = view.joiners
     assert (joiner.ordinal, joiner.instance) == (3, "disk")
     mine, other = view.member(view.me), view.member(learner.id)
@@ -57,7 +57,7 @@ async def test_a_leader_sees_its_group_and_what_is_agreed_on(client, observer):
     assert (other.instance, other.label) == ("disk", "http://127.0.0.2:2380")
 
 
-async def test_pods_of_another_group_that_ask_to_join_are_no_joiners(client, observer):
+async def test_join_requests_from_another_cluster_are_refused(client, observer):
     for name, peer_url, mark in (
         ("lab-3", "http://127.0.0.4:2380", "ours"),
         ("lab-4", "http://127.0.0.5:2380", "theirs"),
@@ -65,70 +65,68 @@ async def test_pods_of_another_group_that_ask_to_join_are_no_joiners(client, obs
     ):
         joiner = Joiner(name=name, peer_url=peer_url, instance="disk", mark=mark)
         await client.put(cluster_keys.joining_key(name), cluster_keys.joiner_value(joiner))
-    await client.put(cluster_keys.GROUP, cluster_keys.mark_value("ours", (await client.status()).cluster_id))
-    view = (await observer.observe(OWN)).view
+    await client.put(cluster_keys.MARK, cluster_keys.mark_value("ours", (await client.status()).cluster_id))
+    view = (await observer.observe(LOCAL_STATUS)).view
     assert [each.name for each in view.joiners] == ["lab-3"]
-    assert [each.partition(" ")[0] for each in view.strangers] == ["lab-4", "lab-5"]
+    assert [each.partition(" ")[0] for each in view.join_refusals] == ["lab-4", "lab-5"]
 
 
-async def test_another_member_at_the_address_of_one_that_is_gone_does_not_answer_for_it(
-    client, start_etcd, observer
-):
+async def test_different_member_at_a_removed_members_address_is_ignored(client, start_etcd, observer):
     other = start_etcd("lab-1")
     listed = {"peerURLs": ["http://127.0.0.2:2380"], "isLearner": True}
     gone = (await client.call("/v3/cluster/member/add", listed, AddedMember)).member
     entry = structs.replace(gone, name="lab-1", client_urls=(other.client_url,))
-    assert await observer._status_of(entry) is None
+    assert await observer._fetch_status(entry) is None
     async with EtcdClient(other.client_url) as second:
-        there = structs.replace(entry, id=(await second.status()).member_id)
-    assert (await observer._status_of(there)).member_id == there.id
+        present = structs.replace(entry, id=(await second.status()).member_id)
+    assert (await observer._fetch_status(present)).member_id == present.id
 
 
-async def test_who_is_left_alone_decides_nothing_and_counts_itself_among_those_that_answer(client, observer):
+async def test_leader_without_quorum_stops_leading_and_counts_itself_as_healthy(client, observer):
     # A second voter that isn't there: from now on two are needed.
     await client.call("/v3/cluster/member/add", {"peerURLs": ["http://127.0.0.2:2380"]})
-    assert not (await observer.observe(OWN)).view.leading, "it may decide nothing, though it doesn't know yet"
+    assert not (await observer.observe(LOCAL_STATUS)).view.leading, (
+        "it may decide nothing, though it doesn't know yet"
+    )
     while (await client.status()).leader:
         await asyncio.sleep(0.05)
-    view = (await observer.observe(OWN)).view
-    assert cluster_status.quorum_of(view) == Quorum(size=2, voters=2, healthy=1, held=False)
+    view = (await observer.observe(LOCAL_STATUS)).view
+    assert cluster_status.quorum_status(view) == Quorum(size=2, voters=2, healthy=1, held=False)
 
 
-async def test_how_long_a_member_is_missed_counts_from_the_first_time(etcd, client):
+async def test_unreachable_since_keeps_the_time_of_the_first_failure(etcd, client):
     clock = Clock()
     learner = await client.add_learner("http://127.0.0.2:2380")
     async with observing(etcd.client_url, clock=clock) as observer:
-        await observer.observe(OWN)
+        await observer.observe(LOCAL_STATUS)
         clock.now = 160.0
-        view = (await observer.observe(OWN)).view
+        view = (await observer.observe(LOCAL_STATUS)).view
     assert view.member(learner.id).unreachable_since == 100.0
     assert view.member(view.me).unreachable_since is None
 
 
-async def test_an_alarm_that_a_former_member_left_behind_is_seen(client, observer):
+async def test_nospace_alarm_of_a_removed_member_is_observed(client, observer):
     me = (await client.status()).member_id
     for member in (4711, me):
         request = {"action": "ACTIVATE", "memberID": str(member), "alarm": "NOSPACE"}
         await client.call("/v3/maintenance/alarm", request)
-    view = (await observer.observe(OWN)).view
+    view = (await observer.observe(LOCAL_STATUS)).view
     assert view.removed_without_space == (4711,)
     assert view.member(me).alarms == {"NOSPACE"}
 
 
-async def test_an_etcd_that_does_not_tell_its_quota_has_the_one_that_it_was_started_with(
-    observer, monkeypatch
-):
-    told = EtcdClient.status
+async def test_quota_falls_back_to_the_configured_value_if_etcd_does_not_report_it(observer, monkeypatch):
+    real_status = EtcdClient.status
 
     async def as_of_3_5(self, *, timeout=None):
-        return structs.replace(await told(self, timeout=timeout), db_quota=0)
+        return structs.replace(await real_status(self, timeout=timeout), db_quota=0)
 
-    assert (await observer.observe(OWN)).view.quota == STORE_BYTES
+    assert (await observer.observe(LOCAL_STATUS)).view.quota == DEFAULT_QUOTA_BYTES
     monkeypatch.setattr(EtcdClient, "status", as_of_3_5)
-    assert (await observer.observe(OWN)).view.quota == STORE_BYTES
+    assert (await observer.observe(LOCAL_STATUS)).view.quota == DEFAULT_QUOTA_BYTES
 
 
-async def test_a_follower_sees_at_once_that_the_others_follow_a_new_leader(start_etcd):
+async def test_follower_immediately_sees_other_members_follow_a_new_leader(start_etcd):
     async def lead(etcd, other):
         """Make `etcd` the leader of both."""
         me = (await etcd.status()).member_id
@@ -143,8 +141,8 @@ async def test_a_follower_sees_at_once_that_the_others_follow_a_new_leader(start
         watching = observing(second.client_url, clock=Clock())
         async with EtcdClient(second.client_url, timeout=1) as two, watching as observer:
             await lead(two, one)
-            assert (await observer.observe(OWN)).view.leading
+            assert (await observer.observe(LOCAL_STATUS)).view.leading
             await lead(one, two)
-            view = (await observer.observe(OWN)).view
+            view = (await observer.observe(LOCAL_STATUS)).view
     assert not view.leading
     assert [member.reachable for member in view.members] == [True, True]

@@ -10,22 +10,22 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from dwcp_runtime.consensus.agent_state import AgentState
-from dwcp_runtime.consensus.cluster_recorder import GroupRecord
+from dwcp_runtime.consensus.cluster_recorder import ClusterRecorder
 from dwcp_runtime.consensus.decisions.policy import decide
-from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS, timings_to_take_up
+from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS, timings_for_restart
 from dwcp_runtime.consensus.decisions.view import Action, AddLearner, Decision, Memory, Timings, View
 from dwcp_runtime.consensus.etcd.client import EtcdClient
-from dwcp_runtime.consensus.etcd.errors import EtcdError, NoAnswerError
+from dwcp_runtime.consensus.etcd.errors import EtcdError, NoResponseError
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import EtcdStatus
-from dwcp_runtime.consensus.execute import ask_why_stale, execute
+from dwcp_runtime.consensus.execute import check_view, execute
 from dwcp_runtime.consensus.member.data_dir import DataDirError
-from dwcp_runtime.consensus.member.local_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.observe import Observation, Observer
 from dwcp_runtime.consensus.status import cluster_status
 from dwcp_runtime.process import logs
 
-OBSERVE_SECONDS: Final = 1.0
+OBSERVE_INTERVAL_SECONDS: Final = 1.0
 """Between two looks at the group while an action is carried out."""
 
 _log = logs.logger("consensus")
@@ -33,10 +33,10 @@ _log = logs.logger("consensus")
 
 @dataclass(frozen=True, kw_only=True)
 class Reconciler:
-    own: OwnMember
+    member: LocalMember
     state: AgentState
     observer: Observer
-    record: GroupRecord
+    recorder: ClusterRecorder
     snapshot: Callable[[], Awaitable[None]]
     """Begins to take a snapshot."""
     snapshot_age: Callable[[], float | None] = lambda: None
@@ -49,25 +49,29 @@ class Reconciler:
         state = self.state
         observation = await self._observe()
         if observation is None:
-            return self._hangs() or await self._outdated_without_etcd()
+            return self._is_hung() or await self._outdated_without_etcd()
         try:
-            unwritten = await self._record(observation)
+            write_errors = await self._record(observation)
             if observation.view is None:
                 state.waiting = (
                     "this member is a learner; it will be promoted when it has caught up and the number of "
                     "voters can stay odd",
                 )
                 # A learner goes on naming a leader that has died: that is no sign of a quorum.
-                return await self._may_restart(observation) or await self.record.outdated(led=False)
+                return await self._should_restart(observation) or await self.recorder.is_outdated(
+                    has_leader=False
+                )
             decision = self.decide(observation.view, state.memory)
-            state.memory, state.waiting = decision.memory, (*decision.reasons, *unwritten)
-            if unwritten and isinstance(decision.action, AddLearner):
+            state.memory, state.waiting = decision.memory, (*decision.reasons, *write_errors)
+            if write_errors and isinstance(decision.action, AddLearner):
                 # A new member takes its epoch from the group, where it isn't written yet.
                 return False
-            if decision.action is not None and not await self._done(decision.action, observation.view):
+            if decision.action is not None and not await self._execute_if_current(
+                decision.action, observation.view
+            ):
                 return False
-            return await self._may_restart(observation) or await self.record.outdated(
-                led=bool(observation.status.leader)
+            return await self._should_restart(observation) or await self.recorder.is_outdated(
+                has_leader=bool(observation.status.leader)
             )
         except (EtcdError, DataDirError, OSError) as error:
             state.waiting = (str(error),)
@@ -76,45 +80,49 @@ class Reconciler:
 
     async def _observe(self) -> Observation | None:
         try:
-            observation = await self.observer.observe(self.state.own, snapshot_age=self.snapshot_age())
-            self._check_own(observation.status)
+            observation = await self.observer.observe(
+                self.state.local_status, snapshot_age=self.snapshot_age()
+            )
+            self._check_identity(observation.status)
         except EtcdError as error:
-            self.state.observation_failed(str(error))
+            self.state.record_failure(str(error))
             return None
-        self.state.observed(observation)
+        self.state.record_observation(observation)
         return observation
 
-    def _check_own(self, status: EtcdStatus) -> None:
+    def _check_identity(self, status: EtcdStatus) -> None:
         """Raises NoAnswerError if it is another member that answers at the own address. Nothing may be
         written down of it, nor be decided for its group."""
         try:
-            disk = self.own.data.state()
+            disk = self.member.data.state()
         except DataDirError:
             return
-        own, found = (disk.cluster_id, disk.member_id), (status.cluster_id, status.member_id)
-        if None not in own and own != found:
-            raise NoAnswerError(
-                f"{self.own.etcd.url} is member {found[1]:x} of cluster {found[0]:x}, but this disk "
-                f"belongs to member {own[1]:x} of cluster {own[0]:x}; stop the other etcd that is using "
+        expected, actual = (disk.cluster_id, disk.member_id), (status.cluster_id, status.member_id)
+        if None not in expected and expected != actual:
+            raise NoResponseError(
+                f"{self.member.etcd.url} is member {actual[1]:x} of cluster {actual[0]:x}, but this disk "
+                f"belongs to member {expected[1]:x} of cluster {expected[0]:x}; stop the other etcd that is using "
                 "this address"
             )
 
-    def _hangs(self) -> bool:
+    def _is_hung(self) -> bool:
         """Whether the own etcd, which has just not answered, is to be restarted for that."""
         state, now = self.state, self.clock()
-        state.silence = state.silence.unanswered(now, state.process.work if state.process else None)
-        why = state.silence.hangs(now)
-        if why is None:
+        state.hang_detector = state.hang_detector.after_failure(
+            now, state.process.activity if state.process else None
+        )
+        reason = state.hang_detector.hang_reason(now)
+        if reason is None:
             return False
-        state.waiting = (f"restarting the local etcd because {why}",)
-        logs.event(_log, "etcd-hangs", level=logging.WARNING, why=why)
+        state.waiting = (f"restarting the local etcd because {reason}",)
+        logs.event(_log, "etcd-hangs", level=logging.WARNING, why=reason)
         return True
 
     async def _outdated_without_etcd(self) -> bool:
         """Whether the group was made anew while the own etcd answers nobody, as one does that was started
         without a quorum."""
         try:
-            return await self.record.outdated(led=False)
+            return await self.recorder.is_outdated(has_leader=False)
         except DataDirError as error:
             self.state.waiting = (*self.state.waiting, str(error))
             return False
@@ -123,62 +131,65 @@ class Reconciler:
         """Write down which group it is. Returns what the group has refused to store. The reconciliation goes
         on then: a group without space refuses every write, and must be given space."""
         try:
-            await self.record.write(observation, self._timings())
+            await self.recorder.write(observation, self._running_timings())
         except EtcdError as error:
             logs.event(_log, "record-refused", level=logging.WARNING, error=str(error))
             return (f"cannot write the cluster's metadata to etcd: {error}",)
         return ()
 
-    def _timings(self) -> Timings:
+    def _running_timings(self) -> Timings:
         """Those that the own etcd runs with."""
-        return cluster_status.timings_of(self.state.own.timings_running) or DEFAULT_TIMINGS
+        return cluster_status.timings_from_status(self.state.local_status.timings_running) or DEFAULT_TIMINGS
 
-    async def _done(self, action: Action, view: View) -> bool:
+    async def _execute_if_current(self, action: Action, view: View) -> bool:
         """Carry out what was decided for `view`; False if the group has changed since."""
-        stale = await ask_why_stale(view, self.own.etcd) if view.leading else None
+        stale = await check_view(view, self.member.etcd) if view.leading else None
         if stale is not None:
             logs.event(_log, "action-dropped", action=str(action), why=stale)
             self.state.waiting = (*self.state.waiting, f"re-evaluating because {stale}")
             return False
         logs.event(_log, "action", action=str(action))
 
-        def member(number: int) -> EtcdClient | None:
-            found = view.member(number)
-            return self.observer.member(found.name) if found is not None else None
+        def client_for(member_id: int) -> EtcdClient | None:
+            target = view.member(member_id)
+            return self.observer.member(target.name) if target is not None else None
 
-        await self._observing(execute(action, self.own.etcd, member=member, snapshot=self.snapshot))
+        await self._run_while_observing(
+            execute(action, self.member.etcd, member=client_for, snapshot=self.snapshot)
+        )
         return True
 
-    async def _observing(self, work: Coroutine[Any, Any, None]) -> None:
+    async def _run_while_observing(self, work: Coroutine[Any, Any, None]) -> None:
         """Look at the group all along: an action may take two minutes, and the last look decides whether
         clients are served."""
-        acting = asyncio.create_task(work)
+        task = asyncio.create_task(work)
         try:
-            while not (await asyncio.wait({acting}, timeout=OBSERVE_SECONDS))[0]:
+            while not (await asyncio.wait({task}, timeout=OBSERVE_INTERVAL_SECONDS))[0]:
                 await self._observe()
-            acting.result()
+            task.result()
         finally:
-            acting.cancel()
-            await asyncio.gather(acting, return_exceptions=True)
+            task.cancel()
+            await asyncio.gather(task, return_exceptions=True)
 
-    async def _may_restart(self, observation: Observation) -> bool:
+    async def _should_restart(self, observation: Observation) -> bool:
         """Whether this member is to restart now, for new timings or a new authority."""
-        own, name = self.state.own, self.own.name
-        timings = timings_to_take_up(
+        local_status, name = self.state.local_status, self.member.name
+        timings = timings_for_restart(
             name=name,
             restarting=observation.shared.restarting,
-            wanted=observation.shared.wanted_timings,
+            desired=observation.shared.desired_timings,
             view=observation.view,
-            running=self._timings(),
-            same_trust=own.ca_digest == own.ca_file_digest and not own.restart_due,
+            running=self._running_timings(),
+            trust_current=local_status.ca_digest == local_status.ca_file_digest
+            and not local_status.restart_due,
         )
         if timings is None:
             return False
         if not observation.status.learner:
             # A quorum must confirm that it may. A learner can't ask a quorum, which also doesn't need it.
-            allowed = (await self.own.etcd.range(cluster_keys.RESTARTING)).kvs
+            allowed = (await self.member.etcd.range(cluster_keys.RESTARTING)).kvs
             if not allowed or allowed[0].value != name.encode():
                 return False
-        self.own.data.update(timings=timings)
+        self.member.data.update(timings=timings)
         logs.event(_log, "restarting", **timings._asdict())
         return True

@@ -28,14 +28,14 @@ from dwcp_runtime.consensus_client.entries import (
 from dwcp_runtime.consensus_client.errors import HistoryLostError
 from dwcp_runtime.consensus_client.lease import Lease
 from dwcp_runtime.consensus_client.member_pool import (
-    LEAST_PAUSE_SECONDS,
-    MOST_PAUSE_SECONDS,
-    SILENT_SECONDS,
-    Heard,
-    Members,
+    MAX_BACKOFF_SECONDS,
+    MIN_BACKOFF_SECONDS,
+    WATCH_IDLE_TIMEOUT_SECONDS,
+    HeadersCallback,
+    MemberPool,
 )
-from dwcp_runtime.process.line_splitter import Lines
-from dwcp_runtime.process.tls_context import TlsFolder
+from dwcp_runtime.process.line_splitter import LineSplitter
+from dwcp_runtime.process.tls_context import TlsDirectory
 
 REQUEST_SECONDS: Final = 15.0
 """How long a request may take, with all that is tried again meanwhile. An election takes some seconds."""
@@ -67,11 +67,11 @@ class ConsensusClient:
         *,
         tls: Path | None = None,
         seconds: float = REQUEST_SECONDS,
-        heard: Heard = lambda _: None,
+        heard: HeadersCallback = lambda _: None,
     ) -> None:
-        folder = None if tls is None else TlsFolder(tls, warn=lambda error: _log.warning("%s", error))
-        self._members = Members(
-            members, lambda: None if folder is None else folder.contexts().client, seconds, heard
+        tls_dir = None if tls is None else TlsDirectory(tls, warn=lambda error: _log.warning("%s", error))
+        self._members = MemberPool(
+            members, lambda: None if tls_dir is None else tls_dir.contexts().client, seconds, heard
         )
 
     async def __aenter__(self) -> Self:
@@ -100,11 +100,11 @@ class ConsensusClient:
             HistoryLostError: The revision has been compacted.
         """
         at = f"?revision={revision}" if revision else ""
-        target = f"{http_paths.CONSENSUS_KEYS}/{wire.encoded(key)}{at}"
-        answer = await self._members.ask("GET", target)
-        if answer.status == 404:
+        target = f"{http_paths.CONSENSUS_KEYS}/{wire.encode_key(key)}{at}"
+        response = await self._members.request("GET", target)
+        if response.status == 404:
             return None
-        return Entry(key=key, value=answer.body, revision=int(answer.headers["ETag"].strip('"')))
+        return Entry(key=key, value=response.body, revision=int(response.headers["ETag"].strip('"')))
 
     async def put(
         self, key: str, value: bytes, *, if_revision: int | None = None, lease: Lease | None = None
@@ -173,13 +173,13 @@ class ConsensusClient:
         for write in writes:
             if isinstance(write, Put) and write.lease is not None:
                 write.lease.check_held()
-        answer = await self._members.ask(
+        response = await self._members.request(
             "POST",
             http_paths.CONSENSUS_TRANSACTIONS,
-            wire.transaction(conditions, writes),
-            again=wire.repeatable(conditions, writes),
+            wire.encode_transaction(conditions, writes),
+            repeatable=wire.is_repeatable(conditions, writes),
         )
-        fields = answer.fields()
+        fields = response.fields()
         return Committed(revision=fields["revision"], deleted=fields["deleted"])
 
     async def lease(self, seconds: int = LEASE_SECONDS) -> Lease:
@@ -189,23 +189,23 @@ class ConsensusClient:
             seconds: The requested TTL. A cluster with high latency between its members may grant a longer
                 one; see `Lease.seconds`.
         """
-        begun = leases.now()
+        requested_at = leases.now()
         # If the answer gets lost, a lease stays that nobody has, and ends by itself.
-        answer = await self._members.ask(
-            "POST", http_paths.CONSENSUS_LEASES, msgspec.json.encode({"seconds": seconds}), again=True
+        response = await self._members.request(
+            "POST", http_paths.CONSENSUS_LEASES, msgspec.json.encode({"seconds": seconds}), repeatable=True
         )
-        return Lease(self, self._members, answer.fields(), begun)
+        return Lease(self, self._members, response.fields(), requested_at)
 
     async def list(self, prefix: str) -> Listing:
         """Return all keys that start with `prefix`, with their values, as of a single revision."""
-        found: dict[str, Entry] = {}
-        target = first = f"{http_paths.CONSENSUS_KEYS}?values=1&prefix={wire.encoded(prefix)}"
+        entries: dict[str, Entry] = {}
+        target = first = f"{http_paths.CONSENSUS_KEYS}?values=1&prefix={wire.encode_key(prefix)}"
         while True:
-            page = (await self._members.ask("GET", target)).fields()
-            found.update((entry.key, entry) for entry in map(wire.listed, page["keys"]))
-            if (following := page["next"]) is None:
-                return Listing(revision=page["revision"], entries=found)
-            target = f"{first}&after={following['after']}&revision={following['revision']}"
+            page = (await self._members.request("GET", target)).fields()
+            entries.update((entry.key, entry) for entry in map(wire.parse_entry, page["keys"]))
+            if (next_page := page["next"]) is None:
+                return Listing(revision=page["revision"], entries=entries)
+            target = f"{first}&after={next_page['after']}&revision={next_page['revision']}"
 
     def watch(self, prefix: str, *, after: int, tell_silence: bool = False) -> AsyncIterator[Changes]:
         """Stream every change to the keys that start with `prefix`.
@@ -223,60 +223,60 @@ class ConsensusClient:
         Raises:
             HistoryLostError: The changes since `after` are no longer available.
         """
-        return _changes(self._members, prefix, after, tell_silence)
+        return _watch(self._members, prefix, after, tell_silence)
 
 
 def _condition(key: str, revision: int | None) -> dict[str, int]:
     return {} if revision is None else {key: revision}
 
 
-class _EndedError(Exception):
+class _WatchEndedError(Exception):
     """A member tells of no more changes, and says why."""
 
 
-async def _changes(members: Members, prefix: str, after: int, tell_silence: bool) -> AsyncIterator[Changes]:
+async def _watch(members: MemberPool, prefix: str, after: int, tell_silence: bool) -> AsyncIterator[Changes]:
     loop = asyncio.get_running_loop()
-    pause, heard, silent = 0.0, loop.time(), False
-    watched = f"{http_paths.CONSENSUS_WATCH}?prefix={wire.encoded(prefix)}"
+    backoff, last_contact, silent = 0.0, loop.time(), False
+    target = f"{http_paths.CONSENSUS_WATCH}?prefix={wire.encode_key(prefix)}"
     while True:
-        why = "the member closed the watch"
+        reason = "the member closed the watch"
         try:
-            async with members.stream(f"{watched}&revision={after + 1}") as answer:
-                async for found in _changes_of(answer):
-                    pause, heard = 0.0, loop.time()
-                    after = max(after, found.revision)
+            async with members.stream(f"{target}&revision={after + 1}") as response:
+                async for changes in _read_changes(response):
+                    backoff, last_contact = 0.0, loop.time()
+                    after = max(after, changes.revision)
                     was_silent, silent = silent, False
-                    if found.put or found.deleted or (was_silent and tell_silence):
-                        yield found
-        except (aiohttp.ClientError, OSError, _EndedError) as error:
+                    if changes.put or changes.deleted or (was_silent and tell_silence):
+                        yield changes
+        except (aiohttp.ClientError, OSError, _WatchEndedError) as error:
             # The member is gone, or says nothing any more. What it had begun to say is asked for again.
-            why = str(error) or type(error).__name__
-        if not silent and loop.time() - heard >= SILENT_SECONDS:
+            reason = str(error) or type(error).__name__
+        if not silent and loop.time() - last_contact >= WATCH_IDLE_TIMEOUT_SECONDS:
             silent = True
-            silence = (
-                f"the watch has received nothing from any member for {SILENT_SECONDS:g} s; last error: {why}"
-            )
+            silence = f"the watch has received nothing from any member for {WATCH_IDLE_TIMEOUT_SECONDS:g} s; last error: {reason}"
             _log.warning("watch of %r: %s", prefix, silence)
             if tell_silence:
                 yield Changes(revision=after, put=(), deleted=(), silence=silence)
-        await asyncio.sleep(pause)
-        pause = min(MOST_PAUSE_SECONDS, max(LEAST_PAUSE_SECONDS, 2 * pause))
+        await asyncio.sleep(backoff)
+        backoff = min(MAX_BACKOFF_SECONDS, max(MIN_BACKOFF_SECONDS, 2 * backoff))
 
 
-async def _changes_of(answer: aiohttp.ClientResponse) -> AsyncIterator[Changes]:
+async def _read_changes(response: aiohttp.ClientResponse) -> AsyncIterator[Changes]:
     """What one member tells, by whole lines, until another one is to be asked."""
-    if answer.status != 200:
-        refused = wire.Answer(status=answer.status, headers=answer.headers, body=await answer.read())
-        kind, words = wire.kind_of(refused)
-        if kind is wire.Kind.TOLD:
-            raise wire.failure(refused, http_paths.CONSENSUS_WATCH)
-        raise _EndedError(words)
-    lines = Lines()
-    async for piece in answer.content.iter_any():
-        for line in lines.of(piece):
+    if response.status != 200:
+        error_response = wire.Response(
+            status=response.status, headers=response.headers, body=await response.read()
+        )
+        outcome, message = wire.classify(error_response)
+        if outcome is wire.Outcome.DEFINITIVE:
+            raise wire.to_error(error_response, http_paths.CONSENSUS_WATCH)
+        raise _WatchEndedError(message)
+    lines = LineSplitter()
+    async for chunk in response.content.iter_any():
+        for line in lines.feed(chunk):
             fields = msgspec.json.decode(line)
             if "events" not in fields:
                 if fields.get("reason") == "compacted":
                     raise HistoryLostError(f"{fields.get('error')}; hint: {fields.get('allowed')}")
-                raise _EndedError(str(fields.get("error")))
-            yield wire.changes(fields)
+                raise _WatchEndedError(str(fields.get("error")))
+            yield wire.parse_changes(fields)

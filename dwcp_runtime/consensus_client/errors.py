@@ -22,11 +22,11 @@ class ConflictError(ConsensusError):
     """Nothing was written, because a key did not have the expected revision."""
 
     def __init__(self, revisions: Mapping[str, int], at: int) -> None:
-        told = ", ".join(
+        details = ", ".join(
             f"{key!r} was last written at revision {revision}" if revision else f"{key!r} does not exist"
             for key, revision in revisions.items()
         )
-        super().__init__(f"nothing was written: {told}")
+        super().__init__(f"nothing was written: {details}")
         self.revisions = dict(revisions)
         """The current revision of each conflicting key; 0 if the key does not exist."""
         self.at = at

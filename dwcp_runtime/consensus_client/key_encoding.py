@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 from urllib.parse import quote_from_bytes
 
-_RESOLVED: Final = frozenset({".", ".."})
+_DOT_SEGMENTS: Final = frozenset({".", ".."})
 
 
 def encode(key: bytes) -> str:
@@ -15,6 +15,6 @@ def encode(key: bytes) -> str:
     if "/." not in text and not text.startswith("."):
         return text
     parts = text.split("/")
-    if _RESOLVED.isdisjoint(parts):
+    if _DOT_SEGMENTS.isdisjoint(parts):
         return "/".join(parts)
-    return "%2F".join(part.replace(".", "%2E") if part in _RESOLVED else part for part in parts)
+    return "%2F".join(part.replace(".", "%2E") if part in _DOT_SEGMENTS else part for part in parts)

@@ -18,16 +18,16 @@ from dwcp_runtime.consensus_client.errors import (
     LeaseEndedError,
     UnknownOutcomeError,
 )
-from dwcp_runtime.consensus_client.member_pool import Members
-from dwcp_runtime.consensus_client.wire import decoded
+from dwcp_runtime.consensus_client.member_pool import MemberPool
+from dwcp_runtime.consensus_client.wire import decode_key
 
 if TYPE_CHECKING:
     from dwcp_runtime.consensus_client.client import ConsensusClient
 
-KEEPS_EACH: Final = 3
+RENEWALS_PER_TTL: Final = 3
 """How often it is kept within its time. So one request may fail."""
 
-AGAIN_SECONDS: Final = 0.1
+LOCK_RETRY_SECONDS: Final = 0.1
 """Until a lock is asked for again of which nobody knows whether it was taken."""
 
 _clock = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
@@ -49,7 +49,7 @@ class Lease:
     """
 
     def __init__(
-        self, group: ConsensusClient, members: Members, given: Mapping[str, Any], begun: float
+        self, group: ConsensusClient, members: MemberPool, given: Mapping[str, Any], begun: float
     ) -> None:
         self.id: str = given["lease"]
         self.seconds: int = given["seconds"]
@@ -57,24 +57,24 @@ class Lease:
         self.lost = asyncio.Event()
         """Set when the lease has been revoked, or may have expired because no member confirmed a renewal in
         time."""
-        self._group = group
+        self._client = group
         self._members = members
         self._target = f"{http_paths.CONSENSUS_LEASES}/{self.id}"
-        self._until = begun + self.seconds
-        self._made_by = given["group"]
+        self._expires_at = begun + self.seconds
+        self._cluster_id = given["group"]
         """A group that was made anew has another id."""
-        self._taken: dict[str, int] = {}
+        self._tokens: dict[str, int] = {}
         """The tokens that were given, by key."""
-        self._turns: dict[str, asyncio.Lock] = {}
-        self._unsure: set[str] = set()
+        self._key_locks: dict[str, asyncio.Lock] = {}
+        self._uncertain_keys: set[str] = set()
         """Keys that may have been made for somebody who never heard of it."""
-        self._keeping = asyncio.get_running_loop().create_task(self._keep())
+        self._renew_task = asyncio.get_running_loop().create_task(self._renew())
 
     @property
     def held(self) -> bool:
         """True if the lease cannot have expired yet. Check it immediately before work that depends on the
         lease."""
-        return not self.lost.is_set() and now() < self._until
+        return not self.lost.is_set() and now() < self._expires_at
 
     async def take(self, key: str, value: bytes, *, wait: bool = False) -> int:
         """Acquire a lock, or win a leader election, by creating a key that is attached to this lease.
@@ -97,38 +97,38 @@ class Lease:
         while True:
             try:
                 # One at a time, so that what is found made with this lease can be told from what others made.
-                async with self._turns.setdefault(key, asyncio.Lock()):
-                    self._taken[key] = revision = await self._made(key, value)
+                async with self._key_locks.setdefault(key, asyncio.Lock()):
+                    self._tokens[key] = revision = await self._create_key(key, value)
                     return revision
-            except ConflictError as taken:
+            except ConflictError as conflict:
                 if not wait:
                     raise
-                await self._gone(key, taken.at)
+                await self._wait_for_release(key, conflict.at)
 
-    async def _made(self, key: str, value: bytes) -> int:
+    async def _create_key(self, key: str, value: bytes) -> int:
         """Make the key now. Raises ConflictError if somebody has it."""
-        if key in self._taken and await self._group.get(key) is None:
-            del self._taken[key]
-        unsure = key in self._unsure
-        self._unsure.add(key)
+        if key in self._tokens and await self._client.get(key) is None:
+            del self._tokens[key]
+        uncertain = key in self._uncertain_keys
+        self._uncertain_keys.add(key)
         while True:
             try:
-                revision = await self._group.put(key, value, if_revision=ABSENT, lease=self)
+                revision = await self._client.put(key, value, if_revision=ABSENT, lease=self)
             except UnknownOutcomeError:
                 # Tried again, it is made at most once more, and only while this lease is there.
-                unsure = True
-                await asyncio.sleep(AGAIN_SECONDS)
+                uncertain = True
+                await asyncio.sleep(LOCK_RETRY_SECONDS)
                 continue
             except ConsensusError as error:
-                own = None
-                if isinstance(error, ConflictError) and unsure and key not in self._taken:
-                    own = await self._revision_of(key)
-                if own is None:
-                    if not unsure:
-                        self._unsure.discard(key)
+                own_revision = None
+                if isinstance(error, ConflictError) and uncertain and key not in self._tokens:
+                    own_revision = await self._revision_of(key)
+                if own_revision is None:
+                    if not uncertain:
+                        self._uncertain_keys.discard(key)
                     raise
-                revision = own
-            self._unsure.discard(key)
+                revision = own_revision
+            self._uncertain_keys.discard(key)
             return revision
 
     async def end(self) -> None:
@@ -137,9 +137,9 @@ class Lease:
         Raises:
             ConsensusError: The request failed. The keys are then deleted when the lease expires.
         """
-        self._keeping.cancel()
+        self._renew_task.cancel()
         self.lost.set()
-        await self._members.ask("DELETE", self._target)
+        await self._members.request("DELETE", self._target)
 
     async def __aenter__(self) -> Self:
         return self
@@ -156,47 +156,47 @@ class Lease:
             self.lost.set()
             raise LeaseEndedError(f"lease {self.id[:4]}... was revoked or may have expired")
 
-    async def _keep(self) -> None:
+    async def _renew(self) -> None:
         try:
             while True:
-                await asyncio.sleep(min(self.seconds / KEEPS_EACH, max(0.0, self._until - now())))
-                begun = now()
-                if begun >= self._until:
+                await asyncio.sleep(min(self.seconds / RENEWALS_PER_TTL, max(0.0, self._expires_at - now())))
+                requested_at = now()
+                if requested_at >= self._expires_at:
                     return
-                answer = await self._members.ask(
+                response = await self._members.request(
                     "PUT",
                     self._target,
-                    seconds=self._until - begun,
-                    each_seconds=self.seconds / KEEPS_EACH,
+                    timeout=self._expires_at - requested_at,
+                    member_timeout=self.seconds / RENEWALS_PER_TTL,
                 )
-                kept = answer.fields()
-                if kept["group"] != self._made_by and not await self._has_all():
+                renewal = response.fields()
+                if renewal["group"] != self._cluster_id and not await self._still_holds_locks():
                     return
-                self._made_by = kept["group"]
-                self._until = begun + kept["seconds"]
+                self._cluster_id = renewal["group"]
+                self._expires_at = requested_at + renewal["seconds"]
         except ConsensusError:
             return
         finally:
             self.lost.set()
 
-    async def _has_all(self) -> bool:
+    async def _still_holds_locks(self) -> bool:
         """Whether what was taken is still there. A group that was made anew of a backup may have the lease
         without it."""
-        return all([await self._revision_of(key) == revision for key, revision in self._taken.items()])
+        return all([await self._revision_of(key) == revision for key, revision in self._tokens.items()])
 
     async def _revision_of(self, key: str) -> int | None:
         """At which the key was made with this lease; None: it is none of its keys."""
         try:
-            answer = await self._members.ask("GET", self._target)
+            response = await self._members.request("GET", self._target)
         except LeaseEndedError:
             self.lost.set()
             raise
-        found = await self._group.get(key) if key in map(decoded, answer.fields()["keys"]) else None
-        return None if found is None else found.revision
+        entry = await self._client.get(key) if key in map(decode_key, response.fields()["keys"]) else None
+        return None if entry is None else entry.revision
 
-    async def _gone(self, key: str, revision: int) -> None:
+    async def _wait_for_release(self, key: str, revision: int) -> None:
         """Wait until the key is deleted. Raises LeaseEndedError if this lease ends before."""
-        deleted = asyncio.ensure_future(self._deleted(key, revision))
+        deleted = asyncio.ensure_future(self._watch_for_deletion(key, revision))
         lost = asyncio.ensure_future(self.lost.wait())
         try:
             await asyncio.wait({deleted, lost}, return_when=asyncio.FIRST_COMPLETED)
@@ -206,8 +206,8 @@ class Lease:
             deleted.cancel()
             lost.cancel()
 
-    async def _deleted(self, key: str, revision: int) -> None:
+    async def _watch_for_deletion(self, key: str, revision: int) -> None:
         with suppress(HistoryLostError):
-            async for changes in self._group.watch(key, after=revision):
+            async for changes in self._client.watch(key, after=revision):
                 if key in changes.deleted:
                     return

@@ -15,15 +15,15 @@ from typing import Any, Final
 
 import msgspec
 
-_STAMP: Final = "%Y-%m-%dT%H:%M:%SZ"
+_TIMESTAMP_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
 
 
-class Id(int):
+class EtcdId(int):
     """Of a member or a cluster. In JSON it is hexadecimal text, as etcd's own tools write it: numbers lose
     digits above 2^53."""
 
 
-class Moment(int):
+class Timestamp(int):
     """Seconds since 1970, UTC; in JSON RFC 3339."""
 
 
@@ -57,7 +57,7 @@ class Role(StrEnum):
         return cls.NONE
 
 
-class Truth(StrEnum):
+class ConditionStatus(StrEnum):
     """The status of a condition, as Kubernetes spells it."""
 
     TRUE = "True"
@@ -69,7 +69,7 @@ class Truth(StrEnum):
 class Condition:
     type: str
     """What the condition is about, a CamelCase word."""
-    status: Truth
+    status: ConditionStatus
     reason: str
     """A CamelCase word, too."""
     message: str
@@ -83,7 +83,7 @@ class MemberStatus:
 
     name: str
     """Empty for a member that was added and never started."""
-    id: Id
+    id: EtcdId
     learner: bool
     reachable: bool
     lag: int | None = None
@@ -128,7 +128,7 @@ class SnapshotStatus:
     """A verified snapshot."""
 
     name: str
-    taken_at: Moment
+    taken_at: Timestamp
     revision: int
     size_bytes: int
     sha256: str
@@ -136,14 +136,14 @@ class SnapshotStatus:
 
 
 @dataclass(frozen=True, kw_only=True)
-class GroupStatus:
+class ClusterStatus:
     """What an agent knows of itself and its group now. None: not known yet, or there is none."""
 
     name: str
     phase: Phase
     role: Role = Role.NONE
-    member_id: Id | None = None
-    cluster_id: Id | None = None
+    member_id: EtcdId | None = None
+    cluster_id: EtcdId | None = None
     epoch: int | None = None
     mark: str | None = None
     """The group's, from its founding on: two groups never have the same one. None: an agent without marks
@@ -180,7 +180,7 @@ class GroupStatus:
     """Whether etcd would let in fewer certificates after a restart: those that say that they are members'."""
     commit_seconds: float | None = None
     """How long the member's disk takes to make a log entry durable."""
-    certificate_end: Moment | None = None
+    certificate_end: Timestamp | None = None
     """When the member's certificate or its authority ends."""
     memory_kills: int | None = None
     """Processes of the member that the kernel has ended for lack of memory since its container started."""
@@ -194,35 +194,39 @@ class GroupStatus:
         return tuple(member for member in self.members if not member.learner)
 
     @property
-    def held(self) -> bool:
+    def has_quorum(self) -> bool:
         """Whether the member is in a quorum, as far as it sees."""
         return self.quorum is not None and self.quorum.held
 
     @property
-    def leads(self) -> bool:
+    def is_leader(self) -> bool:
         """Whether it leads a group with a quorum: then it knows best how the group is."""
-        return self.role is Role.LEADER and self.held
+        return self.role is Role.LEADER and self.has_quorum
 
 
-def as_json(part: GroupStatus | Condition | SnapshotStatus) -> dict[str, Any]:
+def as_json(part: ClusterStatus | Condition | SnapshotStatus) -> dict[str, Any]:
     """A status or a part of it as plain values, in the order of the fields."""
-    plain: dict[str, Any] = msgspec.to_builtins(part, enc_hook=_written)
+    plain: dict[str, Any] = msgspec.to_builtins(part, enc_hook=_encode_hook)
     return plain
 
 
-def read_status(document: bytes) -> GroupStatus:
+def read_status(document: bytes) -> ClusterStatus:
     """What an agent said of itself. Raises ValueError, which says what is wrong where."""
     try:
-        return msgspec.json.decode(document, type=GroupStatus, dec_hook=_read)
+        return msgspec.json.decode(document, type=ClusterStatus, dec_hook=_decode_hook)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise ValueError(f"invalid member status: {error}") from None
 
 
-def _written(value: Any) -> str:
-    return f"{value:x}" if isinstance(value, Id) else datetime.fromtimestamp(value, UTC).strftime(_STAMP)
+def _encode_hook(value: Any) -> str:
+    return (
+        f"{value:x}"
+        if isinstance(value, EtcdId)
+        else datetime.fromtimestamp(value, UTC).strftime(_TIMESTAMP_FORMAT)
+    )
 
 
-def _read(kind: type, text: Any) -> Id | Moment:
-    if kind is Id:
-        return Id(text, 16)
-    return Moment(datetime.strptime(text, _STAMP).replace(tzinfo=UTC).timestamp())
+def _decode_hook(kind: type, text: Any) -> EtcdId | Timestamp:
+    if kind is EtcdId:
+        return EtcdId(text, 16)
+    return Timestamp(datetime.strptime(text, _TIMESTAMP_FORMAT).replace(tzinfo=UTC).timestamp())

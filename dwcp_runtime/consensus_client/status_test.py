@@ -4,22 +4,22 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dwcp_runtime.consensus_client.status import GroupStatus, Id, Phase, as_json, read_status
+from dwcp_runtime.consensus_client.status import ClusterStatus, EtcdId, Phase, as_json, read_status
 from tests.fakes.consensus_statuses import ANY_STATUS, TEXT
 
 
 @pytest.mark.slow
 @given(ANY_STATUS)
-def test_what_an_agent_writes_is_read_as_it_was(status: GroupStatus):
+def test_status_round_trips_through_json(status: ClusterStatus):
     assert read_status(json.dumps(as_json(status)).encode()) == status
 
 
-def test_ids_keep_every_digit_for_readers_whose_numbers_are_floats():
-    status = GroupStatus(name="m", phase=Phase.RUNNING, member_id=Id(2**64 - 1))
+def test_ids_are_serialized_as_hex_strings_to_preserve_precision():
+    status = ClusterStatus(name="m", phase=Phase.RUNNING, member_id=EtcdId(2**64 - 1))
     assert as_json(status)["member_id"] == "f" * 16
 
 
-def test_of_a_newer_agent_what_is_known_is_read_and_of_an_older_one_what_it_tells():
+def test_status_from_newer_or_older_agents_is_parsed():
     assert read_status(b'{"name": "m", "phase": "running", "mood": "good"}').name == "m"
     assert read_status(b'{"name": "m", "phase": "asleep", "role": "witness"}').phase is not Phase.RUNNING
 
@@ -29,13 +29,13 @@ def test_of_a_newer_agent_what_is_known_is_read_and_of_an_older_one_what_it_tell
     st.binary(max_size=200)
     | st.recursive(st.none() | st.integers() | TEXT, st.lists).map(lambda value: json.dumps(value).encode())
 )
-def test_nonsense_is_refused_and_nothing_else_happens(document: bytes):
+def test_invalid_document_raises_value_error(document: bytes):
     with pytest.raises(ValueError, match="invalid member status"):
         read_status(document)
 
 
 @pytest.mark.parametrize(
-    ("key", "value", "where"),
+    ("key", "value", "pattern"),
     [
         ("phase", 7, r"\$\.phase"),
         ("member_id", "no number", r"\$\.member_id"),
@@ -43,7 +43,7 @@ def test_nonsense_is_refused_and_nothing_else_happens(document: bytes):
         ("last_snapshot", {"name": "s", "taken_at": "yesterday"}, r"\$\.last_snapshot\.taken_at"),
     ],
 )
-def test_a_wrong_field_is_named(key, value, where):
+def test_parse_error_names_the_invalid_field(key, value, pattern):
     document = {"name": "m", "phase": "running", key: value}
-    with pytest.raises(ValueError, match=where):
+    with pytest.raises(ValueError, match=pattern):
         read_status(json.dumps(document).encode())

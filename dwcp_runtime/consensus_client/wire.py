@@ -23,12 +23,12 @@ from dwcp_runtime.consensus_client.errors import (
     RefusedError,
 )
 
-REVISION: Final = "Novacron-Revision"
+REVISION_HEADER: Final = "Novacron-Revision"
 """The header with the store's revision."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Answer:
+class Response:
     status: int
     headers: Mapping[str, str]
     body: bytes
@@ -36,84 +36,84 @@ class Answer:
     def fields(self) -> dict[str, Any]:
         """The body as JSON; empty where it is none."""
         try:
-            found = msgspec.json.decode(self.body)
+            document = msgspec.json.decode(self.body)
         except ValueError:
             return {}
-        return found if isinstance(found, dict) else {}
+        return document if isinstance(document, dict) else {}
 
 
-class Kind(Enum):
+class Outcome(Enum):
     """What may be concluded from an answer."""
 
-    TOLD = "the group's answer: any member would say the same"
+    DEFINITIVE = "the group's answer: any member would say the same"
     NOT_DONE = "this member did nothing; another one may"
     UNKNOWN = "whether it was done is not known"
 
 
-def kind_of(answer: Answer) -> tuple[Kind, str]:
+def classify(response: Response) -> tuple[Outcome, str]:
     """Its kind, and the member's words."""
-    fields = answer.fields() if answer.status >= 400 else {}
-    words = str(fields.get("error") or f"HTTP status {answer.status}")
-    if answer.status == 404 and REVISION not in answer.headers:
+    fields = response.fields() if response.status >= 400 else {}
+    message = str(fields.get("error") or f"HTTP status {response.status}")
+    if response.status == 404 and REVISION_HEADER not in response.headers:
         # The path is one that later versions have.
-        return Kind.NOT_DONE, words
-    if answer.status < 500 or answer.status == 507:
-        return Kind.TOLD, words
-    return Kind.NOT_DONE if answer.status == 503 else Kind.UNKNOWN, words
+        return Outcome.NOT_DONE, message
+    if response.status < 500 or response.status == 507:
+        return Outcome.DEFINITIVE, message
+    return Outcome.NOT_DONE if response.status == 503 else Outcome.UNKNOWN, message
 
 
-def failure(answer: Answer, target: str) -> ConsensusError:
+def to_error(response: Response, target: str) -> ConsensusError:
     """Why a member did not do what it was asked for at `target`, where another one would say the same."""
-    fields = answer.fields()
-    if answer.status == 412:
-        revisions = {decoded(each["key"]): each["revision"] for each in fields["conflicts"]}
+    fields = response.fields()
+    if response.status == 412:
+        revisions = {decode_key(each["key"]): each["revision"] for each in fields["conflicts"]}
         return ConflictError(revisions, at=fields["revision"])
-    told = f"{fields.get('error') or f'HTTP status {answer.status}'}"
+    message = f"{fields.get('error') or f'HTTP status {response.status}'}"
     if "allowed" in fields:
-        told += f"; hint: {fields['allowed']}"
-    if answer.status == 410:
-        reads = target.startswith((http_paths.CONSENSUS_KEYS, http_paths.CONSENSUS_WATCH))
-        return HistoryLostError(told) if reads else LeaseEndedError(told)
-    return NotDoneError(told) if answer.status == 507 else RefusedError(told)
+        message += f"; hint: {fields['allowed']}"
+    if response.status == 410:
+        is_read = target.startswith((http_paths.CONSENSUS_KEYS, http_paths.CONSENSUS_WATCH))
+        return HistoryLostError(message) if is_read else LeaseEndedError(message)
+    return NotDoneError(message) if response.status == 507 else RefusedError(message)
 
 
-def transaction(conditions: Mapping[str, int], writes: Sequence[Write]) -> bytes:
-    asked = [{"key": encoded(key), "revision": revision} for key, revision in conditions.items()]
-    return msgspec.json.encode({"if": asked, "do": [_write(write) for write in writes]})
+def encode_transaction(conditions: Mapping[str, int], writes: Sequence[Write]) -> bytes:
+    comparisons = [{"key": encode_key(key), "revision": revision} for key, revision in conditions.items()]
+    return msgspec.json.encode({"if": comparisons, "do": [_encode_write(write) for write in writes]})
 
 
-def repeatable(conditions: Mapping[str, int], writes: Sequence[Write]) -> bool:
+def is_repeatable(conditions: Mapping[str, int], writes: Sequence[Write]) -> bool:
     """Whether the writes can't take effect a second time: they change a key that is to be as it was written
     once. That a key is not there may come true again."""
     return any(isinstance(write, Put | Delete) and conditions.get(write.key) for write in writes)
 
 
-def listed(fields: Mapping[str, Any]) -> Entry:
-    return Entry(key=decoded(fields["key"]), value=b64decode(fields["value"]), revision=fields["revision"])
+def parse_entry(fields: Mapping[str, Any]) -> Entry:
+    return Entry(key=decode_key(fields["key"]), value=b64decode(fields["value"]), revision=fields["revision"])
 
 
-def changes(fields: Mapping[str, Any]) -> Changes:
+def parse_changes(fields: Mapping[str, Any]) -> Changes:
     """A line of a watch, but for the last one."""
     revision, events = fields["revision"], fields["events"]
-    put = (listed({**each, "revision": revision}) for each in events if each["type"] == "put")
-    deleted = (decoded(each["key"]) for each in events if each["type"] == "delete")
+    put = (parse_entry({**each, "revision": revision}) for each in events if each["type"] == "put")
+    deleted = (decode_key(each["key"]) for each in events if each["type"] == "delete")
     return Changes(revision=revision, put=tuple(put), deleted=tuple(deleted))
 
 
-def encoded(key: str) -> str:
+def encode_key(key: str) -> str:
     """A key for a path, a query or a JSON of the API."""
     return key_encoding.encode(key.encode("utf-8", "surrogateescape"))
 
 
-def decoded(text: str) -> str:
+def decode_key(text: str) -> str:
     """The key of an encoded one."""
     return unquote_to_bytes(text).decode("utf-8", "surrogateescape")
 
 
-def _write(write: Write) -> dict[str, str]:
+def _encode_write(write: Write) -> dict[str, str]:
     if isinstance(write, Put):
-        put = {"put": encoded(write.key), "value": b64encode(write.value).decode()}
+        put = {"put": encode_key(write.key), "value": b64encode(write.value).decode()}
         return put if write.lease is None else {**put, "lease": write.lease.id}
     if isinstance(write, Delete):
-        return {"delete": encoded(write.key)}
-    return {"delete_prefix": encoded(write.prefix)}
+        return {"delete": encode_key(write.key)}
+    return {"delete_prefix": encode_key(write.prefix)}

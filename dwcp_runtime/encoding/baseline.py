@@ -13,10 +13,10 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
 from dwcp_runtime.encoding import page_index
-from dwcp_runtime.encoding.encoded import DamagedError
+from dwcp_runtime.encoding.encoded import CorruptDataError
 from dwcp_runtime.encoding.file_blocks import SourceChangedError, read_into
-from dwcp_runtime.encoding.page_index import PageIndex, PageNumbers, Version
-from dwcp_runtime.encoding.shared_indexes import SHARED, Key, SharedIndexes
+from dwcp_runtime.encoding.page_index import FileVersion, PageIndex, PageNumbers
+from dwcp_runtime.encoding.shared_indexes import SHARED, IndexKey, SharedIndexes
 
 if TYPE_CHECKING:
     import numpy as np
@@ -38,7 +38,7 @@ class BaselineFile:
             os.close(self._descriptor)
             raise OSError(errno.EINVAL, "not a regular file", str(path))
         self.device = status.st_dev
-        self.version = Version.of(status)
+        self.version = FileVersion.from_stat(status)
 
     @property
     def size(self) -> int:
@@ -56,11 +56,13 @@ class BaselineFile:
     def index(
         self,
         *,
-        most: int = page_index.MAX_PAGES,
+        max_pages: int = page_index.MAX_PAGES,
         on_progress: Callable[[int], None] = lambda done: None,
         may_change: bool = False,
     ) -> PageIndex:
-        return page_index.build(self._descriptor, most=most, on_progress=on_progress, may_change=may_change)
+        return page_index.build(
+            self._descriptor, max_pages=max_pages, on_progress=on_progress, may_change=may_change
+        )
 
     def close(self) -> None:
         if self._descriptor >= 0:
@@ -87,16 +89,16 @@ class Baseline(BaselineFile):
         *,
         on_progress: Callable[[int], None] = lambda done: None,
         indexes: SharedIndexes = SHARED,
-        kept_in: Iterable[Path] = (),
+        index_dirs: Iterable[Path] = (),
     ) -> None:
         super().__init__(path)
         self._indexes = indexes
         try:
-            self._index = indexes.take(
+            self._index = indexes.acquire(
                 self._key,
-                partial(self._indexed, on_progress),
+                partial(self._build_index, on_progress),
                 on_progress=on_progress,
-                kept=partial(self._kept, kept_in),
+                load=partial(self._load_stored_index, index_dirs),
             )
         except BaseException:
             super().close()
@@ -114,36 +116,36 @@ class Baseline(BaselineFile):
     def pages(self) -> int:
         return len(self._index.hashes)
 
-    def find(self, wanted: Fingerprints) -> PageNumbers:
+    def find(self, prints: Fingerprints) -> PageNumbers:
         """For each fingerprint the number of a page that may hold it, or NOWHERE: compare first."""
-        return self._index.find(wanted)
+        return self._index.find(prints)
 
-    def has(self, wanted: Fingerprints) -> npt.NDArray[np.bool_]:
-        found: npt.NDArray[np.bool_] = self.find(wanted) != page_index.NOWHERE
-        return found
+    def has(self, prints: Fingerprints) -> npt.NDArray[np.bool_]:
+        present: npt.NDArray[np.bool_] = self.find(prints) != page_index.NOT_FOUND
+        return present
 
     def close(self) -> None:
         if self._descriptor >= 0:
-            self._indexes.give_back(self._key)
+            self._indexes.release(self._key)
             # Its memory goes with the last baseline that uses it, however long this object lives.
             self._index = self._index.without_pages()
         super().close()
 
     @property
-    def _key(self) -> Key:
+    def _key(self) -> IndexKey:
         return self.device, self.version
 
-    def _kept(self, folders: Iterable[Path]) -> PageIndex | None:
+    def _load_stored_index(self, index_dirs: Iterable[Path]) -> PageIndex | None:
         path = self.path.resolve()
-        for folder in folders:
-            with suppress(OSError, DamagedError):
-                _, index = page_index.load(page_index.kept_path(folder, path))
+        for directory in index_dirs:
+            with suppress(OSError, CorruptDataError):
+                _, index = page_index.load(page_index.index_file_path(directory, path))
                 if index.version == self.version:
                     return index
         return None
 
-    def _indexed(self, on_progress: Callable[[int], None], most: int) -> PageIndex:
-        index = self.index(most=most, on_progress=on_progress)
+    def _build_index(self, on_progress: Callable[[int], None], max_pages: int) -> PageIndex:
+        index = self.index(max_pages=max_pages, on_progress=on_progress)
         if index.version != self.version:
             raise SourceChangedError(errno.EIO, "the file was modified before it could be indexed")
         return index

@@ -21,7 +21,7 @@ def path(tmp_path):
     return file
 
 
-def test_a_baseline_is_named_by_its_root_in_blocks_of_a_mebibyte(path):
+def test_baseline_digest_is_root_over_1_mib_blocks(path):
     digests = b"".join(digest(CONTENT[at : at + (1 << 20)]) for at in range(0, len(CONTENT), 1 << 20))
     with Baseline(path) as baseline:
         assert baseline.digest == root(len(CONTENT), 1 << 20, digests)
@@ -29,14 +29,14 @@ def test_a_baseline_is_named_by_its_root_in_blocks_of_a_mebibyte(path):
 
 
 @pytest.mark.parametrize("kind", [BaselineFile, Baseline])
-def test_a_baseline_that_is_no_regular_file_is_refused_as_one(tmp_path, kind):
+def test_baseline_rejects_directories_and_fifos(tmp_path, kind):
     os.mkfifo(tmp_path / "pipe")
     for path in (tmp_path, tmp_path / "pipe"):
         with pytest.raises(OSError, match="not a regular file"):
             kind(path)
 
 
-def test_nothing_is_read_beyond_either_end(path):
+def test_read_outside_the_file_returns_false(path):
     with BaselineFile(path) as baseline:
         into = memoryview(bytearray(PAGE))
         assert baseline.read_into(len(CONTENT) - PAGE, into)
@@ -47,10 +47,12 @@ def test_nothing_is_read_beyond_either_end(path):
         assert not baseline.read_into(PAGE, into)
 
 
-def test_baselines_of_the_same_version_share_one_index_that_goes_with_the_last_of_them(path, monkeypatch):
+def test_baselines_of_same_version_share_an_index_until_the_last_one_closes(path, monkeypatch):
     builds = []
     build = page_index.build
-    monkeypatch.setattr(page_index, "build", lambda *file, **most: builds.append(1) or build(*file, **most))
+    monkeypatch.setattr(
+        page_index, "build", lambda *file, **options: builds.append(1) or build(*file, **options)
+    )
     indexes = SharedIndexes()
     with Baseline(path, indexes=indexes) as first, Baseline(path, indexes=indexes) as second:
         assert second.digest == first.digest
@@ -66,48 +68,48 @@ def test_baselines_of_the_same_version_share_one_index_that_goes_with_the_last_o
         assert builds == [1, 1, 1]
 
 
-def test_a_baseline_for_whose_pages_there_is_no_room_is_still_named_and_used_in_place(path, tmp_path):
+def test_baseline_over_page_limit_keeps_its_digest_and_matches_unmoved_pages(path, tmp_path):
     other = tmp_path / "other"
     other.write_bytes(CONTENT[::-1])
-    indexes = SharedIndexes(most=3 * (1 << 20) // PAGE)
+    indexes = SharedIndexes(max_pages=3 * (1 << 20) // PAGE)
     block = CONTENT[1 << 20 : 2 << 20]
     with Baseline(other, indexes=indexes), Baseline(path, indexes=indexes) as baseline:
-        assert set(baseline.find(fingerprints(memoryview(CONTENT)))) == {page_index.NOWHERE}
+        assert set(baseline.find(fingerprints(memoryview(CONTENT)))) == {page_index.NOT_FOUND}
         with BaselineFile(path) as file:
             assert baseline.digest == file.index().root
         encoded = BlockEncoder().encode(memoryview(block), offset=1 << 20, level=1, baseline=baseline)
         assert encoded.body_length < PAGE
     with Baseline(path, indexes=indexes) as baseline:
-        assert set(baseline.find(fingerprints(memoryview(CONTENT)))) != {page_index.NOWHERE}
+        assert set(baseline.find(fingerprints(memoryview(CONTENT)))) != {page_index.NOT_FOUND}
 
 
-def test_a_file_changed_while_it_waits_to_be_indexed_is_no_baseline(path):
-    class Late(SharedIndexes):
-        def take(self, key, make, *, on_progress, kept):
+def test_file_modified_while_waiting_for_indexing_raises_source_changed(path):
+    class ModifyingIndexes(SharedIndexes):
+        def acquire(self, key, build, *, on_progress, load):
             os.utime(path, ns=(1, 1))
-            return super().take(key, make, on_progress=on_progress)
+            return super().acquire(key, build, on_progress=on_progress)
 
     with pytest.raises(page_index.SourceChangedError):
-        Baseline(path, indexes=Late())
+        Baseline(path, indexes=ModifyingIndexes())
 
 
 @pytest.mark.parametrize("change", ["cut", "written"])
-def test_a_file_changed_while_it_is_indexed_is_no_baseline(path, monkeypatch, change):
+def test_file_modified_during_indexing_raises_source_changed(path, monkeypatch, change):
     read_into = file_blocks.read_into
 
-    def meddle(descriptor, offset, into):
+    def modify_and_read(descriptor, offset, into):
         if change == "cut":
             os.truncate(path, 10)
         else:
             os.utime(path, ns=(1, 1))
         return read_into(descriptor, offset, into)
 
-    monkeypatch.setattr(file_blocks, "read_into", meddle)
+    monkeypatch.setattr(file_blocks, "read_into", modify_and_read)
     with pytest.raises(page_index.SourceChangedError):
         Baseline(path)
 
 
-def test_a_baseline_changed_since_it_was_indexed_is_never_referred_to_unseen(path):
+def test_encoder_does_not_refer_to_pages_modified_after_indexing(path):
     block = CONTENT[: 16 * PAGE]
     with Baseline(path) as baseline:
         with path.open("r+b") as file:
@@ -116,16 +118,16 @@ def test_a_baseline_changed_since_it_was_indexed_is_never_referred_to_unseen(pat
         assert encoded.body_length == len(block)
 
 
-def test_reading_a_baseline_ends_where_whoever_waits_for_it_wants_no_more(path):
-    told = []
+def test_exception_from_on_progress_aborts_indexing_and_closes_the_file(path):
+    progress = []
 
     def on_progress(done):
-        told.append(done)
+        progress.append(done)
         if done:
             raise InterruptedError("cancelled")
 
     before = len(list(Path("/proc/self/fd").iterdir()))
     with pytest.raises(InterruptedError, match="cancelled"):
         Baseline(path, on_progress=on_progress)
-    assert told == [0, 1 << 20]
+    assert progress == [0, 1 << 20]
     assert len(list(Path("/proc/self/fd").iterdir())) == before

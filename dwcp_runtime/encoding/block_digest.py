@@ -41,13 +41,13 @@ def root(size: int, block_size: int, digests: Bytes) -> bytes:
 
 def root_of_parts(size: int, block_size: int, parts: Iterable[Bytes]) -> bytes:
     """Like `root`, for digests that come in several parts."""
-    hashed, found = blake3(_ROOT_HEADER.pack(size, block_size)), 0
+    hasher, total_bytes = blake3(_ROOT_HEADER.pack(size, block_size)), 0
     for part in parts:
-        hashed.update(part)
-        found += memoryview(part).nbytes
+        hasher.update(part)
+        total_bytes += memoryview(part).nbytes
     expected = -(-size // block_size) * DIGEST_BYTES
-    if found != expected:
+    if total_bytes != expected:
         raise ValueError(
-            f"a file of {size} bytes in blocks of {block_size} has {expected} bytes of digests, not {found}"
+            f"a file of {size} bytes in blocks of {block_size} has {expected} bytes of digests, not {total_bytes}"
         )
-    return hashed.digest(ROOT_BYTES)
+    return hasher.digest(ROOT_BYTES)

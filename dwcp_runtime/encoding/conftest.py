@@ -12,7 +12,7 @@ import pytest
 from dwcp_runtime.encoding.shared_indexes import indexing_lock
 
 
-def peak_of(work: Callable[[], object]) -> int:
+def peak_memory(work: Callable[[], object]) -> int:
     """Bytes of memory that it takes at its worst moment."""
     tracemalloc.start()
     try:
@@ -23,37 +23,37 @@ def peak_of(work: Callable[[], object]) -> int:
 
 
 @pytest.fixture
-def halted(monkeypatch: pytest.MonkeyPatch) -> Callable[[Any, str], tuple[list[Any], threading.Event]]:
+def block_calls(monkeypatch: pytest.MonkeyPatch) -> Callable[[Any, str], tuple[list[Any], threading.Event]]:
     """Has a function wait whenever it is called, until the event is set. The list gets what it was given."""
 
-    def halt(owner: Any, name: str) -> tuple[list[Any], threading.Event]:
+    def block(owner: Any, name: str) -> tuple[list[Any], threading.Event]:
         calls: list[Any] = []
-        go_on, work = threading.Event(), getattr(owner, name)
+        resume, original = threading.Event(), getattr(owner, name)
 
-        def waiting(*given: Any, **options: Any) -> Any:
-            calls.append(given)
-            go_on.wait(10)
-            return work(*given, **options)
+        def blocking(*args: Any, **options: Any) -> Any:
+            calls.append(args)
+            resume.wait(10)
+            return original(*args, **options)
 
-        monkeypatch.setattr(owner, name, waiting)
-        return calls, go_on
+        monkeypatch.setattr(owner, name, blocking)
+        return calls, resume
 
-    return halt
+    return block
 
 
 @pytest.fixture
 def indexing() -> Iterator[threading.Event]:
     """Another thread makes an index, until this is set."""
-    has_it, end = threading.Event(), threading.Event()
+    acquired, release = threading.Event(), threading.Event()
 
-    def index() -> None:
+    def hold_lock() -> None:
         with indexing_lock():
-            has_it.set()
-            end.wait(10)
+            acquired.set()
+            release.wait(10)
 
-    other = threading.Thread(target=index)
-    other.start()
-    assert has_it.wait(10)
-    yield end
-    end.set()
-    other.join()
+    holder = threading.Thread(target=hold_lock)
+    holder.start()
+    assert acquired.wait(10)
+    yield release
+    release.set()
+    holder.join()

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from dwcp_runtime.encoding import page_operations, zstd_frames
 from dwcp_runtime.encoding.block_digest import digest as digest_of
-from dwcp_runtime.encoding.encoded import Codec, DamagedError, ResendReason
+from dwcp_runtime.encoding.encoded import Codec, CorruptDataError, ResendReason
 from dwcp_runtime.encoding.file_blocks import read_ranges
 from dwcp_runtime.encoding.page_operations import Literals, Operation, PageBody
 from dwcp_runtime.encoding.pages import PAGE
@@ -49,18 +49,18 @@ def decode(
             zstd_frames.decompress_into(body, into)
         elif codec == Codec.PREFIX:
             length = min(len(into), baseline.size - offset) if baseline is not None else 0
-            zstd_frames.decompress_into(body, into, _from_baseline(baseline, [(offset, length)]))
+            zstd_frames.decompress_into(body, into, _read_baseline(baseline, [(offset, length)]))
         elif codec == Codec.PAGES:
-            _paged(body, into, offset, baseline, resolve_known)
+            _decode_pages(body, into, offset, baseline, resolve_known)
         else:
             raise DecodeError(ResendReason.UNDECODABLE)
-    except DamagedError:
+    except CorruptDataError:
         raise DecodeError(ResendReason.UNDECODABLE) from None
     if digest_of(into) != digest:
         raise DecodeError(ResendReason.DIGEST_MISMATCH)
 
 
-def _paged(
+def _decode_pages(
     body: memoryview,
     into: memoryview,
     offset: int,
@@ -68,10 +68,10 @@ def _paged(
     resolve_known: ResolveKnown | None,
 ) -> None:
     paged = page_operations.unpack(body, len(into), offset // PAGE)
-    literals = _literals(paged, into, baseline)
-    at = 0
+    literals = _decode_literals(paged, into, baseline)
+    position = 0
     for step in paged.steps:
-        target = into[at : at + step.count * PAGE]
+        target = into[position : position + step.count * PAGE]
         if step.operation is Operation.LITERAL:
             target[:] = literals[: len(target)]
             literals = literals[len(target) :]
@@ -82,30 +82,30 @@ def _paged(
                 raise DecodeError(ResendReason.NO_BASELINE)
             if not baseline.read_into(step.cursor * PAGE, target):
                 raise DecodeError(ResendReason.UNKNOWN_REFERENCE)
-        elif resolve_known is None or not resolve_known(at // PAGE, target):
+        elif resolve_known is None or not resolve_known(position // PAGE, target):
             raise DecodeError(ResendReason.UNKNOWN_REFERENCE)
-        at += len(target)
-    into[at:] = literals
+        position += len(target)
+    into[position:] = literals
 
 
-def _literals(paged: PageBody, into: memoryview, baseline: BaselineFile | None) -> memoryview:
+def _decode_literals(paged: PageBody, into: memoryview, baseline: BaselineFile | None) -> memoryview:
     count = sum(step.count for step in paged.steps if step.operation is Operation.LITERAL)
     length = count * PAGE + len(into) % PAGE
     if paged.literals is Literals.RAW:
         if len(paged.content) != length:
-            raise DamagedError(f"the block has {len(paged.content)} bytes of literals, expected {length}")
+            raise CorruptDataError(f"the block has {len(paged.content)} bytes of literals, expected {length}")
         return memoryview(paged.content)
     prefix = None
     if paged.literals is Literals.SHADOW:
         size, limit = baseline.size if baseline else 0, page_operations.shadow_limit(len(into))
         ranges = page_operations.shadow(paged.steps, paged.before, paged.after, size, limit)
-        prefix = _from_baseline(baseline, ranges)
+        prefix = _read_baseline(baseline, ranges)
     literals = memoryview(bytearray(length))
     zstd_frames.decompress_into(paged.content, literals, prefix)
     return literals
 
 
-def _from_baseline(baseline: BaselineFile | None, ranges: list[tuple[int, int]]) -> bytes:
+def _read_baseline(baseline: BaselineFile | None, ranges: list[tuple[int, int]]) -> bytes:
     content = None
     if baseline is not None and all(length > 0 for _, length in ranges):
         content = read_ranges(baseline, ranges)

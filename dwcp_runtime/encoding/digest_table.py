@@ -69,19 +69,19 @@ class DigestTable:
         self._lock = threading.Lock()
 
     @classmethod
-    def of(cls, digests: Bytes) -> DigestTable:
+    def from_digests(cls, digests: Bytes) -> DigestTable:
         """Build a table from concatenated digests. Raises ValueError if the last one is incomplete."""
         starts = range(0, len(digests), _CHUNK_BYTES)
-        return cls._of_chunks(bytes(digests[at : at + _CHUNK_BYTES]) for at in starts)
+        return cls._from_chunks(bytes(digests[at : at + _CHUNK_BYTES]) for at in starts)
 
     @classmethod
     def read(cls, path: Path) -> DigestTable:
         """Like `of`, for the content of a file. Raises OSError or ValueError."""
         with path.open("rb", buffering=_PART_CHUNKS * _CHUNK_BYTES) as file:
-            return cls._of_chunks(iter(partial(file.read, _CHUNK_BYTES), b""))
+            return cls._from_chunks(iter(partial(file.read, _CHUNK_BYTES), b""))
 
     @classmethod
-    def _of_chunks(cls, chunks: Iterable[bytes]) -> DigestTable:
+    def _from_chunks(cls, chunks: Iterable[bytes]) -> DigestTable:
         table = cls()
         for chunk in chunks:
             if len(chunk) % DIGEST_BYTES:

@@ -11,31 +11,31 @@ from dwcp_runtime.encoding.digest_table import CHUNK_BLOCKS, UNKNOWN, DigestTabl
 DIGESTS = [UNKNOWN, digest(b"a"), digest(b"b"), bytes(8) + b"\1" + bytes(7)]
 
 
-def runs_with(digests, wanted):
+def runs_with(digests, value):
     groups = (
-        list(group) for equal, group in groupby(range(len(digests)), lambda i: digests[i] == wanted) if equal
+        list(group) for equal, group in groupby(range(len(digests)), lambda i: digests[i] == value) if equal
     )
     return [(group[0], len(group)) for group in groups]
 
 
 @pytest.mark.parametrize("seed", range(5))
 def test_table_behaves_like_a_list_under_random_changes(seed):
-    chance, table, model = random.Random(seed), DigestTable(), []
+    rng, table, model = random.Random(seed), DigestTable(), []
     for step in range(24):
         before, model_before = table.copy(), b"".join(model)
         if step % 6 == 0:
-            count = chance.choice([1, CHUNK_BLOCKS, 2 * CHUNK_BLOCKS + 7, 17 * CHUNK_BLOCKS + 1])
+            count = rng.choice([1, CHUNK_BLOCKS, 2 * CHUNK_BLOCKS + 7, 17 * CHUNK_BLOCKS + 1])
             table.resize(count)
             model = (model + [UNKNOWN] * count)[:count]
-        start, value = chance.randrange(len(model)), chance.choice(DIGESTS)
-        count = min(len(model) - start, chance.choice([0, 1, 5, 3 * CHUNK_BLOCKS]))
+        start, value = rng.randrange(len(model)), rng.choice(DIGESTS)
+        count = min(len(model) - start, rng.choice([0, 1, 5, 3 * CHUNK_BLOCKS]))
         assert table.all_are(start, count, value) == (model[start : start + count] == [value] * count)
         table.fill(start, count, value)
         model[start : start + count] = [value] * count
         assert (bytes(table), bytes(before)) == (b"".join(model), model_before)
         assert table.get(start) == model[start]
         assert table.runs_with(value) == runs_with(model, value)
-        assert table == DigestTable.of(b"".join(model))
+        assert table == DigestTable.from_digests(b"".join(model))
         assert DigestTable.unpack(memoryview(table.pack() + b"rest"), len(model)) == (table, b"rest")
     assert table.root(len(model) * 10, 10) == root(len(model) * 10, 10, b"".join(model))
 

@@ -37,7 +37,7 @@ class ResendReason(IntEnum):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Encoded:
+class EncodedBlock:
     codec: Codec
     raw_length: int
     digest: bytes
@@ -49,5 +49,5 @@ class Encoded:
         return sum(len(part) for part in self.parts)
 
 
-class DamagedError(ValueError):
+class CorruptDataError(ValueError):
     """Bytes from a peer or a disk are not of their format: a zstd frame, page operations, an index."""

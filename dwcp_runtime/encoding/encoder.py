@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from dwcp_runtime.encoding import page_operations, zstd_frames
 from dwcp_runtime.encoding.block_digest import digest as digest_of
 from dwcp_runtime.encoding.block_digest import zero_digest
-from dwcp_runtime.encoding.encoded import Codec, DamagedError, Encoded
+from dwcp_runtime.encoding.encoded import Codec, CorruptDataError, EncodedBlock
 from dwcp_runtime.encoding.file_blocks import read_ranges
 from dwcp_runtime.encoding.page_operations import Literals, Operation, Step
 from dwcp_runtime.encoding.pages import PAGE, is_zero
@@ -17,7 +17,7 @@ from dwcp_runtime.encoding.pages import PAGE, is_zero
 if TYPE_CHECKING:
     from dwcp_runtime.encoding.baseline import Baseline
 
-Form: TypeAlias = tuple[Codec, tuple[bytes | memoryview, ...]]
+Encoding: TypeAlias = tuple[Codec, tuple[bytes | memoryview, ...]]
 
 REFERENCES_ONLY: Final = 0
 """The level at which zeros and references are looked for, and the rest is sent as it is."""
@@ -30,7 +30,7 @@ _MARGIN_PAGES: Final = 4
 """Pages by which the shadow of new content reaches beyond it: what is inserted into a file moves the rest of
 it a little."""
 
-_LEAST_LEVEL: Final = 3
+_MIN_LEVEL: Final = 3
 """Lowest zstd level for literals beside references: level 1 would send 5% more of a second version of an
 image, and save 5% of the time."""
 
@@ -43,20 +43,20 @@ _SAMPLES: Final = 16
 
 _SAMPLE_BYTES: Final = 1024
 
-_SHIFT: Final = 0.618
+_SAMPLE_SHIFT: Final = 0.618
 """Images have clusters of 64 KiB and other sizes: samples at one distance could all see the beginnings of
 those. So each begins later within its part of the block, by this share of a part more than the last."""
 
-_TRIED_PAGES: Final = 8
+_TRIAL_PAGES: Final = 8
 """Pages by which a prefix is judged, spread over the literals."""
 
 _TRIAL_LEVEL: Final = 3
 
-_UNTRIED_BYTES: Final = 64 * PAGE
+_MIN_TRIAL_BYTES: Final = 64 * PAGE
 """Bytes of literals below which a prefix is used without a trial: it costs little there, and small changes
 are where it gains most."""
 
-_WORTH_SHARE: Final = 0.97
+_MAX_COMPRESSED_RATIO: Final = 0.97
 """A compressed form is sent when it is smaller than this share of its source: less saves no time."""
 
 
@@ -79,7 +79,7 @@ class BlockEncoder:
         level: int | None,
         known: bytes | memoryview | None = None,
         baseline: Baseline | None = None,
-    ) -> Encoded:
+    ) -> EncodedBlock:
         """The cheapest form of the block `raw` at `offset`, which is a multiple of a page; never longer than
         raw.
 
@@ -90,128 +90,132 @@ class BlockEncoder:
         zero = is_zero(raw)
         digest = zero_digest(len(raw)) if zero else digest_of(raw)
         if zero and self.sparse:
-            return Encoded(codec=Codec.ZERO, raw_length=len(raw), digest=digest, parts=())
-        found = None
+            return EncodedBlock(codec=Codec.ZERO, raw_length=len(raw), digest=digest, parts=())
+        encoding = None
         if level is not None:
-            found = self._form(
+            encoding = self._choose_encoding(
                 raw,
                 offset // PAGE,
                 level if self.zstd else REFERENCES_ONLY,
                 known if self.references else None,
                 baseline if self.prefix else None,
             )
-        if found is None or sum(map(len, found[1])) >= len(raw):
-            found = Codec.RAW, (raw,)
-        codec, parts = found
-        return Encoded(codec=codec, raw_length=len(raw), digest=digest, parts=parts)
+        if encoding is None or sum(map(len, encoding[1])) >= len(raw):
+            encoding = Codec.RAW, (raw,)
+        codec, parts = encoding
+        return EncodedBlock(codec=codec, raw_length=len(raw), digest=digest, parts=parts)
 
-    def _form(
+    def _choose_encoding(
         self,
         raw: memoryview,
         first: int,
         level: int,
         known: bytes | memoryview | None,
         baseline: Baseline | None,
-    ) -> Form | None:
+    ) -> Encoding | None:
         if known is None and baseline is None and (level or not (self.prefix or self.references)):
-            return _plain(raw, level)
+            return _encode_plain(raw, level)
         # Imported here: the search needs numpy, which takes long to import, and a sender without a baseline
         # and without answers needs neither.
         from dwcp_runtime.encoding.page_search import search
 
         steps = search(raw, first, known=known, baseline=baseline)
         if all(step.operation is Operation.LITERAL for step in steps) and (baseline is None or not level):
-            return _plain(raw, level)
-        return _paged(raw, first, level, self.ceiling, steps, baseline)
+            return _encode_plain(raw, level)
+        return _encode_pages(raw, first, level, self.ceiling, steps, baseline)
 
 
-def _plain(raw: memoryview, level: int) -> Form | None:
-    body = _compressed(raw, level)
+def _encode_plain(raw: memoryview, level: int) -> Encoding | None:
+    body = _try_compress(raw, level)
     return None if body is None else (Codec.ZSTD, (body,))
 
 
-def _paged(
+def _encode_pages(
     raw: memoryview, first: int, level: int, ceiling: int, steps: Sequence[Step], baseline: Baseline | None
-) -> Form:
-    literals = _literals(raw, steps)
+) -> Encoding:
+    literals = _collect_literals(raw, steps)
     if not level or not len(literals):
         return Codec.PAGES, (page_operations.pack(steps, first, Literals.RAW, 0, 0), literals)
     # Searching a block takes as long as compressing what is left of it: below this level little is saved.
-    level = max(level, min(ceiling, _LEAST_LEVEL))
+    level = max(level, min(ceiling, _MIN_LEVEL))
     runs = [step.count for step in steps if step.operation is Operation.LITERAL]
-    new = sum(runs) >= _NEW_RUN_PAGES * len(runs)
+    is_new_content = sum(runs) >= _NEW_RUN_PAGES * len(runs)
     # What is left of a block that is mostly references is little: a higher level costs little there. Pages
     # changed in place gain nothing by it, their old content is at hand.
-    if new and 2 * len(literals) <= len(raw):
+    if is_new_content and 2 * len(literals) <= len(raw):
         level = max(level, min(ceiling, level + _EXTRA_LEVELS))
-    before, after = (_MARGIN_PAGES, _MARGIN_PAGES) if new and len(steps) > 1 else (0, 0)
-    prefix = None if baseline is None else _shadow(steps, baseline, before, after, len(raw))
-    if prefix is None or len(prefix) < zstd_frames.SHORTEST_PREFIX or not _helps(prefix, literals):
-        body = _compressed(literals, level)
-        form = Literals.ZSTD
+    before, after = (_MARGIN_PAGES, _MARGIN_PAGES) if is_new_content and len(steps) > 1 else (0, 0)
+    prefix = None if baseline is None else _read_shadow(steps, baseline, before, after, len(raw))
+    if prefix is None or len(prefix) < zstd_frames.MIN_PREFIX_BYTES or not _prefix_helps(prefix, literals):
+        body = _try_compress(literals, level)
+        literal_encoding = Literals.ZSTD
     else:
         # Content that looks random may still be old content that moved; the fastest level finds that too.
         frame = zstd_frames.compress_with_prefix(
             literals, prefix, _FASTEST_LEVEL if _looks_random(literals) else level
         )
         # PREFIX names no range: it is the block's own. The shadow of a last block may be another one.
-        same = min(len(raw), baseline.size - first * PAGE) if baseline is not None else 0
-        if len(steps) == 1 and steps[0].cursor == first and len(prefix) == same:
+        same_range_length = min(len(raw), baseline.size - first * PAGE) if baseline is not None else 0
+        if len(steps) == 1 and steps[0].cursor == first and len(prefix) == same_range_length:
             return Codec.PREFIX, (frame,)
-        body = frame if len(frame) < len(literals) * _WORTH_SHARE else None
-        form = Literals.SHADOW
+        body = frame if len(frame) < len(literals) * _MAX_COMPRESSED_RATIO else None
+        literal_encoding = Literals.SHADOW
     if body is None:
         return Codec.PAGES, (page_operations.pack(steps, first, Literals.RAW, 0, 0), literals)
-    return Codec.PAGES, (page_operations.pack(steps, first, form, before, after), body)
+    return Codec.PAGES, (page_operations.pack(steps, first, literal_encoding, before, after), body)
 
 
-def _literals(raw: memoryview, steps: Sequence[Step]) -> memoryview:
+def _collect_literals(raw: memoryview, steps: Sequence[Step]) -> memoryview:
     if len(steps) == 1 and steps[0].operation is Operation.LITERAL:
         return raw
     pieces: list[memoryview] = []
-    at = 0
+    position = 0
     for step in steps:
-        end = at + step.count * PAGE
+        end = position + step.count * PAGE
         if step.operation is Operation.LITERAL:
-            pieces.append(raw[at:end])
-        at = end
-    pieces.append(raw[at:])
+            pieces.append(raw[position:end])
+        position = end
+    pieces.append(raw[position:])
     return memoryview(b"".join(pieces))
 
 
-def _shadow(
+def _read_shadow(
     steps: Sequence[Step], baseline: Baseline, before: int, after: int, raw_length: int
 ) -> bytes | None:
     try:
         ranges = page_operations.shadow(
             steps, before, after, baseline.size, page_operations.shadow_limit(raw_length)
         )
-    except DamagedError:
+    except CorruptDataError:
         return None
     return read_ranges(baseline, ranges)
 
 
-def _helps(prefix: bytes, literals: memoryview) -> bool:
+def _prefix_helps(prefix: bytes, literals: memoryview) -> bool:
     """New files lie where other content was: there a prefix costs two fifths more time and saves nothing. So
     a few pages are tried, each beside what lay near its place."""
-    if len(literals) < _UNTRIED_BYTES:
+    if len(literals) < _MIN_TRIAL_BYTES:
         return True
     pages = len(literals) // PAGE
-    numbers = range(0, pages, pages // _TRIED_PAGES)
-    places = [number * len(prefix) // len(literals) for number in numbers]
+    numbers = range(0, pages, pages // _TRIAL_PAGES)
+    prefix_pages = [number * len(prefix) // len(literals) for number in numbers]
     sample = b"".join(literals[number * PAGE : (number + 1) * PAGE] for number in numbers)
-    near = b"".join(
-        prefix[max(0, place - _MARGIN_PAGES) * PAGE : (place + _MARGIN_PAGES + 1) * PAGE] for place in places
+    nearby = b"".join(
+        prefix[max(0, place - _MARGIN_PAGES) * PAGE : (place + _MARGIN_PAGES + 1) * PAGE]
+        for place in prefix_pages
     )
-    alone = zstd_frames.compress(sample, _TRIAL_LEVEL)
-    return len(zstd_frames.compress_with_prefix(sample, near, _TRIAL_LEVEL)) < len(alone) * _WORTH_SHARE
+    without_prefix = zstd_frames.compress(sample, _TRIAL_LEVEL)
+    return (
+        len(zstd_frames.compress_with_prefix(sample, nearby, _TRIAL_LEVEL))
+        < len(without_prefix) * _MAX_COMPRESSED_RATIO
+    )
 
 
-def _compressed(raw: memoryview, level: int) -> bytes | None:
+def _try_compress(raw: memoryview, level: int) -> bytes | None:
     if not level or _looks_random(raw):
         return None
     body = zstd_frames.compress(raw, level)
-    return body if len(body) < len(raw) * _WORTH_SHARE else None
+    return body if len(body) < len(raw) * _MAX_COMPRESSED_RATIO else None
 
 
 def _looks_random(raw: memoryview) -> bool:
@@ -219,6 +223,6 @@ def _looks_random(raw: memoryview) -> bool:
     if len(raw) <= 4 * _SAMPLES * _SAMPLE_BYTES:
         return False
     step = len(raw) // _SAMPLES
-    starts = (int((number + number * _SHIFT % 1) * step) for number in range(_SAMPLES))
+    starts = (int((number + number * _SAMPLE_SHIFT % 1) * step) for number in range(_SAMPLES))
     sample = b"".join(raw[start : start + _SAMPLE_BYTES] for start in starts)
-    return len(zstd_frames.compress(sample, 1)) >= len(sample) * _WORTH_SHARE
+    return len(zstd_frames.compress(sample, 1)) >= len(sample) * _MAX_COMPRESSED_RATIO

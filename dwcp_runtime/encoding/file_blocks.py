@@ -52,7 +52,7 @@ def read_ranges(baseline: BaselineFile, ranges: Sequence[tuple[int, int]]) -> by
     return bytes(content)
 
 
-def next_stored(descriptor: int, position: int, size: int) -> int:
+def next_data_offset(descriptor: int, position: int, size: int) -> int:
     """The first byte from `position` on that the file stores, `size` if there is none. What can't say where
     its holes are, such as a block device, has none. Where the data ends is not looked for: in a file that
     lies in memory that takes as long as it has pages."""
@@ -63,28 +63,28 @@ def next_stored(descriptor: int, position: int, size: int) -> int:
         return size if error.errno == errno.ENXIO else position
 
 
-def next_data(descriptor: int, position: int, size: int) -> tuple[int, int]:
+def next_data_range(descriptor: int, position: int, size: int) -> tuple[int, int]:
     """The first range (begin, end) from `position` on that is stored; both are `size` if there is none."""
-    data = next_stored(descriptor, position, size)
+    data = next_data_offset(descriptor, position, size)
     try:
         return data, os.lseek(descriptor, data, os.SEEK_HOLE)
     except OSError:
         return data, size
 
 
-def next_block(descriptor: int, index: int, size: int, block_size: int) -> int:
+def next_data_block(descriptor: int, index: int, size: int, block_size: int) -> int:
     """The first block from `index` on of which the file may store something, else the number of blocks."""
-    at = next_stored(descriptor, index * block_size, size)
-    return at // block_size if at < size else -(-size // block_size)
+    offset = next_data_offset(descriptor, index * block_size, size)
+    return offset // block_size if offset < size else -(-size // block_size)
 
 
 def stored_bytes(descriptor: int, size: int) -> int:
-    found = position = 0
+    total = position = 0
     while position < size:
-        data, end = next_data(descriptor, position, size)
-        found += end - data
+        data, end = next_data_range(descriptor, position, size)
+        total += end - data
         position = end
-    return found
+    return total
 
 
 def holes(descriptor: int, size: int, block_size: int) -> Iterator[tuple[int, int]]:
@@ -92,7 +92,7 @@ def holes(descriptor: int, size: int, block_size: int) -> Iterator[tuple[int, in
     blocks = -(-size // block_size)
     position = 0
     while position < size:
-        data, end = next_data(descriptor, position, size)
+        data, end = next_data_range(descriptor, position, size)
         first, last = -(-position // block_size), blocks if data >= size else data // block_size
         if last > first:
             yield first, last - first
@@ -110,21 +110,21 @@ def read_blocks(
     each block; what it raises ends the reading. OSError, its SourceChangedError if the file becomes shorter
     meanwhile."""
     if isinstance(file, Path):
-        opened = os.open(file, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
+        descriptor = os.open(file, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
         try:
-            yield from read_blocks(opened, block_size, on_progress, size=size)
+            yield from read_blocks(descriptor, block_size, on_progress, size=size)
         finally:
-            os.close(opened)
+            os.close(descriptor)
         return
     size = os.fstat(file).st_size if size is None else size
     zeros, buffer = memoryview(bytes(block_size)), page_buffer(block_size)
-    stored = next_block(file, 0, size, block_size)
+    next_stored_block = next_data_block(file, 0, size, block_size)
     for index in range(-(-size // block_size)):
         offset = index * block_size
         length = min(block_size, size - offset)
         on_progress(offset)
         content = buffer[:length]
-        if index >= stored:
+        if index >= next_stored_block:
             if not read_into(file, offset, content):
                 raise SourceChangedError(errno.EIO, "the file was truncated while it was being read")
             # To see that all is zero takes a twentieth of the time of a digest.
@@ -132,7 +132,7 @@ def read_blocks(
                 yield Block(offset, content, digest(content))
                 continue
             # Only here a hole may begin. To ask before each block costs a round trip over NFS.
-            stored = next_block(file, index + 1, size, block_size)
+            next_stored_block = next_data_block(file, index + 1, size, block_size)
         yield Block(offset, zeros[:length], zero_digest(length))
 
 

@@ -23,14 +23,14 @@ import xxhash
 from blake3 import blake3
 
 from dwcp_runtime.encoding.block_digest import ROOT_BLOCK_BYTES, root, zero_digest
-from dwcp_runtime.encoding.encoded import DamagedError
+from dwcp_runtime.encoding.encoded import CorruptDataError
 from dwcp_runtime.encoding.file_blocks import SourceChangedError, read_blocks
 from dwcp_runtime.encoding.pages import PAGE, ZERO_FINGERPRINT, fingerprints
 
 if TYPE_CHECKING:
     from dwcp_runtime.encoding.pages import Fingerprints
 
-NOWHERE: Final = -1
+NOT_FOUND: Final = -1
 
 PageNumbers = npt.NDArray[np.int64]
 
@@ -43,19 +43,19 @@ _CHECKSUM = struct.Struct(">Q")
 MAX_PAGES: Final = 1 << 32
 """Pages of a file whose numbers an index can hold."""
 
-_PORTION_PAGES: Final = 1 << 18
+_SORT_BATCH_PAGES: Final = 1 << 18
 """Pages that are sorted at a time, as far as their fingerprints are spread evenly: in 12 MiB."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Version:
+class FileVersion:
     size: int
     mtime_ns: int
     """Modulo 2^64, as an index stores it: a time before 1970 is below zero."""
     inode: int
 
     @classmethod
-    def of(cls, status: os.stat_result) -> Version:
+    def from_stat(cls, status: os.stat_result) -> FileVersion:
         return cls(size=status.st_size, mtime_ns=status.st_mtime_ns % (1 << 64), inode=status.st_ino)
 
 
@@ -63,28 +63,30 @@ class Version:
 class PageIndex:
     """The pages of one version of a file, without those of zeros."""
 
-    version: Version
+    version: FileVersion
     root: bytes
     """The root of the file in blocks of ROOT_BLOCK_BYTES."""
     hashes: Fingerprints
     """The fingerprints, sorted and different from each other."""
-    places: npt.NDArray[np.uint32]
+    page_numbers: npt.NDArray[np.uint32]
     """For each fingerprint the number of the first page that has it."""
 
     def without_pages(self) -> PageIndex:
         """An index that takes no memory, and still has the root."""
-        return replace(self, hashes=self.hashes[:0].copy(), places=self.places[:0].copy())
+        return replace(self, hashes=self.hashes[:0].copy(), page_numbers=self.page_numbers[:0].copy())
 
-    def find(self, wanted: Fingerprints) -> PageNumbers:
+    def find(self, prints: Fingerprints) -> PageNumbers:
         if not self.hashes.size:
-            return np.full(len(wanted), NOWHERE, np.int64)
-        at = np.searchsorted(self.hashes, wanted)
-        at[at == self.hashes.size] = 0
-        return np.where(self.hashes[at] == wanted, self.places[at].astype(np.int64), NOWHERE)
+            return np.full(len(prints), NOT_FOUND, np.int64)
+        positions = np.searchsorted(self.hashes, prints)
+        positions[positions == self.hashes.size] = 0
+        return np.where(
+            self.hashes[positions] == prints, self.page_numbers[positions].astype(np.int64), NOT_FOUND
+        )
 
 
-def index_of(
-    version: Version,
+def from_fingerprints(
+    version: FileVersion,
     in_order: Fingerprints,
     root_digest: bytes,
     *,
@@ -92,32 +94,35 @@ def index_of(
 ) -> PageIndex:
     """`in_order` are the fingerprints of the full pages; `numbers` says which pages they are, if not all from
     the first one on. Memory: 32 bytes a page, and what sorting takes of a portion."""
-    portions = max(1, -(-len(in_order) // _PORTION_PAGES))
-    edges = [(number << 64) // portions for number in range(portions + 1)]
-    hashes, places = [], []
+    batches = max(1, -(-len(in_order) // _SORT_BATCH_PAGES))
+    edges = [(number << 64) // batches for number in range(batches + 1)]
+    hashes, page_numbers = [], []
     for low, high in pairwise(edges):
         inside = (in_order >= np.uint64(low)) & (in_order <= np.uint64(high - 1))
         inside &= in_order != ZERO_FINGERPRINT
-        at = np.flatnonzero(inside).astype(np.uint32)
-        found, first = np.unique(in_order[at], return_index=True)
-        hashes.append(found)
-        places.append(at[first] if numbers is None else numbers[at[first]])
+        positions = np.flatnonzero(inside).astype(np.uint32)
+        unique, first = np.unique(in_order[positions], return_index=True)
+        hashes.append(unique)
+        page_numbers.append(positions[first] if numbers is None else numbers[positions[first]])
     return PageIndex(
-        version=version, root=root_digest, hashes=np.concatenate(hashes), places=np.concatenate(places)
+        version=version,
+        root=root_digest,
+        hashes=np.concatenate(hashes),
+        page_numbers=np.concatenate(page_numbers),
     )
 
 
 def build(
     descriptor: int,
     *,
-    most: int = MAX_PAGES,
+    max_pages: int = MAX_PAGES,
     on_progress: Callable[[int], None] = lambda done: None,
     may_change: bool = False,
 ) -> PageIndex:
     """Read an open file once and index it: without pages if more than `most` are not zero, so that memory
     does not follow its size. With `may_change` a file that is written to meanwhile is taken for the version
     before, and has no root that fits. OSError, its SourceChangedError."""
-    version = Version.of(os.fstat(descriptor))
+    version = FileVersion.from_stat(os.fstat(descriptor))
     if version.size // PAGE >= MAX_PAGES:
         raise OSError(
             errno.EFBIG,
@@ -125,29 +130,31 @@ def build(
         )
     prints: list[Fingerprints] = []
     numbers: list[npt.NDArray[np.uint32]] = []
-    kept = 0
+    page_count = 0
     digests = bytearray()
     for block in read_blocks(descriptor, ROOT_BLOCK_BYTES, on_progress, size=version.size):
         digests += block.digest
         if block.digest == zero_digest(len(block.content)):
             continue
         first, count = block.offset // PAGE, len(block.content) // PAGE
-        kept += count
-        if kept > most:
+        page_count += count
+        if page_count > max_pages:
             prints, numbers = [], []
         else:
             prints.append(fingerprints(block.content))
             numbers.append(np.arange(first, first + count, dtype=np.uint32))
-    if not may_change and Version.of(os.fstat(descriptor)) != version:
+    if not may_change and FileVersion.from_stat(os.fstat(descriptor)) != version:
         raise SourceChangedError(errno.EIO, "the file was modified while it was being read")
     in_order = np.concatenate([np.empty(0, np.uint64), *prints])
-    places = np.concatenate([np.empty(0, np.uint32), *numbers])
+    page_numbers = np.concatenate([np.empty(0, np.uint32), *numbers])
     del prints, numbers
-    return index_of(version, in_order, root(version.size, ROOT_BLOCK_BYTES, digests), numbers=places)
+    return from_fingerprints(
+        version, in_order, root(version.size, ROOT_BLOCK_BYTES, digests), numbers=page_numbers
+    )
 
 
-def kept_path(state: Path, path: Path) -> Path:
-    return state / (blake3(os.fsencode(path)).hexdigest(16) + SUFFIX)
+def index_file_path(state_dir: Path, path: Path) -> Path:
+    return state_dir / (blake3(os.fsencode(path)).hexdigest(16) + SUFFIX)
 
 
 def save(index: PageIndex, name: str, path: Path) -> None:
@@ -160,7 +167,7 @@ def save(index: PageIndex, name: str, path: Path) -> None:
         ),
         label,
         index.hashes.astype("<u8").tobytes(),
-        index.places.astype("<u4").tobytes(),
+        index.page_numbers.astype("<u4").tobytes(),
     ]
     staged = path.with_name(f"{path.name}.{os.getpid()}.new")
     try:
@@ -180,30 +187,32 @@ def load(path: Path) -> tuple[str, PageIndex]:
     with path.open("rb") as file:
         length = os.fstat(file.fileno()).st_size
         if length < _HEADER.size + _CHECKSUM.size:
-            raise DamagedError(f"{path}: the index is truncated ({length} bytes)")
+            raise CorruptDataError(f"{path}: the index is truncated ({length} bytes)")
         header = file.read(_HEADER.size)
         magic, size, mtime_ns, inode, root_digest, count, label_length = _HEADER.unpack(header)
         if magic != _MAGIC:
-            raise DamagedError(f"{path}: unknown index format")
+            raise CorruptDataError(f"{path}: unknown index format")
         if length != _HEADER.size + label_length + 12 * count + _CHECKSUM.size:
-            raise DamagedError(f"{path}: a size of {length} bytes does not match an index of {count} pages")
+            raise CorruptDataError(
+                f"{path}: a size of {length} bytes does not match an index of {count} pages"
+            )
         label = file.read(label_length)
         # Straight into the arrays: a copy would take as much memory again.
-        hashes, places = np.fromfile(file, "<u8", count), np.fromfile(file, "<u4", count)
+        hashes, page_numbers = np.fromfile(file, "<u8", count), np.fromfile(file, "<u4", count)
         checksum = file.read()
-    if checksum != _CHECKSUM.pack(_checksum([header, label, hashes.data, places.data])):
-        raise DamagedError(f"{path}: the checksum does not match")
+    if checksum != _CHECKSUM.pack(_checksum([header, label, hashes.data, page_numbers.data])):
+        raise CorruptDataError(f"{path}: the checksum does not match")
     index = PageIndex(
-        version=Version(size=size, mtime_ns=mtime_ns, inode=inode),
+        version=FileVersion(size=size, mtime_ns=mtime_ns, inode=inode),
         root=root_digest,
         hashes=hashes.astype(np.uint64, copy=False),
-        places=places.astype(np.uint32, copy=False),
+        page_numbers=page_numbers.astype(np.uint32, copy=False),
     )
     return label.decode("utf-8", "surrogateescape"), index
 
 
 def _checksum(pieces: Iterable[bytes | memoryview]) -> int:
-    hashed = xxhash.xxh3_64()
+    hasher = xxhash.xxh3_64()
     for piece in pieces:
-        hashed.update(piece)
-    return hashed.intdigest()
+        hasher.update(piece)
+    return hasher.intdigest()

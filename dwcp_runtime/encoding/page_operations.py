@@ -27,8 +27,8 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final
 
-from dwcp_runtime.encoding.encoded import DamagedError
-from dwcp_runtime.encoding.pages import PAGE, joined
+from dwcp_runtime.encoding.encoded import CorruptDataError
+from dwcp_runtime.encoding.pages import PAGE, merge_ranges
 
 
 class Operation(IntEnum):
@@ -62,7 +62,7 @@ _HEADER = struct.Struct(">BBBBI")
 _LONG_VALUE = 31
 """The value in an operation's first byte that says that more bytes follow."""
 
-_FURTHEST_PAGE = 1 << 40
+_MAX_CURSOR = 1 << 40
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
@@ -95,9 +95,9 @@ def pack(steps: Iterable[Step], first: int, literals: Literals, before: int, aft
     cursor = first
     for step in steps:
         if step.cursor != cursor:
-            away = step.cursor - cursor
-            _put(operations, Operation.SEEK, away * 2 if away >= 0 else -away * 2 - 1)
-        _put(operations, step.operation, step.count - 1)
+            distance = step.cursor - cursor
+            _write_operation(operations, Operation.SEEK, distance * 2 if distance >= 0 else -distance * 2 - 1)
+        _write_operation(operations, step.operation, step.count - 1)
         cursor = step.cursor + step.count
     return _HEADER.pack(literals, before, after, 0, len(operations)) + operations
 
@@ -105,38 +105,40 @@ def pack(steps: Iterable[Step], first: int, literals: Literals, before: int, aft
 def unpack(body: memoryview, raw_length: int, first: int) -> PageBody:
     """DamagedError unless the steps give exactly the full pages of the block."""
     if len(body) < _HEADER.size:
-        raise DamagedError(f"the body is too short for page operations ({len(body)} bytes)")
+        raise CorruptDataError(f"the body is too short for page operations ({len(body)} bytes)")
     literals, before, after, reserved, length = _HEADER.unpack_from(body)
     if literals > Literals.SHADOW or reserved:
-        raise DamagedError(f"unknown literal encoding {literals} (reserved byte {reserved})")
+        raise CorruptDataError(f"unknown literal encoding {literals} (reserved byte {reserved})")
     end = _HEADER.size + length
     if end > len(body):
-        raise DamagedError(f"{length} bytes of operations do not fit in a body of {len(body)} bytes")
+        raise CorruptDataError(f"{length} bytes of operations do not fit in a body of {len(body)} bytes")
     steps: list[Step] = []
     cursor = first
-    left = raw_length // PAGE
-    at = _HEADER.size
-    seen = 0
-    while at < end:
-        kind, value, at = _take(body, at, end)
-        seen += 1
-        if seen > MAX_OPERATIONS:
-            raise DamagedError(f"more than {MAX_OPERATIONS} operations")
+    remaining = raw_length // PAGE
+    position = _HEADER.size
+    operation_count = 0
+    while position < end:
+        kind, value, position = _read_operation(body, position, end)
+        operation_count += 1
+        if operation_count > MAX_OPERATIONS:
+            raise CorruptDataError(f"more than {MAX_OPERATIONS} operations")
         if kind == Operation.SEEK:
             cursor += -(value + 1) // 2 if value & 1 else value // 2
-            if not 0 <= cursor <= _FURTHEST_PAGE:
-                raise DamagedError(f"the seek to page {cursor} is out of range")
+            if not 0 <= cursor <= _MAX_CURSOR:
+                raise CorruptDataError(f"the seek to page {cursor} is out of range")
             continue
         if kind > Operation.SEEK:
-            raise DamagedError(f"operation {kind} is unknown")
+            raise CorruptDataError(f"operation {kind} is unknown")
         count = value + 1
-        if count > left:
-            raise DamagedError(f"an operation covers {count} pages, but only {left} are left in the block")
+        if count > remaining:
+            raise CorruptDataError(
+                f"an operation covers {count} pages, but only {remaining} are left in the block"
+            )
         steps.append(Step(operation=Operation(kind), count=count, cursor=cursor))
         cursor += count
-        left -= count
-    if left:
-        raise DamagedError(f"the operations leave {left} pages of the block undefined")
+        remaining -= count
+    if remaining:
+        raise CorruptDataError(f"the operations leave {remaining} pages of the block undefined")
     return PageBody(steps=steps, literals=Literals(literals), before=before, after=after, content=body[end:])
 
 
@@ -149,19 +151,19 @@ def shadow(steps: Iterable[Step], before: int, after: int, size: int, limit: int
     """Where the literals lie in the baseline if nothing moved, from `before` pages less to `after` more:
     `(offset, length)` in bytes, ascending and apart. Together they are the prefix of the literals.
     DamagedError when they exceed `limit` bytes."""
-    wanted = sorted(
+    extents = sorted(
         (max(0, step.cursor - before) * PAGE, min(size, (step.cursor + step.count + after) * PAGE))
         for step in steps
         if step.operation is Operation.LITERAL
     )
-    ranges = joined((start, end) for start, end in wanted if start < end)
+    ranges = merge_ranges((start, end) for start, end in extents if start < end)
     total = sum(end - start for start, end in ranges)
     if total > limit:
-        raise DamagedError(f"the shadow has {total} bytes; at most {limit} are allowed")
+        raise CorruptDataError(f"the shadow has {total} bytes; at most {limit} are allowed")
     return [(start, end - start) for start, end in ranges]
 
 
-def _put(operations: bytearray, kind: Operation, value: int) -> None:
+def _write_operation(operations: bytearray, kind: Operation, value: int) -> None:
     if value < _LONG_VALUE:
         operations.append(value << 3 | kind)
         return
@@ -173,17 +175,17 @@ def _put(operations: bytearray, kind: Operation, value: int) -> None:
     operations.append(value)
 
 
-def _take(body: memoryview, at: int, end: int) -> tuple[int, int, int]:
-    kind, value = body[at] & 7, body[at] >> 3
-    at += 1
+def _read_operation(body: memoryview, position: int, end: int) -> tuple[int, int, int]:
+    kind, value = body[position] & 7, body[position] >> 3
+    position += 1
     if value < _LONG_VALUE:
-        return kind, value, at
+        return kind, value, position
     for shift in range(0, 49, 7):
-        if at >= end:
-            raise DamagedError("the last operation is truncated")
-        byte = body[at]
-        at += 1
+        if position >= end:
+            raise CorruptDataError("the last operation is truncated")
+        byte = body[position]
+        position += 1
         value += (byte & 0x7F) << shift
         if byte < 0x80:
-            return kind, value, at
-    raise DamagedError("a number is longer than 49 bits")
+            return kind, value, position
+    raise CorruptDataError("a number is longer than 49 bits")

@@ -2,7 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dwcp_runtime.encoding.encoded import DamagedError
+from dwcp_runtime.encoding.encoded import CorruptDataError
 from dwcp_runtime.encoding.page_operations import (
     MAX_OPERATIONS,
     Literals,
@@ -27,26 +27,26 @@ STEPS = st.lists(
 
 
 @given(steps=STEPS, first=st.integers(0, 1 << 39), tail=st.integers(0, PAGE - 1), after=st.integers(0, 255))
-def test_steps_are_read_back_as_they_were_written(steps, first, tail, after):
+def test_steps_round_trip_through_pack_and_unpack(steps, first, tail, after):
     body = pack(steps, first, Literals.SHADOW, 3, after) + b"literals"
     raw_length = sum(step.count for step in steps) * PAGE + tail
-    read = unpack(memoryview(body), raw_length, first)
-    assert list(read.steps) == steps
-    assert (read.literals, read.before, read.after) == (Literals.SHADOW, 3, after)
-    assert bytes(read.content) == b"literals"
+    parsed = unpack(memoryview(body), raw_length, first)
+    assert list(parsed.steps) == steps
+    assert (parsed.literals, parsed.before, parsed.after) == (Literals.SHADOW, 3, after)
+    assert bytes(parsed.content) == b"literals"
 
 
 @given(body=st.binary(max_size=80), pages=st.integers(0, 2048), first=st.integers(0, 1 << 40))
-def test_any_bytes_are_either_all_pages_of_the_block_or_refused(body, pages, first):
+def test_arbitrary_body_covers_all_pages_or_is_rejected(body, pages, first):
     try:
-        read = unpack(memoryview(body), pages * PAGE, first)
-    except DamagedError:
+        parsed = unpack(memoryview(body), pages * PAGE, first)
+    except CorruptDataError:
         return
-    assert sum(step.count for step in read.steps) == pages
-    assert all(step.cursor >= 0 for step in read.steps)
+    assert sum(step.count for step in parsed.steps) == pages
+    assert all(step.cursor >= 0 for step in parsed.steps)
 
 
-def test_an_example_byte_by_byte():
+def test_pack_matches_example_bytes():
     """Sixteen pages from page 256 of the file on. The baseline has the first ten 40 pages further on, then
     comes one that has changed, four more, and one of zeros."""
     steps = [
@@ -63,12 +63,12 @@ HEAD = bytes(8)
 
 
 def body(operations, *, literals=0, reserved=0, length=None):
-    stated = len(operations) if length is None else length
-    return memoryview(bytes([literals, 0, 0, reserved]) + stated.to_bytes(4, "big") + operations)
+    declared = len(operations) if length is None else length
+    return memoryview(bytes([literals, 0, 0, reserved]) + declared.to_bytes(4, "big") + operations)
 
 
 @pytest.mark.parametrize(
-    ("hostile", "says"),
+    ("malformed", "message"),
     [
         (memoryview(b"\0\0\0"), "too short"),
         (body(b"\x00", literals=3), "encoding 3"),
@@ -84,12 +84,12 @@ def body(operations, *, literals=0, reserved=0, length=None):
         (body(b"\x04" * (MAX_OPERATIONS + 1)), "more than"),
     ],
 )
-def test_operations_that_give_no_block_are_refused_by_what_is_wrong(hostile, says):
-    with pytest.raises(DamagedError, match=says):
-        unpack(hostile, PAGE, 0)
+def test_malformed_operations_are_rejected_with_specific_message(malformed, message):
+    with pytest.raises(CorruptDataError, match=message):
+        unpack(malformed, PAGE, 0)
 
 
-def test_a_run_of_references_in_place_takes_one_byte():
+def test_run_of_unmoved_references_takes_one_byte():
     steps = [Step(operation=Operation.BASELINE, count=20, cursor=7)]
     assert len(pack(steps, 7, Literals.RAW, 0, 0)) == len(HEAD) + 1
 
@@ -98,7 +98,7 @@ def literal(cursor, count=1):
     return Step(operation=Operation.LITERAL, count=count, cursor=cursor)
 
 
-def test_a_shadow_is_ascending_apart_and_within_the_baseline():
+def test_shadow_ranges_are_sorted_disjoint_and_within_baseline():
     steps = [literal(9), literal(2), literal(3, 2), Step(operation=Operation.KNOWN, count=4, cursor=20)]
     size = 9 * PAGE + 100
     assert shadow(steps, 0, 0, size, 1 << 20) == [(2 * PAGE, 3 * PAGE), (9 * PAGE, 100)]
@@ -106,7 +106,7 @@ def test_a_shadow_is_ascending_apart_and_within_the_baseline():
     assert shadow([literal(50)], 0, 0, size, 1 << 20) == []
 
 
-def test_a_shadow_beyond_its_limit_is_refused():
+def test_shadow_over_limit_is_rejected():
     limit = shadow_limit(PAGE)
-    with pytest.raises(DamagedError, match="the shadow has"):
+    with pytest.raises(CorruptDataError, match="the shadow has"):
         shadow([literal(1000 * number) for number in range(20)], 255, 255, 1 << 40, limit)

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from dwcp_runtime.encoding.page_buffer import ThreadBuffer
-from dwcp_runtime.encoding.page_index import NOWHERE
+from dwcp_runtime.encoding.page_index import NOT_FOUND
 from dwcp_runtime.encoding.page_operations import Operation, Step
 from dwcp_runtime.encoding.pages import PAGE, fingerprints, zero_pages
 
@@ -47,12 +47,12 @@ def search(
     guess = 0
     if baseline is not None:
         guess = baseline.last_shift
-        _Search(raw, first, kinds, cursors, baseline).run()
+        _BaselineSearch(raw, first, kinds, cursors, baseline).run()
     if known is not None:
         # Pages beyond the end of the answer are unknown.
         bits = np.unpackbits(np.frombuffer(known, np.uint8), count=count, bitorder="little")
         kinds[(bits == 1) & (kinds == _LITERAL)] = _KNOWN
-    steps, last = _steps(kinds, cursors, first, guess)
+    steps, last = _build_steps(kinds, cursors, first, guess)
     if baseline is not None and last is not None:
         baseline.last_shift = last
     return steps
@@ -61,7 +61,7 @@ def search(
 _scratch = ThreadBuffer()
 
 
-class _Search:
+class _BaselineSearch:
     def __init__(
         self,
         raw: memoryview,
@@ -82,39 +82,39 @@ class _Search:
 
     def run(self) -> None:
         for shift in dict.fromkeys((self._baseline.last_shift, 0)):
-            if self._promising(shift):
+            if self._sample_matches(shift):
                 self._compare(shift, 0, len(self._kinds))
         missing = np.flatnonzero(self._kinds == _LITERAL)
         if not missing.size:
             return
-        whole = missing.size == len(self._kinds)
-        wanted = fingerprints(self._raw if whole else memoryview(self._rows[missing].tobytes()))
-        places = self._baseline.find(wanted)
-        shifts = places - missing - self._first
-        found = places != NOWHERE
-        missing, shifts = missing[found], shifts[found]
+        all_missing = missing.size == len(self._kinds)
+        prints = fingerprints(self._raw if all_missing else memoryview(self._rows[missing].tobytes()))
+        page_numbers = self._baseline.find(prints)
+        shifts = page_numbers - missing - self._first
+        has_candidate = page_numbers != NOT_FOUND
+        missing, shifts = missing[has_candidate], shifts[has_candidate]
         while missing.size:
-            same = missing[shifts == shifts[0]]
-            gaps = np.flatnonzero(np.diff(same) > _BRIDGE_PAGES)
-            end = int(same[gaps[0]] if gaps.size else same[-1]) + 1
+            same_shift = missing[shifts == shifts[0]]
+            gaps = np.flatnonzero(np.diff(same_shift) > _BRIDGE_PAGES)
+            end = int(same_shift[gaps[0]] if gaps.size else same_shift[-1]) + 1
             self._compare(int(shifts[0]), int(missing[0]), end)
-            open_still = self._kinds[missing] == _LITERAL
-            open_still[0] = False
-            missing, shifts = missing[open_still], shifts[open_still]
+            unmatched = self._kinds[missing] == _LITERAL
+            unmatched[0] = False
+            missing, shifts = missing[unmatched], shifts[unmatched]
 
-    def _promising(self, shift: int) -> bool:
+    def _sample_matches(self, shift: int) -> bool:
         """Whether one of a few pages lies in the baseline at this shift."""
         candidates = np.flatnonzero(self._kinds == _LITERAL)
         if not candidates.size:
             return False
         page = memoryview(bytearray(PAGE))
         words = np.frombuffer(page, np.uint64)
-        for at in candidates[:: max(1, len(candidates) // _PROBE_PAGES)]:
-            place = int(at) + self._first + shift
+        for candidate in candidates[:: max(1, len(candidates) // _PROBE_PAGES)]:
+            page_number = int(candidate) + self._first + shift
             if (
-                0 <= place < self._pages
-                and self._baseline.read_into(place * PAGE, page)
-                and np.array_equal(words, self._rows[at])
+                0 <= page_number < self._pages
+                and self._baseline.read_into(page_number * PAGE, page)
+                and np.array_equal(words, self._rows[candidate])
             ):
                 return True
         return False
@@ -128,22 +128,22 @@ class _Search:
         buffer = _scratch.view((end - start) * PAGE)
         if not self._baseline.read_into((start + self._first + shift) * PAGE, buffer):
             return
-        theirs = np.frombuffer(buffer, np.uint64).reshape(end - start, _WORDS_PER_PAGE)
-        ours = self._rows[start:end]
-        same = theirs[:, 0] == ours[:, 0]
+        baseline_rows = np.frombuffer(buffer, np.uint64).reshape(end - start, _WORDS_PER_PAGE)
+        block_rows = self._rows[start:end]
+        same = baseline_rows[:, 0] == block_rows[:, 0]
         # Most different pages differ in their first word already. Picking rows copies them: only a few.
         likely = np.flatnonzero(same)
         if 2 * len(likely) > len(same):
-            same = (theirs == ours).all(axis=1)
+            same = (baseline_rows == block_rows).all(axis=1)
         else:
-            same[likely] = (theirs[likely] == ours[likely]).all(axis=1)
+            same[likely] = (baseline_rows[likely] == block_rows[likely]).all(axis=1)
         same &= self._kinds[start:end] == _LITERAL
-        at = np.flatnonzero(same) + start
-        self._kinds[at] = _BASELINE
-        self._cursors[at] = at + self._first + shift
+        matches = np.flatnonzero(same) + start
+        self._kinds[matches] = _BASELINE
+        self._cursors[matches] = matches + self._first + shift
 
 
-def _steps(
+def _build_steps(
     kinds: npt.NDArray[np.uint8], cursors: npt.NDArray[np.int64], first: int, guess: int
 ) -> tuple[list[Step], int | None]:
     """Pages as runs, and the shift of the last reference. Other pages follow the reference before them, the
@@ -163,10 +163,10 @@ def _steps(
     ends = np.flatnonzero((np.diff(kinds) != 0) | (np.diff(shifts) != 0)) + 1
     steps = [
         Step(
-            operation=Operation(int(kinds[at])),
-            count=int(end - at),
-            cursor=max(0, int(numbers[at] + shifts[at])),
+            operation=Operation(int(kinds[start])),
+            count=int(end - start),
+            cursor=max(0, int(numbers[start] + shifts[start])),
         )
-        for at, end in zip([0, *ends.tolist()], [*ends.tolist(), len(kinds)], strict=True)
+        for start, end in zip([0, *ends.tolist()], [*ends.tolist(), len(kinds)], strict=True)
     ]
     return steps, last

@@ -22,7 +22,7 @@ NO_IMAGE: Final = -1
 
 _Positions = npt.NDArray[np.uint32]
 
-_PORTION_FINGERPRINTS: Final = 1 << 16
+_SEARCH_BATCH_FINGERPRINTS: Final = 1 << 16
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,126 +33,128 @@ class PageTable:
     hashes: Fingerprints
     """The fingerprints, sorted and different from each other."""
     owners: npt.NDArray[np.uint32]
-    places: npt.NDArray[np.uint32]
+    page_numbers: npt.NDArray[np.uint32]
     """For each fingerprint the page's number in that image."""
 
     @classmethod
     def empty(cls) -> PageTable:
         nothing = np.empty(0, np.uint32)
-        return cls(hashes=np.empty(0, np.uint64), owners=nothing, places=nothing)
+        return cls(hashes=np.empty(0, np.uint64), owners=nothing, page_numbers=nothing)
 
     def __len__(self) -> int:
         return len(self.hashes)
 
-    def find(self, wanted: Fingerprints) -> tuple[npt.NDArray[np.int64], npt.NDArray[np.int64]]:
-        images = np.full(len(wanted), NO_IMAGE, np.int64)
-        places = np.zeros(len(wanted), np.int64)
+    def find(self, prints: Fingerprints) -> tuple[npt.NDArray[np.int64], npt.NDArray[np.int64]]:
+        images = np.full(len(prints), NO_IMAGE, np.int64)
+        page_numbers = np.zeros(len(prints), np.int64)
         if len(self.hashes):
-            at = np.searchsorted(self.hashes, wanted)
-            at[at == len(self.hashes)] = 0
-            found = self.hashes[at] == wanted
-            images[found] = self.owners[at[found]]
-            places[found] = self.places[at[found]]
-        return images, places
+            positions = np.searchsorted(self.hashes, prints)
+            positions[positions == len(self.hashes)] = 0
+            is_match = self.hashes[positions] == prints
+            images[is_match] = self.owners[positions[is_match]]
+            page_numbers[is_match] = self.page_numbers[positions[is_match]]
+        return images, page_numbers
 
     def with_image(
-        self, number: int, index: PageIndex, *, most: int, others: Iterable[int]
+        self, number: int, index: PageIndex, *, max_pages: int, others: Iterable[int]
     ) -> tuple[PageTable, list[int]]:
         """With the pages of one more image: those that it shares with another now belong to it. The first of
         `others`, which are told, are left out so that there are at most `most` pages."""
-        at, theirs = _common(self.hashes, index.hashes)
-        hashes, owners, places = self.hashes, self.owners.copy(), self.places.copy()
-        owners[at] = number
-        places[at] = index.places[theirs]
+        positions, theirs = _intersect(self.hashes, index.hashes)
+        hashes, owners, page_numbers = self.hashes, self.owners.copy(), self.page_numbers.copy()
+        owners[positions] = number
+        page_numbers[positions] = index.page_numbers[theirs]
         new = np.ones(len(index.hashes), np.bool_)
         new[theirs] = False
-        del at, theirs
-        left_out = _left_out(owners, others, most - int(np.count_nonzero(new)))
+        del positions, theirs
+        evicted = _images_to_evict(owners, others, max_pages - int(np.count_nonzero(new)))
         # One array after the other, so that only one of them is there twice.
-        if left_out:
-            kept = ~_of(owners, left_out)
-            hashes = hashes[kept]
-            owners = owners[kept]
-            places = places[kept]
-        where = _searched(hashes, index.hashes[new])
-        where += np.arange(len(where), dtype=np.uint32)
-        before = np.ones(len(hashes) + len(where), np.bool_)
-        before[where] = False
-        del where
+        if evicted:
+            retained = ~_owned_by(owners, evicted)
+            hashes = hashes[retained]
+            owners = owners[retained]
+            page_numbers = page_numbers[retained]
+        insert_at = _search_sorted(hashes, index.hashes[new])
+        insert_at += np.arange(len(insert_at), dtype=np.uint32)
+        is_old = np.ones(len(hashes) + len(insert_at), np.bool_)
+        is_old[insert_at] = False
+        del insert_at
 
         # By what tells new ones from those before: np.insert takes more memory, and so do positions.
-        def merged(old: npt.NDArray[Any], more: npt.NDArray[Any] | int) -> npt.NDArray[Any]:
-            both = np.empty(len(before), old.dtype)
-            both[before] = old
-            both[~before] = more
+        def merge(old: npt.NDArray[Any], added: npt.NDArray[Any] | int) -> npt.NDArray[Any]:
+            both = np.empty(len(is_old), old.dtype)
+            both[is_old] = old
+            both[~is_old] = added
             return both
 
-        hashes = merged(hashes, index.hashes[new])
-        owners = merged(owners, number)
-        places = merged(places, index.places[new])
-        return PageTable(hashes=hashes, owners=owners, places=places), left_out
+        hashes = merge(hashes, index.hashes[new])
+        owners = merge(owners, number)
+        page_numbers = merge(page_numbers, index.page_numbers[new])
+        return PageTable(hashes=hashes, owners=owners, page_numbers=page_numbers), evicted
 
-    def handed_over(self, images: Collection[int], heirs: Iterable[tuple[int, PageIndex]]) -> PageTable:
+    def retain_images(
+        self, images: Collection[int], candidates: Iterable[tuple[int, PageIndex]]
+    ) -> PageTable:
         """With pages of `images` only. A page of another one goes to the first of `heirs` that has it, too;
         no more of them are asked than needed."""
-        lost = ~_of(self.owners, images)
-        if not lost.any():
+        orphaned = ~_owned_by(self.owners, images)
+        if not orphaned.any():
             return self
-        hashes, owners, places = self.hashes, self.owners.copy(), self.places.copy()
-        for number, index in heirs:
-            ours, theirs = _common(hashes, index.hashes)
-            open_still = lost[ours]
-            ours, theirs = ours[open_still], theirs[open_still]
+        hashes, owners, page_numbers = self.hashes, self.owners.copy(), self.page_numbers.copy()
+        for number, index in candidates:
+            ours, theirs = _intersect(hashes, index.hashes)
+            unassigned = orphaned[ours]
+            ours, theirs = ours[unassigned], theirs[unassigned]
             owners[ours] = number
-            places[ours] = index.places[theirs]
-            lost[ours] = False
-            del index, ours, theirs, open_still
-            if not lost.any():
+            page_numbers[ours] = index.page_numbers[theirs]
+            orphaned[ours] = False
+            del index, ours, theirs, unassigned
+            if not orphaned.any():
                 break
         else:
-            hashes = hashes[~lost]
-            owners = owners[~lost]
-            places = places[~lost]
-        return PageTable(hashes=hashes, owners=owners, places=places)
+            hashes = hashes[~orphaned]
+            owners = owners[~orphaned]
+            page_numbers = page_numbers[~orphaned]
+        return PageTable(hashes=hashes, owners=owners, page_numbers=page_numbers)
 
 
-def _of(owners: npt.NDArray[np.uint32], images: Collection[int]) -> npt.NDArray[np.bool_]:
-    wanted = np.zeros(1 + max(int(owners.max(initial=0)), max(images, default=0)), np.bool_)
-    wanted[list(images)] = True
-    found: npt.NDArray[np.bool_] = wanted[owners]
-    return found
+def _owned_by(owners: npt.NDArray[np.uint32], images: Collection[int]) -> npt.NDArray[np.bool_]:
+    selected = np.zeros(1 + max(int(owners.max(initial=0)), max(images, default=0)), np.bool_)
+    selected[list(images)] = True
+    owned: npt.NDArray[np.bool_] = selected[owners]
+    return owned
 
 
-def _left_out(owners: npt.NDArray[np.uint32], order: Iterable[int], most: int) -> list[int]:
+def _images_to_evict(owners: npt.NDArray[np.uint32], order: Iterable[int], max_pages: int) -> list[int]:
     """The first images of `order` without which there are at most `most` pages."""
-    left_out: list[int] = []
+    evicted: list[int] = []
     count = len(owners)
-    if count > most:
+    if count > max_pages:
         pages = np.bincount(owners)
         for number in order:
-            if count <= most:
+            if count <= max_pages:
                 break
-            left_out.append(number)
+            evicted.append(number)
             count -= int(pages[number]) if number < len(pages) else 0
-    return left_out
+    return evicted
 
 
-def _common(ours: Fingerprints, theirs: Fingerprints) -> tuple[_Positions, _Positions]:
+def _intersect(ours: Fingerprints, theirs: Fingerprints) -> tuple[_Positions, _Positions]:
     """Where in each of two sorted arrays the fingerprints lie that both have."""
     if len(ours) > len(theirs):
-        second, first = _common(theirs, ours)
+        second, first = _intersect(theirs, ours)
         return first, second
-    at = _searched(theirs, ours)
+    positions = _search_sorted(theirs, ours)
     # Beyond the last one there is nothing to compare with; any other place will do.
-    at[at == len(theirs)] = 0
-    found = theirs[at] == ours if len(theirs) else np.zeros(0, np.bool_)
-    return np.flatnonzero(found).astype(np.uint32), at[found]
+    positions[positions == len(theirs)] = 0
+    is_match = theirs[positions] == ours if len(theirs) else np.zeros(0, np.bool_)
+    return np.flatnonzero(is_match).astype(np.uint32), positions[is_match]
 
 
-def _searched(among: Fingerprints, wanted: Fingerprints) -> _Positions:
+def _search_sorted(sorted_prints: Fingerprints, prints: Fingerprints) -> _Positions:
     """`np.searchsorted` in half of its memory."""
-    at = np.empty(len(wanted), np.uint32)
-    for start in range(0, len(wanted), _PORTION_FINGERPRINTS):
-        end = start + _PORTION_FINGERPRINTS
-        at[start:end] = np.searchsorted(among, wanted[start:end])
-    return at
+    positions = np.empty(len(prints), np.uint32)
+    for start in range(0, len(prints), _SEARCH_BATCH_FINGERPRINTS):
+        end = start + _SEARCH_BATCH_FINGERPRINTS
+        positions[start:end] = np.searchsorted(sorted_prints, prints[start:end])
+    return positions

@@ -30,9 +30,9 @@ def fingerprints(block: memoryview) -> Fingerprints:
     import numpy as np
 
     count = len(block) // PAGE
-    hashed = xxhash.xxh3_64_intdigest
+    hash_page = xxhash.xxh3_64_intdigest
     return np.array(
-        [hashed(block[start : start + PAGE]) for start in range(0, count * PAGE, PAGE)], np.uint64
+        [hash_page(block[start : start + PAGE]) for start in range(0, count * PAGE, PAGE)], np.uint64
     )
 
 
@@ -61,19 +61,21 @@ def is_zero(block: memoryview) -> bool:
         return False
     import numpy as np
 
-    whole = len(block) // _WORD_BYTES
-    return not np.frombuffer(block, np.uint64, whole).any() and not any(block[whole * _WORD_BYTES :])
+    word_count = len(block) // _WORD_BYTES
+    return not np.frombuffer(block, np.uint64, word_count).any() and not any(
+        block[word_count * _WORD_BYTES :]
+    )
 
 
 ZERO_FINGERPRINT: Final = xxhash.xxh3_64_intdigest(bytes(PAGE))
 """The fingerprint of a page of zeros, which is never stored and never asked for."""
 
 
-def joined(ranges: Iterable[tuple[int, int]], *, gap: int = 0) -> list[tuple[int, int]]:
+def merge_ranges(ranges: Iterable[tuple[int, int]], *, gap: int = 0) -> list[tuple[int, int]]:
     """Ranges from a start to an end, in order: those with no more than `gap` between them as one."""
-    found: list[tuple[int, int]] = []
+    merged: list[tuple[int, int]] = []
     for start, end in ranges:
-        if found and start - found[-1][1] <= gap:
-            start, end = found[-1][0], max(end, found.pop()[1])
-        found.append((start, end))
-    return found
+        if merged and start - merged[-1][1] <= gap:
+            start, end = merged[-1][0], max(end, merged.pop()[1])
+        merged.append((start, end))
+    return merged

@@ -16,7 +16,7 @@ def test_only_full_pages_have_a_fingerprint():
 
 
 @pytest.mark.parametrize("at", [0, 7, 8, PAGE - 1, PAGE, 2 * PAGE - 1])
-def test_a_single_byte_anywhere_makes_a_page_other_than_zero(at):
+def test_one_nonzero_byte_at_any_offset_makes_page_nonzero(at):
     block = bytearray(2 * PAGE)
     block[at] = 1
     assert zero_pages(memoryview(block)).tolist() == [at >= PAGE, at < PAGE]
@@ -24,7 +24,7 @@ def test_a_single_byte_anywhere_makes_a_page_other_than_zero(at):
 
 
 @given(length=st.integers(0, 40), at=st.integers(0, 39))
-def test_zeros_are_told_at_lengths_that_are_no_multiple_of_a_word(length, at):
+def test_is_zero_handles_lengths_that_are_not_a_multiple_of_the_word_size(length, at):
     block = bytearray(length)
     assert is_zero(memoryview(block))
     if at < length:

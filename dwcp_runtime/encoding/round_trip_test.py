@@ -8,11 +8,11 @@ from hypothesis import strategies as st
 
 from dwcp_runtime.encoding import page_operations, zstd_frames
 from dwcp_runtime.encoding.block_digest import digest, zero_digest
-from dwcp_runtime.encoding.conftest import peak_of
+from dwcp_runtime.encoding.conftest import peak_memory
 from dwcp_runtime.encoding.decoder import DecodeError, decode
 from dwcp_runtime.encoding.encoded import Codec, ResendReason
 from dwcp_runtime.encoding.encoder import REFERENCES_ONLY, BlockEncoder
-from dwcp_runtime.encoding.page_index import NOWHERE
+from dwcp_runtime.encoding.page_index import NOT_FOUND
 from dwcp_runtime.encoding.page_operations import Literals, Operation
 from dwcp_runtime.encoding.page_search import search
 from dwcp_runtime.encoding.pages import PAGE, fingerprints
@@ -21,7 +21,7 @@ RANDOM = random.Random(7).randbytes(1 << 18)
 TEXT = b"".join(b"%d lines of a log\n" % number for number in range(20000))
 
 
-class Memory:
+class FakeBaseline:
     """A baseline in memory, which finds pages by comparing fingerprints one by one."""
 
     def __init__(self, content):
@@ -39,12 +39,14 @@ class Memory:
         into[:] = self.content[offset : offset + len(into)]
         return True
 
-    def find(self, wanted):
-        places = {print_: place for place, print_ in reversed(list(enumerate(self._prints.tolist())))}
-        return np.array([places.get(print_, NOWHERE) for print_ in wanted.tolist()], np.int64)
+    def find(self, prints):
+        page_numbers = {
+            print_: page_number for page_number, print_ in reversed(list(enumerate(self._prints.tolist())))
+        }
+        return np.array([page_numbers.get(print_, NOT_FOUND) for print_ in prints.tolist()], np.int64)
 
 
-def restored(encoded, *, offset=0, baseline=None, resolve_known=None):
+def decode_block(encoded, *, offset=0, baseline=None, resolve_known=None):
     into = bytearray(b"\xee" * encoded.raw_length)
     decode(
         encoded.codec,
@@ -62,12 +64,12 @@ def page(letter):
     return random.Random(letter).randbytes(PAGE)
 
 
-def changed(content, seed=3, edits=40):
+def with_edits(content, seed=3, edits=40):
     edited = bytearray(content)
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     for _ in range(edits):
-        at = chance.randrange(len(edited) - 8)
-        edited[at : at + 8] = chance.randbytes(8)
+        at = rng.randrange(len(edited) - 8)
+        edited[at : at + 8] = rng.randbytes(8)
     return bytes(edited)
 
 
@@ -83,20 +85,20 @@ def changed(content, seed=3, edits=40):
         (RANDOM[:PAGE] + bytes(20 * PAGE) + b"tail", REFERENCES_ONLY, Codec.PAGES),
     ],
 )
-def test_a_block_is_restored_from_the_form_that_suits_it(content, level, codec):
+def test_block_round_trips_with_expected_codec(content, level, codec):
     encoded = BlockEncoder().encode(memoryview(content), offset=0, level=level)
     assert encoded.codec is codec
     assert encoded.body_length <= len(content)
-    assert restored(encoded) == content
+    assert decode_block(encoded) == content
 
 
-def test_a_block_of_zeros_has_no_body_when_both_peers_know_runs_of_zeros():
+def test_zero_block_has_no_body_if_both_peers_support_sparse():
     zeros = memoryview(bytes(1 << 16))
     assert BlockEncoder().encode(zeros, offset=0, level=None).codec is Codec.ZERO
     sent = BlockEncoder(sparse=False).encode(zeros, offset=0, level=1)
     assert sent.codec is Codec.ZSTD
     assert sent.digest == zero_digest(1 << 16) == digest(zeros)
-    assert restored(sent) == zeros
+    assert decode_block(sent) == zeros
 
 
 def digits(seed):
@@ -105,16 +107,16 @@ def digits(seed):
 
 
 def with_a_change_in_every_page(content):
-    found = bytearray(content)
-    found[::PAGE] = bytes(byte ^ 1 for byte in found[::PAGE])
-    return bytes(found)
+    edited = bytearray(content)
+    edited[::PAGE] = bytes(byte ^ 1 for byte in edited[::PAGE])
+    return bytes(edited)
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "first", "shift", "codec", "most"),
+    ("old", "new", "first", "shift", "codec", "max_bytes"),
     [
         pytest.param(RANDOM, RANDOM[17 * PAGE : 49 * PAGE], 3, 0, Codec.PAGES, 20, id="moved"),
-        pytest.param(RANDOM, changed(RANDOM), 0, 0, None, 40 * 60, id="changed in some places"),
+        pytest.param(RANDOM, with_edits(RANDOM), 0, 0, None, 40 * 60, id="changed in some places"),
         pytest.param(
             page("before") + RANDOM,
             with_a_change_in_every_page(RANDOM),
@@ -135,28 +137,26 @@ def with_a_change_in_every_page(content):
         ),
     ],
 )
-def test_of_a_block_that_the_baseline_nearly_has_only_the_difference_is_sent(
-    old, new, first, shift, codec, most
-):
-    baseline = Memory(old)
+def test_block_similar_to_baseline_is_sent_as_small_delta(old, new, first, shift, codec, max_bytes):
+    baseline = FakeBaseline(old)
     baseline.last_shift = shift
     encoded = BlockEncoder().encode(memoryview(new), offset=first * PAGE, level=3, baseline=baseline)
     assert codec in (None, encoded.codec)
-    assert encoded.body_length < most
-    assert restored(encoded, offset=first * PAGE, baseline=baseline) == new
+    assert encoded.body_length < max_bytes
+    assert decode_block(encoded, offset=first * PAGE, baseline=baseline) == new
 
 
-def test_new_content_where_other_content_lay_gets_no_prefix():
+def test_content_unrelated_to_baseline_is_compressed_without_prefix():
     old, new = digits(1), digits(2)
-    baseline = Memory(old)
+    baseline = FakeBaseline(old)
     encoded = BlockEncoder().encode(memoryview(new), offset=0, level=3, baseline=baseline)
     body = memoryview(b"".join(encoded.parts))
     assert page_operations.unpack(body, len(new), 0).literals is Literals.ZSTD
-    assert restored(encoded, baseline=baseline) == new
+    assert decode_block(encoded, baseline=baseline) == new
 
 
-def test_references_are_only_made_to_a_peer_that_understands_them():
-    baseline = Memory(RANDOM)
+def test_encoder_uses_only_codecs_that_the_peer_supports():
+    baseline = FakeBaseline(RANDOM)
     content = RANDOM[: 8 * PAGE]
     plain = BlockEncoder(prefix=False, references=False)
     encoded = plain.encode(memoryview(content), offset=0, level=3, baseline=baseline, known=b"\xff")
@@ -165,25 +165,25 @@ def test_references_are_only_made_to_a_peer_that_understands_them():
     assert without_zstd.encode(memoryview(TEXT), offset=0, level=3).codec is Codec.RAW
 
 
-def test_pages_that_the_receiver_knows_are_asked_of_it_and_the_rest_comes_along():
+def test_known_pages_are_resolved_by_receiver_and_others_sent_as_literals():
     content = b"".join(page(letter) for letter in "abcdefgh") + b"rest"
     encoded = BlockEncoder().encode(memoryview(content), offset=0, level=3, known=bytes([0b11100110]))
-    asked = []
+    requests = []
 
     def resolve(first, into):
-        asked.append((first, len(into) // PAGE))
+        requests.append((first, len(into) // PAGE))
         into[:] = content[first * PAGE : first * PAGE + len(into)]
         return True
 
     assert encoded.body_length < 3 * PAGE + 40
-    assert restored(encoded, resolve_known=resolve) == content
-    assert asked == [(1, 2), (5, 3)]
+    assert decode_block(encoded, resolve_known=resolve) == content
+    assert requests == [(1, 2), (5, 3)]
 
 
-def refusal_of(codec, body, **kwargs):
-    with pytest.raises(DecodeError) as refused:
+def resend_reason(codec, body, **kwargs):
+    with pytest.raises(DecodeError) as caught:
         decode(codec, body, memoryview(bytearray(PAGE)), digest=bytes(16), offset=0, **kwargs)
-    return refused.value.reason
+    return caught.value.reason
 
 
 HUGE = b"\x28\xb5\x2f\xfd\xe0" + (1 << 62).to_bytes(8, "little") + bytes(range(16))
@@ -210,29 +210,29 @@ FRAME = b"".join(BlockEncoder().encode(memoryview(bytes(PAGE - 1) + b"x"), offse
         (255, b"", ResendReason.UNDECODABLE),
     ],
 )
-def test_a_hostile_body_is_refused_with_the_reason_to_resend(codec, body, reason):
-    assert refusal_of(codec, body) is reason
+def test_malformed_body_is_rejected_with_resend_reason(codec, body, reason):
+    assert resend_reason(codec, body) is reason
 
 
-def test_a_frame_that_states_more_than_the_block_costs_no_memory():
+def test_decompression_bomb_is_rejected_without_allocating_memory():
     bomb = zstd_frames.compress(bytes(64 << 20), 1)
     assert len(bomb) < 1 << 14
-    assert refusal_of(1, bomb) is ResendReason.UNDECODABLE
-    assert peak_of(lambda: refusal_of(1, bomb)) < 1 << 20
+    assert resend_reason(1, bomb) is ResendReason.UNDECODABLE
+    assert peak_memory(lambda: resend_reason(1, bomb)) < 1 << 20
 
 
-def test_zeros_are_never_asked_of_the_baseline():
+def test_zero_pages_are_never_sent_as_references():
     content = memoryview(page("a") + bytes(PAGE) + page("b"))
-    steps = search(content, 0, known=b"\xff", baseline=Memory(bytes(content)))
+    steps = search(content, 0, known=b"\xff", baseline=FakeBaseline(bytes(content)))
     assert [step.operation for step in steps] == [Operation.BASELINE, Operation.ZERO, Operation.BASELINE]
     steps = search(content, 0, known=b"\xff", baseline=None)
     assert [step.operation for step in steps] == [Operation.KNOWN, Operation.ZERO, Operation.KNOWN]
 
 
-def test_a_page_beyond_the_baseline_is_an_unknown_reference():
+def test_page_beyond_end_of_baseline_is_an_unknown_reference():
     far = b"\0\0\0\0\0\0\0\2\x24\1"
-    assert refusal_of(3, far, baseline=Memory(bytes(PAGE))) is ResendReason.UNKNOWN_REFERENCE
-    assert refusal_of(2, FRAME, baseline=Memory(b"")) is ResendReason.NO_BASELINE
+    assert resend_reason(3, far, baseline=FakeBaseline(bytes(PAGE))) is ResendReason.UNKNOWN_REFERENCE
+    assert resend_reason(2, FRAME, baseline=FakeBaseline(b"")) is ResendReason.NO_BASELINE
 
 
 BODIES = st.one_of(
@@ -253,29 +253,29 @@ BODIES = st.one_of(
 
 @settings(deadline=None)
 @given(codec=st.integers(0, 5), body=BODIES, length=st.integers(0, 3 * PAGE), with_baseline=st.booleans())
-def test_any_body_is_refused_or_gives_what_its_digest_says(codec, body, length, with_baseline):
+def test_arbitrary_body_is_rejected_or_matches_its_digest(codec, body, length, with_baseline):
     into = bytearray(length)
-    wanted = zero_digest(length)
+    expected = zero_digest(length)
     try:
         decode(
             codec,
             body,
             memoryview(into),
-            digest=wanted,
+            digest=expected,
             offset=PAGE,
-            baseline=Memory(RANDOM[: 5 * PAGE + 9]) if with_baseline else None,
+            baseline=FakeBaseline(RANDOM[: 5 * PAGE + 9]) if with_baseline else None,
             resolve_known=lambda first, into: False,
         )
     except DecodeError:
         return
-    assert digest(into) == wanted
+    assert digest(into) == expected
 
 
 LETTERS = st.sampled_from("abcdefgh0")
 FILES = st.tuples(st.lists(LETTERS, max_size=24), st.integers(0, PAGE - 1))
 
 
-def laid_out(file):
+def file_content(file):
     letters, tail = file
     return b"".join(bytes(PAGE) if letter == "0" else page(letter) for letter in letters) + page("t")[:tail]
 
@@ -293,13 +293,13 @@ def laid_out(file):
     shift=st.integers(-40, 40),
     sparse=st.booleans(),
 )
-def test_any_plan_decodes_to_the_source_and_a_wrong_baseline_never_to_another(
+def test_any_block_round_trips_and_wrong_baseline_never_yields_wrong_content(
     block, old, other, known, first, level, edits, shift, sparse
 ):
-    content = laid_out(block)
+    content = file_content(block)
     if len(content) > 16:
-        content = changed(content, seed=edits, edits=edits)
-    baseline = Memory(laid_out(old))
+        content = with_edits(content, seed=edits, edits=edits)
+    baseline = FakeBaseline(file_content(old))
     baseline.last_shift = shift
     encoder = BlockEncoder(sparse=sparse)
     encoded = encoder.encode(
@@ -315,28 +315,30 @@ def test_any_plan_decodes_to_the_source_and_a_wrong_baseline_never_to_another(
         into[:] = content[at * PAGE : at * PAGE + len(into)]
         return True
 
-    assert restored(encoded, offset=first * PAGE, baseline=baseline, resolve_known=resolve) == content
+    assert decode_block(encoded, offset=first * PAGE, baseline=baseline, resolve_known=resolve) == content
     try:
-        got = restored(encoded, offset=first * PAGE, baseline=Memory(laid_out(other)), resolve_known=resolve)
+        decoded = decode_block(
+            encoded, offset=first * PAGE, baseline=FakeBaseline(file_content(other)), resolve_known=resolve
+        )
     except DecodeError:
         return
-    assert got == content
+    assert decoded == content
 
 
-def test_threads_encode_and_restore_side_by_side():
+def test_concurrent_threads_encode_and_decode_correctly():
     encoder = BlockEncoder()
-    baseline = Memory(RANDOM)
+    baseline = FakeBaseline(RANDOM)
 
-    def there_and_back(seed):
-        content = changed(RANDOM if seed % 2 else TEXT, seed)
+    def round_trip(seed):
+        content = with_edits(RANDOM if seed % 2 else TEXT, seed)
         encoded = encoder.encode(memoryview(content), offset=0, level=3, baseline=baseline)
-        return restored(encoded, baseline=baseline) == content
+        return decode_block(encoded, baseline=baseline) == content
 
     with ThreadPoolExecutor(4) as threads:
-        assert all(threads.map(there_and_back, range(24)))
+        assert all(threads.map(round_trip, range(24)))
 
 
-def test_an_image_whose_clusters_all_begin_with_noise_is_compressed():
+def test_image_whose_clusters_all_start_with_noise_is_compressed():
     # As qcow2 does: clusters of 64 KiB, each of which may have another kind of content at its beginning.
     noise, text = 4096, b"text" * (15 * 1024)
     image = b"".join(random.Random(cluster).randbytes(noise) + text for cluster in range(16))

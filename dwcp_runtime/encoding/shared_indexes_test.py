@@ -5,86 +5,86 @@ import numpy as np
 import pytest
 
 from dwcp_runtime.encoding import shared_indexes
-from dwcp_runtime.encoding.page_index import Version, index_of
+from dwcp_runtime.encoding.page_index import FileVersion, from_fingerprints
 from dwcp_runtime.encoding.shared_indexes import SharedIndexes, indexing_lock
 
-VERSION = Version(size=0, mtime_ns=0, inode=0)
+VERSION = FileVersion(size=0, mtime_ns=0, inode=0)
 ONE, TWO = (1, VERSION), (2, VERSION)
 
 
-def quietly(done):
+def ignore_progress(done):
     pass
 
 
-def of_pages(count, asked):
+def index_builder(count, limits):
     """How an index of `count` pages is made; `asked` gets the most that it might have had."""
 
-    def make(most):
-        asked.append(most)
-        return index_of(VERSION, np.arange(1, count + 1, dtype=np.uint64), bytes(32))
+    def build(max_pages):
+        limits.append(max_pages)
+        return from_fingerprints(VERSION, np.arange(1, count + 1, dtype=np.uint64), bytes(32))
 
-    return make
+    return build
 
 
-def test_an_index_is_made_once_for_those_that_ask_at_the_same_time():
-    indexes, asked, taken = SharedIndexes(), [], []
+def test_concurrent_users_share_one_index_build():
+    indexes, limits, acquired = SharedIndexes(), [], []
 
-    def take():
-        taken.append(indexes.take(ONE, of_pages(3, asked), on_progress=quietly))
+    def acquire():
+        acquired.append(indexes.acquire(ONE, index_builder(3, limits), on_progress=ignore_progress))
 
-    askers = [threading.Thread(target=take) for _ in range(4)]
+    threads = [threading.Thread(target=acquire) for _ in range(4)]
     with indexing_lock():
-        for asker in askers:
-            asker.start()
-    for asker in askers:
-        asker.join()
-    assert len(asked) == 1
-    assert all(index is taken[0] for index in taken)
+        for thread in threads:
+            thread.start()
+    for thread in threads:
+        thread.join()
+    assert len(limits) == 1
+    assert all(index is acquired[0] for index in acquired)
 
 
-def test_what_is_in_use_leaves_less_room_until_its_last_user_has_given_it_back():
-    indexes, asked = SharedIndexes(most=10), []
+def test_index_counts_against_page_limit_until_last_user_releases_it():
+    indexes, limits = SharedIndexes(max_pages=10), []
     for _ in range(2):
-        indexes.take(ONE, of_pages(7, asked), on_progress=quietly)
-    indexes.take(TWO, of_pages(0, asked), on_progress=quietly)
-    indexes.give_back(ONE)
-    indexes.give_back(TWO)
-    indexes.take(TWO, of_pages(0, asked), on_progress=quietly)
-    indexes.give_back(ONE)
-    indexes.give_back(TWO)
-    indexes.most = 8
-    indexes.take(TWO, of_pages(0, asked), on_progress=quietly)
-    assert asked == [10, 3, 3, 8]
+        indexes.acquire(ONE, index_builder(7, limits), on_progress=ignore_progress)
+    indexes.acquire(TWO, index_builder(0, limits), on_progress=ignore_progress)
+    indexes.release(ONE)
+    indexes.release(TWO)
+    indexes.acquire(TWO, index_builder(0, limits), on_progress=ignore_progress)
+    indexes.release(ONE)
+    indexes.release(TWO)
+    indexes.max_pages = 8
+    indexes.acquire(TWO, index_builder(0, limits), on_progress=ignore_progress)
+    assert limits == [10, 3, 3, 8]
 
 
-def test_an_index_is_made_without_pages_where_another_one_takes_too_long(monkeypatch, indexing):
-    monkeypatch.setattr(shared_indexes, "PATIENCE_SECONDS", 0.0)
-    asked = []
-    SharedIndexes().take(ONE, of_pages(0, asked), on_progress=quietly)
-    assert asked == [0]
+def test_index_is_built_without_pages_after_lock_timeout(monkeypatch, indexing):
+    monkeypatch.setattr(shared_indexes, "LOCK_TIMEOUT_SECONDS", 0.0)
+    limits = []
+    SharedIndexes().acquire(ONE, index_builder(0, limits), on_progress=ignore_progress)
+    assert limits == [0]
 
 
-def test_an_index_is_waited_for_until_nobody_wants_it_any_more(indexing):
-    def given_up(done):
+def test_waiting_for_indexing_lock_continues_until_on_progress_raises(indexing):
+    def cancel(done):
         raise InterruptedError
 
-    with pytest.raises(InterruptedError), indexing_lock(given_up):
+    with pytest.raises(InterruptedError), indexing_lock(cancel):
         pytest.fail("two make an index")
     with indexing_lock(lambda done: indexing.set()):
         assert indexing.is_set()
 
 
-def test_an_index_that_is_on_the_disk_is_not_made_and_keeps_to_the_room_there_is():
-    indexes = SharedIndexes(most=10)
-    of_seven = of_pages(7, [])(10)
+def test_stored_index_is_not_rebuilt_and_respects_page_limit():
+    indexes = SharedIndexes(max_pages=10)
+    seven_pages = index_builder(7, [])(10)
     for key, pages in ((ONE, 7), (TWO, 0)):
-        taken = indexes.take(key, pytest.fail, on_progress=quietly, kept=lambda: of_seven)
-        assert len(taken.hashes) == pages
+        acquired = indexes.acquire(key, pytest.fail, on_progress=ignore_progress, load=lambda: seven_pages)
+        assert len(acquired.hashes) == pages
 
 
-def test_an_index_that_could_not_be_made_is_made_by_the_next_one():
-    indexes, asked = SharedIndexes(), []
+def test_failed_index_build_is_retried_by_next_user():
+    indexes, limits = SharedIndexes(), []
 
     with pytest.raises(OSError, match="unreadable"):
-        indexes.take(ONE, Mock(side_effect=OSError("unreadable")), on_progress=quietly)
-    assert len(indexes.take(ONE, of_pages(3, asked), on_progress=quietly).hashes) == 3
+        indexes.acquire(ONE, Mock(side_effect=OSError("unreadable")), on_progress=ignore_progress)
+    assert len(indexes.acquire(ONE, index_builder(3, limits), on_progress=ignore_progress).hashes) == 3

@@ -13,7 +13,7 @@ from typing import Final
 
 import zstandard
 
-from dwcp_runtime.encoding.encoded import DamagedError
+from dwcp_runtime.encoding.encoded import CorruptDataError
 
 try:
     from backports import zstd as prefixing
@@ -48,9 +48,9 @@ def compress(data: bytes | memoryview, level: int) -> bytes:
 
 
 @lru_cache(maxsize=256)
-def _prefix_options(level: int, reach: int) -> dict[int, int]:
-    log = max(_PREFIX_HASH_LOG, reach.bit_length() - 4)
-    window = max(17, (reach - 1).bit_length())
+def _prefix_options(level: int, total_bytes: int) -> dict[int, int]:
+    log = max(_PREFIX_HASH_LOG, total_bytes.bit_length() - 4)
+    window = max(17, (total_bytes - 1).bit_length())
     options = {
         prefixing.CompressionParameter.compression_level: level,
         prefixing.CompressionParameter.window_log: min(window, 27),
@@ -60,7 +60,7 @@ def _prefix_options(level: int, reach: int) -> dict[int, int]:
     return {int(key): value for key, value in options.items()}
 
 
-SHORTEST_PREFIX: Final = 8
+MIN_PREFIX_BYTES: Final = 8
 """Bytes below which zstd takes nothing for a prefix."""
 
 
@@ -78,12 +78,14 @@ def decompress_into(
     """DamagedError unless `body` is one frame of exactly `len(into)` bytes. The size that it states is
     checked before memory is taken for it."""
     try:
-        stated = zstandard.get_frame_parameters(body)
-        if stated.content_size != len(into):
-            raise DamagedError(f"the zstd frame declares {stated.content_size} bytes, expected {len(into)}")
-        if stated.window_size > MAX_WINDOW:
-            raise DamagedError(
-                f"the zstd window has {stated.window_size} bytes; at most {MAX_WINDOW} are allowed"
+        declared = zstandard.get_frame_parameters(body)
+        if declared.content_size != len(into):
+            raise CorruptDataError(
+                f"the zstd frame declares {declared.content_size} bytes, expected {len(into)}"
+            )
+        if declared.window_size > MAX_WINDOW:
+            raise CorruptDataError(
+                f"the zstd window has {declared.window_size} bytes; at most {MAX_WINDOW} are allowed"
             )
         if prefix is None:
             decompressor = _contexts.decompressor
@@ -92,7 +94,7 @@ def decompress_into(
             decompressor = zstandard.ZstdDecompressor(dict_data=dictionary, max_window_size=MAX_WINDOW)
         content = decompressor.decompress(body, allow_extra_data=False)
     except zstandard.ZstdError as error:
-        raise DamagedError(str(error)) from None
+        raise CorruptDataError(str(error)) from None
     if len(content) != len(into):
-        raise DamagedError(f"the zstd frame contains {len(content)} bytes, expected {len(into)}")
+        raise CorruptDataError(f"the zstd frame contains {len(content)} bytes, expected {len(into)}")
     into[:] = content

@@ -23,25 +23,25 @@ from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from charts_py.contract.processes import commands
 from charts_py.contract.settings.dwcp import Recovery
-from dwcp_runtime.node_agent.admin_access import Access
-from dwcp_runtime.node_agent.data_directory import DataFolder
+from dwcp_runtime.node_agent.admin_access import AccessPolicy
+from dwcp_runtime.node_agent.data_directory import DataDirectory
 from dwcp_runtime.node_agent.file_routes import FileRoutes
 from dwcp_runtime.node_agent.peers import Peers
-from dwcp_runtime.node_agent.recovery_point_routes import PointRoutes
+from dwcp_runtime.node_agent.recovery_point_routes import RecoveryPointRoutes
 from dwcp_runtime.node_agent.transfer_routes import TransferRoutes
-from dwcp_runtime.node_agent.transfers import Transfers
+from dwcp_runtime.node_agent.transfers import TransferManager
 from dwcp_runtime.process import host_header, logs, metrics, traced_requests
-from dwcp_runtime.process.http_error import HttpError, of_aiohttp
+from dwcp_runtime.process.http_error import HttpError, from_aiohttp
 from dwcp_runtime.process.http_port import HttpPort
-from dwcp_runtime.transport.connection.listen import cannot_listen
+from dwcp_runtime.transport.connection.listen import listen_error
 
-MOST_BODY_BYTES: Final = 64 * 1024
+MAX_BODY_BYTES: Final = 64 * 1024
 
-MOST_STRANGERS: Final = 256
+MAX_UNAUTHENTICATED_CONNECTIONS: Final = 256
 """Connections at a time of those who only look, so that they never take the descriptors that transfers need:
 those of followers, and three times as many for probes, Prometheus and people."""
 
-BODY_SECONDS: Final = 10.0
+BODY_TIMEOUT_SECONDS: Final = 10.0
 """How long a request's body may take to arrive."""
 
 _Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -54,24 +54,24 @@ class Phase(StrEnum):
     DRAINING = "draining"
 
 
-_NOT_READY: Final = {
+_NOT_READY_REASONS: Final = {
     Phase.STARTING: "starting: the agent is not listening yet",
     Phase.DRAINING: "draining: the agent is finishing its transfers and accepts no new ones",
 }
 
 
-class Admin:
+class AdminServer:
     """The port, open between `open` and `close`. What is a function here is asked anew for each request.
     `names` are what the port is called, beside addresses and private names; more may come."""
 
     def __init__(
         self,
-        transfers: Transfers,
+        transfers: TransferManager,
         registry: CollectorRegistry,
         root: Path,
         *,
         peers: Callable[[], Peers],
-        access: Callable[[], Access],
+        access: Callable[[], AccessPolicy],
         links: Callable[[], list[dict[str, Any]]],
         names: Collection[str] = (),
         recovery: Callable[[], Recovery] = Recovery,
@@ -83,42 +83,48 @@ class Admin:
         self._access = access
         self._links = links
         self._names = names
-        self._open: HttpPort | None = None
-        self.application = self._application(root, peers, recovery)
+        self._http_port: HttpPort | None = None
+        self.application = self._build_application(root, peers, recovery)
 
     async def open(self, host: str, port: int) -> None:
         """Listen on `host` (empty for all). Raises the typed error `io` where that cannot be had."""
         try:
-            self._open = await HttpPort.open(
-                self.application, host or None, port, close_seconds=1.0, strangers=MOST_STRANGERS
+            self._http_port = await HttpPort.open(
+                self.application,
+                host or None,
+                port,
+                close_seconds=1.0,
+                max_unauthenticated=MAX_UNAUTHENTICATED_CONNECTIONS,
             )
         except OSError as error:
-            raise cannot_listen(host, port, error) from error
-        self.port = self._open.number
+            raise listen_error(host, port, error) from error
+        self.port = self._http_port.number
 
     async def close(self) -> None:
-        if self._open is not None:
-            await self._open.close()
+        if self._http_port is not None:
+            await self._http_port.close()
 
-    def _application(
+    def _build_application(
         self, root: Path, peers: Callable[[], Peers], recovery: Callable[[], Recovery]
     ) -> web.Application:
         _, live, ready = ports.HEALTH_PATHS[names.DWCP]
         app = web.Application(
-            client_max_size=MOST_BODY_BYTES,
-            middlewares=[*traced_requests.middlewares(), _refusals_as_json, self._for_us],
+            client_max_size=MAX_BODY_BYTES,
+            middlewares=[*traced_requests.middlewares(), _errors_as_json, self._check_host],
         )
-        app.on_response_prepare.append(_name_the_server)
-        folder = DataFolder(root=root)
-        transfers = TransferRoutes(self._transfers, folder, peers=peers, admit=self._admit, body=self._body)
-        files = FileRoutes(folder, sending=transfers.sending, admit=self._admit)
-        points = PointRoutes(
+        app.on_response_prepare.append(_set_server_header)
+        data_dir = DataDirectory(root=root)
+        transfers = TransferRoutes(
+            self._transfers, data_dir, peers=peers, authorize=self._authorize, read_body=self._read_body
+        )
+        files = FileRoutes(data_dir, sending=transfers.sending, authorize=self._authorize)
+        points = RecoveryPointRoutes(
             root,
             transfers=lambda: (entry.progress for entry in self._transfers.entries()),
             peers=peers,
-            wanted=recovery,
-            admit=self._admit,
-            body=self._body,
+            recovery_settings=recovery,
+            authorize=self._authorize,
+            read_body=self._read_body,
         )
         app.add_routes(
             [
@@ -135,13 +141,17 @@ class Admin:
         return app
 
     @web.middleware
-    async def _for_us(self, request: web.Request, handler: _Handler) -> web.StreamResponse:
+    async def _check_host(self, request: web.Request, handler: _Handler) -> web.StreamResponse:
         """Answer no web page that has led its own name here: it could read what the port shows."""
         host = request.headers.get("Host")
-        if host is not None and not host_header.is_own(host, self._names):
-            words = host_header.refusal(host)
-            _log_refusal(request, words)
-            raise HttpError(host_header.REFUSED, words, host_header.allowed(self._names, "--allow-host"))
+        if host is not None and not host_header.is_allowed(host, self._names):
+            message = host_header.rejection_message(host)
+            _log_refusal(request, message)
+            raise HttpError(
+                host_header.REJECTED_STATUS,
+                message,
+                host_header.describe_allowed(self._names, "--allow-host"),
+            )
         return await handler(request)
 
     async def _live(self, _request: web.Request) -> web.Response:
@@ -152,8 +162,8 @@ class Admin:
         """Readiness probe: returns 200, or 503 with the reason while the agent is starting or draining."""
         if self.phase is Phase.SERVING:
             return web.json_response({"ready": True})
-        answer = {"ready": False, "phase": self.phase.value, "reason": _NOT_READY[self.phase]}
-        return web.json_response(answer, status=HTTPStatus.SERVICE_UNAVAILABLE)
+        body = {"ready": False, "phase": self.phase.value, "reason": _NOT_READY_REASONS[self.phase]}
+        return web.json_response(body, status=HTTPStatus.SERVICE_UNAVAILABLE)
 
     async def _metrics(self, _request: web.Request) -> web.Response:
         """Returns Prometheus metrics."""
@@ -164,18 +174,18 @@ class Admin:
         """Returns each peer's reachability, streams, round-trip time, packet loss and path MTU."""
         return web.json_response({"links": self._links()})
 
-    async def _body(self, request: web.Request) -> bytes:
+    async def _read_body(self, request: web.Request) -> bytes:
         try:
-            async with asyncio.timeout(BODY_SECONDS):
+            async with asyncio.timeout(BODY_TIMEOUT_SECONDS):
                 return await request.read()
         except TimeoutError:
             raise HttpError(
                 HTTPStatus.REQUEST_TIMEOUT,
                 "timed out reading the request body",
-                f"send the complete body within {BODY_SECONDS:g} s",
+                f"send the complete body within {BODY_TIMEOUT_SECONDS:g} s",
             ) from None
 
-    def _admit(self, request: web.Request) -> None:
+    def _authorize(self, request: web.Request) -> None:
         headers = request.headers
         try:
             self._access().check(
@@ -186,32 +196,34 @@ class Admin:
         except HttpError as error:
             _log_refusal(request, str(error))
             raise
-        if self._open is not None:
-            self._open.let_in(request)
+        if self._http_port is not None:
+            self._http_port.mark_authenticated(request)
 
 
-def _log_refusal(request: web.Request, why: str) -> None:
-    logs.event(_log, "request-refused", method=request.method, remote=request.remote, why=why)
+def _log_refusal(request: web.Request, reason: str) -> None:
+    logs.event(_log, "request-refused", method=request.method, remote=request.remote, why=reason)
 
 
-async def _name_the_server(_request: web.Request, response: web.StreamResponse) -> None:
+async def _set_server_header(_request: web.Request, response: web.StreamResponse) -> None:
     # Else aiohttp tells everybody its version and Python's.
     response.headers["Server"] = commands.RUNTIME
 
 
 @web.middleware
-async def _refusals_as_json(request: web.Request, handler: _Handler) -> web.StreamResponse:
+async def _errors_as_json(request: web.Request, handler: _Handler) -> web.StreamResponse:
     try:
         return await handler(request)
     except HttpError as error:
-        refusal = error
+        http_error = error
     except web.HTTPException as error:
-        refusal = of_aiohttp(error, request, most_bytes=MOST_BODY_BYTES, manual="the agent's documentation")
+        http_error = from_aiohttp(
+            error, request, max_bytes=MAX_BODY_BYTES, documentation="the agent's documentation"
+        )
     except ConnectionError:
         # The client has gone: nobody reads this answer.
         return web.Response(status=HTTPStatus.BAD_REQUEST)
     except Exception as error:
         logs.fault(_log, "request-fault", error, method=request.method, path=request.path)
-        words = "internal error; see the agent's log for details"
-        refusal = HttpError(HTTPStatus.INTERNAL_SERVER_ERROR, words, "retry the request")
-    return web.json_response(refusal.fields, status=refusal.status, headers=refusal.headers)
+        message = "internal error; see the agent's log for details"
+        http_error = HttpError(HTTPStatus.INTERNAL_SERVER_ERROR, message, "retry the request")
+    return web.json_response(http_error.fields, status=http_error.status, headers=http_error.headers)

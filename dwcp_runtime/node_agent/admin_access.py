@@ -25,15 +25,15 @@ from typing import Final
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.process.http_error import HttpError
 
-_SHORTEST_TOKEN: Final = 16
+_MIN_TOKEN_LENGTH: Final = 16
 """Characters below which a token can be guessed."""
 
-_LONGEST_TOKEN: Final = 4096
+_MAX_TOKEN_LENGTH: Final = 4096
 _LOOPBACK: Final = frozenset({"127.0.0.1", "::1", "::ffff:127.0.0.1"})
 
 
 @dataclass(frozen=True, kw_only=True)
-class Access:
+class AccessPolicy:
     token: str | None = field(default=None, repr=False)
     """What a request must present; None without a token file."""
     host_network: bool = False
@@ -48,10 +48,10 @@ class Access:
                 "requests without an Origin header",
             )
         if self.token is not None:
-            scheme, _, given = (authorization or "").partition(" ")
+            scheme, _, presented = (authorization or "").partition(" ")
             # A comparison that ends at the first difference would tell how much of a guess was right.
-            same = hmac.compare_digest(given.strip().encode(errors="replace"), self.token.encode())
-            if scheme.lower() != "bearer" or not same:
+            matches = hmac.compare_digest(presented.strip().encode(errors="replace"), self.token.encode())
+            if scheme.lower() != "bearer" or not matches:
                 raise HttpError(
                     HTTPStatus.UNAUTHORIZED,
                     "this request requires the agent's token",
@@ -78,13 +78,15 @@ def read_token(path: Path) -> str:
     """Raises UserError for a file that can't be used. The text never holds what is in it."""
     try:
         with path.open("rb") as file:
-            data = file.read(_LONGEST_TOKEN + 1)
+            data = file.read(_MAX_TOKEN_LENGTH + 1)
     except OSError as error:
         raise UserError(f"{path}: cannot be read: {(error.strerror or str(error)).lower()}") from None
     token = data.decode("ascii", errors="replace").strip()
-    if not _SHORTEST_TOKEN <= len(token) <= _LONGEST_TOKEN or not all("!" <= each <= "~" for each in token):
+    if not _MIN_TOKEN_LENGTH <= len(token) <= _MAX_TOKEN_LENGTH or not all(
+        "!" <= each <= "~" for each in token
+    ):
         raise UserError(
-            f"{path}: invalid token; expected one line of {_SHORTEST_TOKEN} to {_LONGEST_TOKEN} ASCII "
+            f"{path}: invalid token; expected one line of {_MIN_TOKEN_LENGTH} to {_MAX_TOKEN_LENGTH} ASCII "
             "characters without spaces, such as the output of `openssl rand -hex 32`"
         )
     return token

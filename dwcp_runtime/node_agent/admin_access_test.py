@@ -3,13 +3,13 @@ from http import HTTPStatus
 import pytest
 
 from charts_py.contract.program.user_error import UserError
-from dwcp_runtime.node_agent.admin_access import Access, read_token
+from dwcp_runtime.node_agent.admin_access import AccessPolicy, read_token
 from dwcp_runtime.process.http_error import HttpError
 
 TOKEN = "0123456789abcdef"
 
 
-def refused(access, *, remote="127.0.0.1", authorization=None, origin=None):
+def denial_status(access, *, remote="127.0.0.1", authorization=None, origin=None):
     try:
         access.check(remote=remote, authorization=authorization, origin=origin)
     except HttpError as error:
@@ -17,40 +17,45 @@ def refused(access, *, remote="127.0.0.1", authorization=None, origin=None):
 
 
 @pytest.mark.parametrize("remote", ["127.0.0.1", "::1", "::ffff:127.0.0.1"])
-def test_without_a_token_the_machine_itself_may(remote):
-    assert refused(Access(), remote=remote) is None
+def test_loopback_is_allowed_without_token(remote):
+    assert denial_status(AccessPolicy(), remote=remote) is None
 
 
 @pytest.mark.parametrize("remote", ["10.0.0.1", "127.0.0.6", "::2", "", None])
-def test_without_a_token_nobody_else_may_not_even_through_a_sidecar(remote):
-    assert refused(Access(), remote=remote) == HTTPStatus.FORBIDDEN
+def test_remote_and_sidecar_addresses_are_denied_without_token(remote):
+    assert denial_status(AccessPolicy(), remote=remote) == HTTPStatus.FORBIDDEN
 
 
-def test_in_host_mode_loopback_is_everybodys_and_only_a_token_counts():
-    assert refused(Access(host_network=True)) == HTTPStatus.FORBIDDEN
-    assert refused(Access(host_network=True, token=TOKEN), authorization=f"Bearer {TOKEN}") is None
-
-
-@pytest.mark.parametrize(
-    "given", [None, "", "Bearer", f"Basic {TOKEN}", TOKEN, f"Bearer {TOKEN}x", "Bearer é"]
-)
-def test_with_a_token_nothing_but_the_token_counts(given):
-    assert refused(Access(token=TOKEN), authorization=given) == HTTPStatus.UNAUTHORIZED
-
-
-def test_a_token_is_taken_from_anywhere():
-    assert refused(Access(token=TOKEN), remote="10.0.0.1", authorization=f"bearer {TOKEN}") is None
-
-
-def test_a_web_page_may_never():
-    assert refused(Access(), origin="http://evil.example") == HTTPStatus.FORBIDDEN
+def test_host_network_requires_token_even_on_loopback():
+    assert denial_status(AccessPolicy(host_network=True)) == HTTPStatus.FORBIDDEN
     assert (
-        refused(Access(token=TOKEN), origin="null", authorization=f"Bearer {TOKEN}") == HTTPStatus.FORBIDDEN
+        denial_status(AccessPolicy(host_network=True, token=TOKEN), authorization=f"Bearer {TOKEN}") is None
     )
 
 
-def test_the_token_is_not_shown():
-    assert TOKEN not in repr(Access(token=TOKEN))
+@pytest.mark.parametrize(
+    "authorization", [None, "", "Bearer", f"Basic {TOKEN}", TOKEN, f"Bearer {TOKEN}x", "Bearer é"]
+)
+def test_missing_or_wrong_bearer_token_is_unauthorized(authorization):
+    assert denial_status(AccessPolicy(token=TOKEN), authorization=authorization) == HTTPStatus.UNAUTHORIZED
+
+
+def test_valid_token_is_accepted_from_any_address():
+    assert (
+        denial_status(AccessPolicy(token=TOKEN), remote="10.0.0.1", authorization=f"bearer {TOKEN}") is None
+    )
+
+
+def test_request_with_origin_header_is_always_forbidden():
+    assert denial_status(AccessPolicy(), origin="http://evil.example") == HTTPStatus.FORBIDDEN
+    assert (
+        denial_status(AccessPolicy(token=TOKEN), origin="null", authorization=f"Bearer {TOKEN}")
+        == HTTPStatus.FORBIDDEN
+    )
+
+
+def test_repr_hides_token():
+    assert TOKEN not in repr(AccessPolicy(token=TOKEN))
 
 
 @pytest.mark.parametrize(
@@ -65,7 +70,7 @@ def test_the_token_is_not_shown():
         b"hunter2-first-line\nhunter2-second-line\n",
     ],
 )
-def test_what_is_no_token_is_refused_without_being_shown(tmp_path, data):
+def test_invalid_token_file_is_rejected_without_revealing_its_content(tmp_path, data):
     path = tmp_path / "token"
     path.write_bytes(data)
     with pytest.raises(UserError, match="openssl rand") as caught:

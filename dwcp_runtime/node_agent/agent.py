@@ -16,49 +16,49 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.processes import metrics as contract
 from charts_py.contract.settings.dwcp import AgentConfig, Recovery
-from dwcp_runtime.node_agent.admin import Admin, Phase
-from dwcp_runtime.node_agent.admin_access import Access, read_token
+from dwcp_runtime.node_agent.admin import AdminServer, Phase
+from dwcp_runtime.node_agent.admin_access import AccessPolicy, read_token
 from dwcp_runtime.node_agent.config import ConfigError, load_config
-from dwcp_runtime.node_agent.data_directory import DataFolder
+from dwcp_runtime.node_agent.data_directory import DataDirectory
 from dwcp_runtime.node_agent.dwcp_port import HostCertificates, open_port
-from dwcp_runtime.node_agent.links import PathMtu, Reach, links, path_mtu, reach
-from dwcp_runtime.node_agent.located_yaml import MistakeError
-from dwcp_runtime.node_agent.metrics import of_copies, of_drill, of_transfers
+from dwcp_runtime.node_agent.links import PathMtu, Reachability, describe_links, path_mtu, probe_peer
+from dwcp_runtime.node_agent.located_yaml import ConfigValueError
+from dwcp_runtime.node_agent.metrics import drill_samples, recovery_point_samples, transfer_samples
 from dwcp_runtime.node_agent.peers import Peers
-from dwcp_runtime.node_agent.recovery_point_watcher import LOOK_SECONDS, CopyWatch
-from dwcp_runtime.node_agent.reload import RELOAD_SECONDS, Reloader
+from dwcp_runtime.node_agent.recovery_point_watcher import REFRESH_INTERVAL_SECONDS, RecoveryPointWatcher
+from dwcp_runtime.node_agent.reload import RELOAD_INTERVAL_SECONDS, Reloader
 from dwcp_runtime.node_agent.request_store import RequestStore
-from dwcp_runtime.node_agent.transfer_engine import NotTakenError, TransferEngine
+from dwcp_runtime.node_agent.transfer_engine import TransferEngine, TransferNotAcceptedError
 from dwcp_runtime.node_agent.transfer_request import parse_request
-from dwcp_runtime.node_agent.transfer_stats import Ledger
-from dwcp_runtime.node_agent.transfers import AlreadySentError, Transfers
+from dwcp_runtime.node_agent.transfer_stats import TransferStats
+from dwcp_runtime.node_agent.transfers import DuplicateTransferError, TransferManager
 from dwcp_runtime.process import fqdn, logs
 from dwcp_runtime.process.http_error import HttpError
-from dwcp_runtime.process.metrics import AppCollector, Figures, registry
+from dwcp_runtime.process.metrics import AppCollector, MetricSamples, registry
 from dwcp_runtime.process.options import Address
-from dwcp_runtime.process.tls_check import ends_at
-from dwcp_runtime.process.tls_context import AUTHORITIES, TlsFilesError, TlsFolder
+from dwcp_runtime.process.tls_check import expires_at
+from dwcp_runtime.process.tls_context import CA_BUNDLE, TlsDirectory, TlsFilesError
 from dwcp_runtime.transport.connection.listen import Listener
 from dwcp_runtime.vms.recovery_points.scrub import Scrubber, ScrubPolicy
 
-TICK_SECONDS: Final = 1.0
+TICK_INTERVAL_SECONDS: Final = 1.0
 
-KEPT_SECONDS: Final = 60.0
+RESUME_INTERVAL_SECONDS: Final = 60.0
 
-PATHS_SECONDS: Final = 60.0
+MTU_PROBE_INTERVAL_SECONDS: Final = 60.0
 
-PEERS_SECONDS: Final = 15.0
+PEER_PROBE_INTERVAL_SECONDS: Final = 15.0
 
-CUT_SECONDS: Final = 2.0
+INTERRUPT_TIMEOUT_SECONDS: Final = 2.0
 """Seconds that transfers have to end when the grace period is over."""
 
-RELOADED: Final = ("config", "certificates", "token")
+RELOAD_TARGETS: Final = ("config", "certificates", "token")
 """What can fail to be read again."""
 
 _log = logs.logger("agent")
 
 
-class Ending(StrEnum):
+class ShutdownOutcome(StrEnum):
     DRAINED = "drained"
     CUT = "cut"
     """The grace period was over, and transfers still ran. They go on where they stopped."""
@@ -103,49 +103,53 @@ class Agent:
     ) -> None:
         self.options = options
         self.config = config
-        self.peers = Peers.of(config)
+        self.peers = Peers.from_config(config)
         self.paths: dict[str, PathMtu] = {}
-        self.reached: dict[str, Reach] = {}
+        self.reachability: dict[str, Reachability] = {}
         self._clock = clock
-        self._tls = TlsFolder(options.tls, warn=self._bad_certificates) if options.tls is not None else None
+        self._tls = (
+            TlsDirectory(options.tls, warn=self._report_bad_certificates) if options.tls is not None else None
+        )
         self._token = read_token(options.token_file) if options.token_file is not None else None
         self._contexts = self._tls.contexts if self._tls is not None else None
         self.engine = make_engine(config, options.data, self._contexts)
         if options.hosts is not None:
             self.engine.incoming.on_renewal = HostCertificates(options.hosts).serve
-        self._kept = RequestStore(options.data)
-        self.transfers = Transfers(self.engine, self._kept)
-        self.copies = CopyWatch(options.data)
-        self.scrubber = Scrubber(options.data, ScrubPolicy.of(config.scrub))
-        self.ledger = Ledger(regions=_regions(self.peers))
+        self._request_store = RequestStore(options.data)
+        self.transfers = TransferManager(self.engine, self._request_store)
+        self.point_watcher = RecoveryPointWatcher(options.data)
+        self.scrubber = Scrubber(options.data, ScrubPolicy.from_settings(config.scrub))
+        self.stats = TransferStats(regions=_region_by_alias(self.peers))
         self.dwcp_port: Listener | None = None
-        known_as = {names.NAMESPACE, *options.admin_names}
-        fqdn.learn(known_as)
-        self.admin = Admin(
+        host_names = {names.NAMESPACE, *options.admin_names}
+        fqdn.add_in_background(host_names)
+        self.admin = AdminServer(
             self.transfers,
-            registry(AppCollector(names.DWCP, self._figures)),
+            registry(AppCollector(names.DWCP, self._metric_samples)),
             options.data,
             peers=lambda: self.peers,
-            access=lambda: Access(token=self._token, host_network=self.config.networking.host_network),
-            links=lambda: links(
-                self.peers, self.paths, self.reached, self.ledger, self.config.networking.mtu
+            access=lambda: AccessPolicy(token=self._token, host_network=self.config.networking.host_network),
+            links=lambda: describe_links(
+                self.peers, self.paths, self.reachability, self.stats, self.config.networking.mtu
             ),
-            names=known_as,
+            names=host_names,
             recovery=self._recovery,
         )
-        self._drain_begun = 0.0
-        self._end: asyncio.Future[Ending] = asyncio.get_running_loop().create_future()
+        self._drain_started = 0.0
+        self._shutdown: asyncio.Future[ShutdownOutcome] = asyncio.get_running_loop().create_future()
         self._tasks: set[asyncio.Task[None]] = set()
         self._reloading = asyncio.Lock()
         self._reload_failures: Counter[str] = Counter()
-        failed = self._count_failure
+        on_failure = self._count_failure
         self._reloaders: list[Reloader[Any]] = [
-            Reloader("config", options.config, self._read_config, self._use, failed)
+            Reloader("config", options.config, self._read_config, self._apply_config, on_failure)
         ]
         if options.token_file is not None:
-            self._reloaders.append(Reloader("token", options.token_file, read_token, self._use_token, failed))
+            self._reloaders.append(
+                Reloader("token", options.token_file, read_token, self._apply_token, on_failure)
+            )
 
-    async def run(self, *, signals: bool = True) -> Ending:
+    async def run(self, *, signals: bool = True) -> ShutdownOutcome:
         """Serve until a signal has come and everything has ended. `signals`: whether to listen to the
         process' own. Raises the typed error `io` where a port cannot be had."""
         try:
@@ -159,16 +163,16 @@ class Agent:
                 store=self.options.store,
             )
             if signals:
-                self._listen_to_signals()
-            for every, work in (
-                (TICK_SECONDS, self.tick),
-                (RELOAD_SECONDS, self.reload),
-                (PATHS_SECONDS, self.probe_paths),
-                (PEERS_SECONDS, self.probe_peers),
-                (KEPT_SECONDS, self.take_up_requests),
-                (LOOK_SECONDS, self.copies.refresh),
+                self._install_signal_handlers()
+            for interval, work in (
+                (TICK_INTERVAL_SECONDS, self.tick),
+                (RELOAD_INTERVAL_SECONDS, self.reload),
+                (MTU_PROBE_INTERVAL_SECONDS, self.probe_paths),
+                (PEER_PROBE_INTERVAL_SECONDS, self.probe_peers),
+                (RESUME_INTERVAL_SECONDS, self.resume_saved_requests),
+                (REFRESH_INTERVAL_SECONDS, self.point_watcher.refresh),
             ):
-                self._background(_again_and_again(every, work))
+                self._spawn(_run_periodically(interval, work))
             self.scrubber.start()
             self.admin.phase = Phase.SERVING
             logs.event(
@@ -192,10 +196,12 @@ class Agent:
                     consequence="the agent has nothing to send until it receives a file; mount a volume "
                     "there or set --data",
                 )
-            outcome = await self._end
-            if outcome is not Ending.DRAINED:
-                cut = await self.transfers.cut(timeout=CUT_SECONDS if outcome is Ending.CUT else 0.0)
-                logs.event(_log, "transfers-interrupted", level=logging.WARNING, outgoing=cut)
+            outcome = await self._shutdown
+            if outcome is not ShutdownOutcome.DRAINED:
+                interrupted = await self.transfers.interrupt(
+                    timeout=INTERRUPT_TIMEOUT_SECONDS if outcome is ShutdownOutcome.CUT else 0.0
+                )
+                logs.event(_log, "transfers-interrupted", level=logging.WARNING, outgoing=interrupted)
             logs.event(_log, "ended", outcome=outcome.value)
             return outcome
         finally:
@@ -204,32 +210,32 @@ class Agent:
     def stop(self) -> None:
         """A signal to end came: the first one drains, the second one ends at once."""
         if self.admin.phase is Phase.DRAINING:
-            self._end_as(Ending.DROPPED)
+            self._finish(ShutdownOutcome.DROPPED)
             return
         self.admin.phase = Phase.DRAINING
-        self._drain_begun = self._clock()
+        self._drain_started = self._clock()
         self.transfers.drain()
         logs.event(_log, "draining", running=self.transfers.running, grace=self.options.grace)
-        self._background(self._until_idle())
+        self._spawn(self._finish_when_idle())
 
     async def tick(self) -> None:
         """Bring figures up to date, and end what drains for too long."""
         self._observe()
-        if self.admin.phase is Phase.DRAINING and self._clock() - self._drain_begun >= self.options.grace:
-            self._end_as(Ending.CUT)
+        if self.admin.phase is Phase.DRAINING and self._clock() - self._drain_started >= self.options.grace:
+            self._finish(ShutdownOutcome.CUT)
 
-    async def _until_idle(self) -> None:
+    async def _finish_when_idle(self) -> None:
         await self.transfers.wait_idle()
-        self._end_as(Ending.DRAINED)
+        self._finish(ShutdownOutcome.DRAINED)
 
-    def _end_as(self, outcome: Ending) -> None:
-        if not self._end.done():
-            self._end.set_result(outcome)
+    def _finish(self, outcome: ShutdownOutcome) -> None:
+        if not self._shutdown.done():
+            self._shutdown.set_result(outcome)
 
-    async def reload(self, *, asked: bool = False) -> None:
+    async def reload(self, *, force: bool = False) -> None:
         async with self._reloading:
             for reloader in self._reloaders:
-                await reloader.refresh(asked=asked)
+                await reloader.refresh(force=force)
         if self._tls is not None:
             # It looks at its files whenever it is asked for contexts. Asking now tells of bad ones before
             # somebody connects.
@@ -237,8 +243,8 @@ class Agent:
 
     async def probe_paths(self) -> None:
         peers = self.peers
-        found = await asyncio.gather(*(path_mtu(peer.endpoint) for peer in peers.by_region.values()))
-        for region, path in zip(peers.by_region, found, strict=True):
+        results = await asyncio.gather(*(path_mtu(peer.endpoint) for peer in peers.by_region.values()))
+        for region, path in zip(peers.by_region, results, strict=True):
             before, self.paths[region] = self.paths.get(region), path
             if path == before:
                 continue
@@ -262,57 +268,63 @@ class Agent:
         if self.options.store is not None:
             return
         peers, contexts = self.peers, self._contexts() if self._contexts is not None else None
-        found = await asyncio.gather(
+        results = await asyncio.gather(
             *(
-                reach(peer.endpoint, contexts, peers.expected_names(peer.endpoint, region))
+                probe_peer(peer.endpoint, contexts, peers.expected_names(peer.endpoint, region))
                 for region, peer in peers.by_region.items()
             )
         )
-        self.reached = dict(zip(peers.by_region, found, strict=True))
+        self.reachability = dict(zip(peers.by_region, results, strict=True))
 
-    async def take_up_requests(self) -> None:
+    async def resume_saved_requests(self) -> None:
         """Go on with the transfers that an agent with this data folder has left."""
         if self.admin.phase is not Phase.SERVING:
             return
-        for key, body in (await asyncio.to_thread(self._kept.take_up)).items():
-            if await asyncio.to_thread(self._kept.outcome, key) is not None:
-                self._kept.drop(key)
+        for key, body in (await asyncio.to_thread(self._request_store.claim_orphaned)).items():
+            if await asyncio.to_thread(self._request_store.load_outcome, key) is not None:
+                self._request_store.delete(key)
                 continue
             try:
-                wanted = await asyncio.to_thread(
-                    DataFolder(root=self.options.data).placed, parse_request(body, self.peers)
+                request = await asyncio.to_thread(
+                    DataDirectory(root=self.options.data).resolve_request, parse_request(body, self.peers)
                 )
-                self.transfers.start(wanted, key=key)
-            except AlreadySentError:
-                self._kept.drop(key)
-            except (HttpError, NotTakenError) as error:
+                self.transfers.start(request, key=key)
+            except DuplicateTransferError:
+                self._request_store.delete(key)
+            except (HttpError, TransferNotAcceptedError) as error:
                 # The next look may find the file, the peer or room.
-                self._kept.leave(key)
+                self._request_store.release(key)
                 logs.event(_log, "transfer-waiting", level=logging.WARNING, id=key, error=str(error))
 
     def _observe(self) -> None:
-        self.ledger.observe(self._clock(), [(entry.id, entry.progress) for entry in self.transfers.entries()])
+        self.stats.observe(self._clock(), [(entry.id, entry.progress) for entry in self.transfers.entries()])
 
     def _recovery(self) -> Recovery:
         return self.config.recovery or Recovery()
 
-    def _figures(self) -> Figures:
+    def _metric_samples(self) -> MetricSamples:
         """For each metric of the agent what it is now."""
         self._observe()
-        end = self._certificate_end()
+        expiry = self._certificate_expiry()
         return {
-            **of_transfers(self.ledger),
-            **of_copies(self.copies.figures, self.scrubber.policy.interval),
+            **transfer_samples(self.stats),
+            **recovery_point_samples(self.point_watcher.vm_metrics, self.scrubber.policy.interval),
             # All agents of a region have the same settings, and one has copies.
-            **of_drill(self.copies.drill, self._recovery() if self.copies.figures else Recovery()),
+            **drill_samples(
+                self.point_watcher.drill, self._recovery() if self.point_watcher.vm_metrics else Recovery()
+            ),
             contract.PATH_MTU: [
                 ((peer,), path.mtu) for peer, path in self.paths.items() if path.mtu is not None
             ],
             contract.CONFIGURED_MTU: [((), self.config.networking.mtu)],
-            contract.RELOAD_FAILURES: [((what,), self._reload_failures[what]) for what in RELOADED],
-            contract.TURNED_AWAY: [((), self.dwcp_port.turned_away if self.dwcp_port is not None else 0)],
+            contract.RELOAD_FAILURES: [
+                ((target,), self._reload_failures[target]) for target in RELOAD_TARGETS
+            ],
+            contract.DROPPED_CONNECTIONS: [
+                ((), self.dwcp_port.rejected_count if self.dwcp_port is not None else 0)
+            ],
             contract.DRAINING: [((), float(self.admin.phase is Phase.DRAINING))],
-            contract.AGENT_CERTIFICATE_END: [] if end is None else [((), end)],
+            contract.AGENT_CERTIFICATE_EXPIRY: [] if expiry is None else [((), expiry)],
         }
 
     def _read_config(self, path: Path) -> AgentConfig:
@@ -323,18 +335,18 @@ class Agent:
                 f"{self.config.environment}/{self.config.region}; restart the agent to change its "
                 "environment or region"
             )
-            raise ConfigError(path, MistakeError(message))
+            raise ConfigError(path, ConfigValueError(message))
         return config
 
-    def _use(self, config: AgentConfig) -> None:
-        before, self.config, self.peers = self.peers, config, Peers.of(config)
-        self.ledger.regions = _regions(self.peers)
+    def _apply_config(self, config: AgentConfig) -> None:
+        before, self.config, self.peers = self.peers, config, Peers.from_config(config)
+        self.stats.regions = _region_by_alias(self.peers)
         self.engine.configure(config)
         if self.dwcp_port is not None and (removed := self.dwcp_port.disconnect_removed()):
             logs.event(_log, "removed-peers-disconnected", level=logging.WARNING, names=sorted(removed))
-        self.scrubber.policy = ScrubPolicy.of(config.scrub)
-        self._background(self.probe_paths())
-        self._background(self.probe_peers())
+        self.scrubber.policy = ScrubPolicy.from_settings(config.scrub)
+        self._spawn(self.probe_paths())
+        self._spawn(self.probe_peers())
         logs.event(
             _log,
             "configured",
@@ -342,30 +354,30 @@ class Agent:
             peers_removed=sorted(before.by_region.keys() - self.peers.by_region.keys()),
         )
 
-    def _use_token(self, token: str) -> None:
+    def _apply_token(self, token: str) -> None:
         self._token = token
 
-    def _bad_certificates(self, error: TlsFilesError) -> None:
+    def _report_bad_certificates(self, error: TlsFilesError) -> None:
         self._count_failure("certificates")
         logs.event(_log, "reload-refused", level=logging.ERROR, what="certificates", error=str(error))
 
-    def _certificate_end(self) -> float | None:
-        folder = self.options.tls
+    def _certificate_expiry(self) -> float | None:
+        directory = self.options.tls
         try:
-            return None if folder is None else ends_at(folder, (folder / AUTHORITIES).read_bytes())
+            return None if directory is None else expires_at(directory, (directory / CA_BUNDLE).read_bytes())
         except OSError:
             return None
 
-    def _count_failure(self, what: str) -> None:
-        self._reload_failures[what] += 1
+    def _count_failure(self, target: str) -> None:
+        self._reload_failures[target] += 1
 
-    def _listen_to_signals(self) -> None:
+    def _install_signal_handlers(self) -> None:
         loop = asyncio.get_running_loop()
-        for number in (signal.SIGTERM, signal.SIGINT):
-            loop.add_signal_handler(number, self.stop)
-        loop.add_signal_handler(signal.SIGHUP, lambda: self._background(self.reload(asked=True)))
+        for signal_number in (signal.SIGTERM, signal.SIGINT):
+            loop.add_signal_handler(signal_number, self.stop)
+        loop.add_signal_handler(signal.SIGHUP, lambda: self._spawn(self.reload(force=True)))
 
-    def _background(self, work: Coroutine[Any, Any, None]) -> None:
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -377,22 +389,22 @@ class Agent:
         self.scrubber.close()
         if self.dwcp_port is not None:
             await self.dwcp_port.close()
-        await self.transfers.cut(timeout=0.0)
+        await self.transfers.interrupt(timeout=0.0)
         self.engine.incoming.close()
         await self.admin.close()
 
 
-async def _again_and_again(every: float, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+async def _run_periodically(interval: float, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
     while True:
         try:
             await work()
         except Exception as error:
             # One failed look must not be the last.
             logs.fault(_log, "background-fault", error)
-        await asyncio.sleep(every)
+        await asyncio.sleep(interval)
 
 
-def _regions(peers: Peers) -> dict[str, str]:
+def _region_by_alias(peers: Peers) -> dict[str, str]:
     """Every spelling under which a transfer may name its peer, to the region."""
     return {
         **{region: region for region in peers.by_region},

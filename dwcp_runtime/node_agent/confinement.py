@@ -10,46 +10,48 @@ from typing import Any, TypeVar
 
 from dwcp_runtime.process import logs
 from dwcp_runtime.vms.recovery_points import limits, stored_vms, vm_metadata
-from dwcp_runtime.vms.recovery_points.failover_state import Sides
+from dwcp_runtime.vms.recovery_points.failover_state import FailoverLineage
 from dwcp_runtime.vms.recovery_points.store_layout import unreadable_points
-from dwcp_runtime.vms.recovery_points.stored_vms import Machine
+from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
 
 _T = TypeVar("_T")
 _log = logs.logger("points")
 
 
 def confined(
-    folder: Path, vm: str, view: Callable[[Machine], _T], fallback: Callable[[Machine, str], _T]
+    directory: Path, vm: str, view: Callable[[StoredVm], _T], fallback: Callable[[StoredVm, str], _T]
 ) -> _T | None:
     """Return `view` of the stored VM, or None if there is no such VM.
 
     If loading the VM or `view` fails, return `fallback` of a VM without recovery points and the problem.
     """
     try:
-        found = stored_vms.find(folder, vm)
-        return None if found is None else view(found)
+        stored_vm = stored_vms.find_vm(directory, vm)
+        return None if stored_vm is None else view(stored_vm)
     except Exception as error:
         # Any error counts: the data came from a host, possibly through a release that checked less.
         problem = failure(vm, error)
-    empty = Machine(vm=vm, mark=vm_metadata.read(folder, vm), points=(), takeover=None, sides=Sides())
+    empty = StoredVm(
+        vm=vm, metadata=vm_metadata.read(directory, vm), points=(), failover=None, lineage=FailoverLineage()
+    )
     return fallback(empty, problem)
 
 
-def entry(folder: Path, vm: str, describe: Callable[[Machine], dict[str, Any]]) -> dict[str, Any] | None:
+def entry(directory: Path, vm: str, describe: Callable[[StoredVm], dict[str, Any]]) -> dict[str, Any] | None:
     """Return the VM's entry in a response, with the field `problem`. None if there is no such VM.
 
     The problem is repeated in `why`, which is what older clients show.
     """
 
-    def view(found: Machine) -> dict[str, Any]:
-        described, problem = describe(found), _record_problem(folder, found)
-        why = "; ".join(filter(None, (described["why"], problem))) or None
-        return described | {"why": why, "problem": problem}
+    def view(stored_vm: StoredVm) -> dict[str, Any]:
+        described, problem = describe(stored_vm), _record_problem(directory, stored_vm)
+        reason = "; ".join(filter(None, (described["why"], problem))) or None
+        return described | {"why": reason, "problem": problem}
 
-    def fallback(empty: Machine, problem: str) -> dict[str, Any]:
+    def fallback(empty: StoredVm, problem: str) -> dict[str, Any]:
         return describe(empty) | {"why": problem, "problem": problem}
 
-    return confined(folder, vm, view, fallback)
+    return confined(directory, vm, view, fallback)
 
 
 def failure(vm: str, error: Exception) -> str:
@@ -68,19 +70,22 @@ def _log_once(vm: str, cause: str) -> None:
     logs.event(_log, "vm-unreadable", level=logging.ERROR, vm=vm, error=cause)
 
 
-def _record_problem(folder: Path, found: Machine) -> str | None:
-    unreadable = unreadable_points(folder, found.vm, readable=found.points)
+def _record_problem(directory: Path, stored_vm: StoredVm) -> str | None:
+    unreadable = unreadable_points(directory, stored_vm.vm, readable=stored_vm.points)
     if (first := next(unreadable, None)) is not None:
         path, cause = first
         return (
-            f"recovery point {path.name} of VM {found.vm!r} cannot be read "
+            f"recovery point {path.name} of VM {stored_vm.vm!r} cannot be read "
             f"({limits.truncate(cause, limits.MAX_MESSAGE_LENGTH)}); it is not used, so repair or remove "
-            f"{path.relative_to(folder)} in the replica store"
+            f"{path.relative_to(directory)} in the replica store"
         )
-    newest = found.newest
-    if newest is not None and newest.record.vm not in (found.vm, found.mark and found.mark.name):
+    newest = stored_vm.newest
+    if newest is not None and newest.record.vm not in (
+        stored_vm.vm,
+        stored_vm.metadata and stored_vm.metadata.name,
+    ):
         return (
-            f"the latest recovery point of VM {found.vm!r} is named {newest.record.vm!r}, and a failover "
+            f"the latest recovery point of VM {stored_vm.vm!r} is named {newest.record.vm!r}, and a failover "
             "starts it under that name; unless the VM was just renamed, check its host"
         )
     return None

@@ -15,15 +15,16 @@ from typing import Final
 from dwcp_runtime.node_agent import thin_disks
 from dwcp_runtime.process import logs
 from dwcp_runtime.vms.recovery_points.record import Disk
-from dwcp_runtime.vms.recovery_points.store_layout import Point, thin_file
-from dwcp_runtime.vms.recovery_points.verification import forget_sha256, known_sha256, read_disk
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, thin_file
+from dwcp_runtime.vms.recovery_points.verification import cached_sha256 as known_sha256
+from dwcp_runtime.vms.recovery_points.verification import delete_cached_sha256, verify_disk
 
-AT_ONCE: Final = 2
+MAX_CONCURRENT_READS: Final = 2
 
-REREAD_SECONDS: Final = 60.0
+MIN_REREAD_INTERVAL_SECONDS: Final = 60.0
 """A client can force a disk to be read again only this often, and never twice at the same time."""
 
-ABANDONED_SECONDS: Final = 30.0
+ABANDON_AFTER_SECONDS: Final = 30.0
 """Stop reading a recovery point's disks if no client has polled any of them for this long. The API polls
 every 2 seconds while its client waits, and `dwcp` reconnects after 5."""
 
@@ -31,13 +32,13 @@ _log = logs.logger("points")
 
 
 @dataclass(kw_only=True)
-class Reading:
+class ChecksumJob:
     done: int = 0
     error: str | None = None
     polled_at: float = field(default_factory=time.monotonic)
 
     def advance(self, done: int) -> None:
-        if time.monotonic() - self.polled_at > ABANDONED_SECONDS:
+        if time.monotonic() - self.polled_at > ABANDON_AFTER_SECONDS:
             raise _AbandonedError
         self.done = done
 
@@ -49,67 +50,69 @@ class _AbandonedError(Exception):
 class DiskChecksums:
     """Close it."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self._readings: dict[Path, Reading] = {}
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._jobs: dict[Path, ChecksumJob] = {}
         self._discarded_at: dict[Path, float] = {}
-        self._threads = ThreadPoolExecutor(AT_ONCE, thread_name_prefix="sha256")
+        self._threads = ThreadPoolExecutor(MAX_CONCURRENT_READS, thread_name_prefix="sha256")
 
-    async def discard(self, point: Point, disk: Disk) -> None:
+    async def discard(self, point: StoredPoint, disk: Disk) -> None:
         """Discard a disk's cached checksums, because a client downloaded data that does not match them."""
         now, path = time.monotonic(), point.disk(disk.name)
-        self._discarded_at = {key: at for key, at in self._discarded_at.items() if now - at < REREAD_SECONDS}
+        self._discarded_at = {
+            key: at for key, at in self._discarded_at.items() if now - at < MIN_REREAD_INTERVAL_SECONDS
+        }
         if path not in self._discarded_at:
             self._discarded_at[path] = now
             logs.event(_log, "disk-reread-requested", vm=point.vm, point=point.path.name, disk=disk.name)
             # On a read-only volume, the result could not be recorded either.
             with suppress(OSError):
-                await asyncio.to_thread(forget_sha256, point, disk.name)
+                await asyncio.to_thread(delete_cached_sha256, point, disk.name)
 
-    async def sha256(self, point: Point, disk: Disk, *, thin: bool) -> str | Reading:
+    async def sha256(self, point: StoredPoint, disk: Disk, *, thin: bool) -> str | ChecksumJob:
         """That of the raw disk or of the thin one, or how far its reading is, which begins with the first who
         asks. Whoever asks again after a failure hears of it once, and then it begins anew."""
         # The API polls one disk at a time, but its client waits for all of them.
-        for each in point.record.disks:
-            if running := self._readings.get(_place(point, each, thin=thin)):
+        for other_disk in point.record.disks:
+            if running := self._jobs.get(_job_key(point, other_disk, thin=thin)):
                 running.polled_at = time.monotonic()
-        found = await asyncio.to_thread(known, point, disk, thin=thin)
-        if found is not None:
-            return found
-        path = _place(point, disk, thin=thin)
-        reading = self._readings.get(path)
-        if reading is None:
-            reading = self._readings[path] = Reading()
-            self._threads.submit(self._read, point, disk, thin, reading)
-        elif reading.error is not None:
-            del self._readings[path]
-        return reading
+        checksum = await asyncio.to_thread(cached_sha256, point, disk, thin=thin)
+        if checksum is not None:
+            return checksum
+        path = _job_key(point, disk, thin=thin)
+        job = self._jobs.get(path)
+        if job is None:
+            job = self._jobs[path] = ChecksumJob()
+            self._threads.submit(self._read, point, disk, thin, job)
+        elif job.error is not None:
+            del self._jobs[path]
+        return job
 
-    def _read(self, point: Point, disk: Disk, thin: bool, reading: Reading) -> None:
-        path = _place(point, disk, thin=thin)
-        read = thin_disks.read_thin if thin else partial(read_disk, sha256=True)
+    def _read(self, point: StoredPoint, disk: Disk, thin: bool, job: ChecksumJob) -> None:
+        path = _job_key(point, disk, thin=thin)
+        read = thin_disks.read_thin if thin else partial(verify_disk, sha256=True)
         try:
-            error = read(self._folder, point, disk, on_progress=reading.advance)
+            error = read(self._directory, point, disk, on_progress=job.advance)
         except _AbandonedError:
             error = None
-            logs.event(_log, "checksum-abandoned", vm=point.vm, file=str(path), done=reading.done)
+            logs.event(_log, "checksum-abandoned", vm=point.vm, file=str(path), done=job.done)
         except Exception as problem:
             # Nobody else hears of this thread.
             error = str(problem)
             logs.event(_log, "disk-not-read", level=logging.WARNING, vm=point.vm, file=str(path), error=error)
         if error is None:
-            del self._readings[path]
+            del self._jobs[path]
             return
-        reading.error = error
+        job.error = error
 
     def close(self) -> None:
         self._threads.shutdown(wait=False, cancel_futures=True)
 
 
-def known(point: Point, disk: Disk, *, thin: bool) -> str | None:
+def cached_sha256(point: StoredPoint, disk: Disk, *, thin: bool) -> str | None:
     return thin_disks.known_sha256(point, disk) if thin else known_sha256(point, disk.name)
 
 
-def _place(point: Point, disk: Disk, *, thin: bool) -> Path:
+def _job_key(point: StoredPoint, disk: Disk, *, thin: bool) -> Path:
     """What stands for the reading. No file of a thin disk is there."""
     return point.path / thin_file(disk.name) if thin else point.disk(disk.name)

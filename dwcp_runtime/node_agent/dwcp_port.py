@@ -11,17 +11,17 @@ from pathlib import Path
 from charts_py.contract import names
 from dwcp_runtime.node_agent.peers import Peers
 from dwcp_runtime.process import logs, tls_files
-from dwcp_runtime.process.certificate_names import leaf, names_of
+from dwcp_runtime.process.certificate_names import leaf_certificate, subject_alt_names
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.process.tls_context import TlsContexts
-from dwcp_runtime.transport.connection.channel import reason
+from dwcp_runtime.transport.connection.channel import describe_os_error
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
-from dwcp_runtime.transport.connection.listen import Arrival, Listener, listen
+from dwcp_runtime.transport.connection.listen import AcceptedConnection, Listener, listen
 from dwcp_runtime.transport.query import renewal
 from dwcp_runtime.transport.receive.receiver import Receiver
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Ask
-from dwcp_runtime.vms.recovery_points.arrival import PointKeeper
+from dwcp_runtime.vms.recovery_points.arrival import RecoveryPointHandler
 
 _log = logs.logger("gate")
 
@@ -38,10 +38,10 @@ async def open_port(
     changed allow list and renewed certificates count at once; no `contexts` is no TLS. To `store`, a
     `host:port`, every connection is passed on."""
 
-    async def arrived(arrival: Arrival) -> None:
-        known, name = peers(), arrival.name or ""
-        is_host = name in known.hosts and name not in known.names
-        if is_host and known.is_foreign_host(name, arrival.channel.peer_names):
+    async def on_connection(arrival: AcceptedConnection) -> None:
+        current_peers, name = peers(), arrival.name or ""
+        is_host = name in current_peers.hosts and name not in current_peers.names
+        if is_host and current_peers.is_foreign_host(name, arrival.channel.peer_names):
             error = DwcpError(
                 ErrorCode.UNAUTHORISED,
                 f"the certificate of {name} was not issued for this region. Enroll the host in this region "
@@ -49,35 +49,39 @@ async def open_port(
             )
             await incoming.refuse(arrival.channel, error)
             raise error
-        peer = known.names.get(name) or (name if is_host else arrival.channel.peer)
-        owner = known.owner(name) if name else None
+        peer = current_peers.names.get(name) or (name if is_host else arrival.channel.peer)
+        owner = current_peers.owner(name) if name else None
         # A peer region replicates the VMs of a whole cluster under one name.
-        keeper = PointKeeper(owner) if is_host else PointKeeper(owner, max_vms=None)
+        keeper = RecoveryPointHandler(owner) if is_host else RecoveryPointHandler(owner, max_vms=None)
         await incoming.serve(
-            arrival.channel, peer, welcomed=arrival.welcome, only_points=is_host, keeper=keeper
+            arrival.channel,
+            peer,
+            on_established=arrival.mark_established,
+            only_points=is_host,
+            point_handler=keeper,
         )
 
     return await listen(
         address.host,
         address.port,
-        arrived,
+        on_connection,
         contexts=contexts,
         # Of several names of one certificate the first counts, so they have an order.
         allowed=lambda: sorted(peers().allowed),
         refuse=incoming.refuse,
-        report=_report,
-        elsewhere=store,
+        report=_log_connection_error,
+        proxy_to=store,
     )
 
 
-def _report(peer: str, error: DwcpError, times: int) -> None:
+def _log_connection_error(peer: str, error: DwcpError, times: int) -> None:
     logs.event(
         _log,
         "connection-ended",
         level=logging.WARNING,
         peer=peer,
         code=error.code.label,
-        error=error.told,
+        error=error.display_message,
         times=times,
     )
 
@@ -85,29 +89,33 @@ def _report(peer: str, error: DwcpError, times: int) -> None:
 class HostCertificates:
     """Those that lie in the store's pod: each host may have its own, and no other."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
 
     async def serve(self, connection: FrameConnection, ask: Ask, peer: str) -> None:
         """Give the host `peer` its newest certificate, if that isn't what it has. See `OnAsk`."""
         newest = await asyncio.to_thread(self._newest, peer, connection.channel.peer_names)
-        await connection.send(renewal.answer(ask, newest))
+        await connection.send(renewal.build_response(ask, newest))
 
-    def _newest(self, host: str, shown: frozenset[str]) -> tls_files.TlsFiles | None:
+    def _newest(self, host: str, presented_names: frozenset[str]) -> tls_files.TlsFiles | None:
         """None where there is none. shown: the names in the certificate by which the host has come."""
         try:
-            found = tls_files.read(
-                self._folder, {file: names.host_file(host, file) for file in names.TLS_FILES}
+            files = tls_files.read(
+                self._directory, {file: names.host_file(host, file) for file in names.TLS_FILES}
             )
-            wanted = names_of(leaf(found.certificate)) if found else frozenset[str]()
+            required_names = (
+                subject_alt_names(leaf_certificate(files.certificate)) if files else frozenset[str]()
+            )
         except (OSError, ValueError) as error:
-            why = reason(error) if isinstance(error, OSError) else "it is not a valid certificate"
-            raise DwcpError(ErrorCode.IO, f"the certificate for {host} cannot be read: {why}") from error
-        if not wanted <= shown:
+            problem = (
+                describe_os_error(error) if isinstance(error, OSError) else "it is not a valid certificate"
+            )
+            raise DwcpError(ErrorCode.IO, f"the certificate for {host} cannot be read: {problem}") from error
+        if not required_names <= presented_names:
             # One authority may sign for several regions, and each may have a host of this name.
             raise DwcpError(
                 ErrorCode.UNAUTHORISED,
                 f"the certificate of {host} was not issued for this region: it lacks the name "
-                f"{min(wanted - shown)}. Re-enroll the host with `novacron host`",
+                f"{min(required_names - presented_names)}. Re-enroll the host with `novacron host`",
             )
-        return found
+        return files

@@ -13,11 +13,11 @@ from typing import Final
 
 from dwcp_runtime.process import logs
 from dwcp_runtime.transport.file_version import tag
-from dwcp_runtime.transport.target_name import RECEIVER_FOLDER
+from dwcp_runtime.transport.target_name import RECEIVER_DIR
 
-FOLDER: Final = f"{RECEIVER_FOLDER}/sha256"
+CHECKSUM_DIR: Final = f"{RECEIVER_DIR}/sha256"
 
-_PORTION: Final = 4 << 20
+_READ_BYTES: Final = 4 << 20
 _log = logs.logger("files")
 
 
@@ -25,43 +25,43 @@ class FileChecksums:
     """Belongs to one event loop. Close it."""
 
     def __init__(self, root: Path) -> None:
-        self._folder = root / FOLDER
-        self._reading: set[str] = set()
+        self._directory = root / CHECKSUM_DIR
+        self._in_progress: set[str] = set()
         # One at a time: the disk is for transfers.
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="sha256")
 
     def close(self) -> None:
         self._thread.shutdown(wait=False, cancel_futures=True)
 
-    def known(self, name: str, tag: str) -> str | None:
+    def cached(self, name: str, tag: str) -> str | None:
         """That of a file with this name and tag, in hexadecimal; None: nobody has read it yet."""
         with suppress(OSError, ValueError):
-            of, found = self._place(name).read_text().split()
-            return found if of == tag else None
+            cached_tag, checksum = self._cache_path(name).read_text().split()
+            return checksum if cached_tag == tag else None
         return None
 
-    def note(self, name: str, tag: str, found: str) -> None:
-        self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        new = self._place(name).with_suffix(".new")
-        new.write_text(f"{tag} {found}\n")
-        new.rename(self._place(name))
+    def save(self, name: str, tag: str, checksum: str) -> None:
+        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        temporary = self._cache_path(name).with_suffix(".new")
+        temporary.write_text(f"{tag} {checksum}\n")
+        temporary.rename(self._cache_path(name))
 
-    def read(self, name: str, path: Path) -> None:
-        if name not in self._reading:
-            self._reading.add(name)
-            reading = asyncio.get_running_loop().run_in_executor(self._thread, self._read, name, path)
-            reading.add_done_callback(lambda _: self._reading.discard(name))
+    def compute_in_background(self, name: str, path: Path) -> None:
+        if name not in self._in_progress:
+            self._in_progress.add(name)
+            future = asyncio.get_running_loop().run_in_executor(self._thread, self._compute, name, path)
+            future.add_done_callback(lambda _: self._in_progress.discard(name))
 
-    def _read(self, name: str, path: Path) -> None:
+    def _compute(self, name: str, path: Path) -> None:
         try:
             with path.open("rb") as file:
-                before, found = tag(os.fstat(file.fileno())), hashlib.sha256()
-                while piece := file.read(_PORTION):
-                    found.update(piece)
+                before, hasher = tag(os.fstat(file.fileno())), hashlib.sha256()
+                while chunk := file.read(_READ_BYTES):
+                    hasher.update(chunk)
                 if tag(os.fstat(file.fileno())) == before:
-                    self.note(name, before, found.hexdigest())
+                    self.save(name, before, hasher.hexdigest())
         except OSError as error:
             logs.event(_log, "file-not-read", level=logging.WARNING, name=name, error=str(error))
 
-    def _place(self, name: str) -> Path:
-        return self._folder / hashlib.sha256(name.encode()).hexdigest()
+    def _cache_path(self, name: str) -> Path:
+        return self._directory / hashlib.sha256(name.encode()).hexdigest()

@@ -19,14 +19,14 @@ from typing import Final
 from aiohttp import web
 
 from dwcp_runtime.process.http_error import HttpError
-from dwcp_runtime.process.sendfile_socket import PATIENCE_SECONDS, own_socket
-from dwcp_runtime.transport.connection.in_thread import drop_failure, in_thread
-from dwcp_runtime.vms.recovery_points.thin_disk import Stretch, ThinDisk
+from dwcp_runtime.process.sendfile_socket import SEND_TIMEOUT_SECONDS, duplicate_socket
+from dwcp_runtime.transport.connection.in_thread import discard_exception, in_thread
+from dwcp_runtime.vms.recovery_points.thin_disk import RawExtent, ThinDisk
 
-_PORTION: Final = 4 << 20
+_SENDFILE_BYTES: Final = 4 << 20
 
 
-async def respond(
+async def send_file(
     request: web.Request,
     path: Path,
     *,
@@ -42,20 +42,20 @@ async def respond(
     nothing."""
     file = await asyncio.to_thread(os.open, path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
-        found = os.fstat(file)
-        size, known_by = thin.size if thin else found.st_size, f'"{tag(found)}"'
-        begin, end, is_part = _range(request, size, known_by)
-        response = web.StreamResponse(status=HTTPStatus.PARTIAL_CONTENT if is_part else HTTPStatus.OK)
-        response.headers.update({"Accept-Ranges": "bytes", "ETag": known_by, **headers})
+        status = os.fstat(file)
+        size, etag = thin.size if thin else status.st_size, f'"{tag(status)}"'
+        begin, end, is_partial = _requested_range(request, size, etag)
+        response = web.StreamResponse(status=HTTPStatus.PARTIAL_CONTENT if is_partial else HTTPStatus.OK)
+        response.headers.update({"Accept-Ranges": "bytes", "ETag": etag, **headers})
         if sha256 is not None:
             response.headers["Repr-Digest"] = repr_digest(sha256)
-        if is_part:
+        if is_partial:
             response.headers["Content-Range"] = f"bytes {begin}-{end - 1}/{size}"
         response.content_type = "application/octet-stream"
         response.content_length = end - begin
         await response.prepare(request)
         if request.method == "GET":
-            parts = thin.parts(begin, end) if thin else [Stretch(begin, end - begin)]
+            parts = thin.parts(begin, end) if thin else [RawExtent(begin, end - begin)]
             await _send(request, os.dup(file), parts, threads)
         await response.write_eof()
         return response
@@ -68,15 +68,15 @@ def repr_digest(sha256: str) -> str:
     return f"sha-256=:{b64encode(bytes.fromhex(sha256)).decode()}:"
 
 
-def _range(request: web.Request, size: int, tag: str) -> tuple[int, int, bool]:
+def _requested_range(request: web.Request, size: int, tag: str) -> tuple[int, int, bool]:
     """Where to begin and to end, and whether that is what the client asked for."""
     if request.headers.get("If-Range", tag) != tag:
         return 0, size, False
     try:
-        asked = request.http_range
-        begin, end, _ = asked.indices(size)
+        requested = request.http_range
+        begin, end, _ = requested.indices(size)
         if begin < end:
-            return begin, end, asked.start is not None
+            return begin, end, requested.start is not None
     except ValueError:
         pass
     # Without Content-Range: by that, curl before 8.5 takes a download that goes on and is whole for a failed
@@ -88,16 +88,18 @@ def _range(request: web.Request, size: int, tag: str) -> tuple[int, int, bool]:
     )
 
 
-async def _send(request: web.Request, file: int, parts: Iterable[bytes | Stretch], threads: Executor) -> None:
+async def _send(
+    request: web.Request, file: int, parts: Iterable[bytes | RawExtent], threads: Executor
+) -> None:
     transport = request.transport
     try:
         if transport is None:
             raise ConnectionResetError("the client disconnected")
-        to = await own_socket(transport)
+        sock = await duplicate_socket(transport)
     except BaseException:
         os.close(file)
         raise
-    sending = in_thread(threads, _send_parts, file, to, parts)
+    sending = in_thread(threads, _send_parts, file, sock, parts)
     try:
         # Not cancelled itself: the thread closes what it was given.
         await asyncio.shield(sending)
@@ -105,34 +107,34 @@ async def _send(request: web.Request, file: int, parts: Iterable[bytes | Stretch
         # What has been said of the length isn't true any more. This ends the thread, too.
         transport.abort()
         with suppress(OSError):
-            to.shutdown(socket.SHUT_RDWR)
-        sending.add_done_callback(drop_failure)
+            sock.shutdown(socket.SHUT_RDWR)
+        sending.add_done_callback(discard_exception)
         raise
 
 
-def _send_parts(file: int, to: socket.socket, parts: Iterable[bytes | Stretch]) -> None:
+def _send_parts(file: int, sock: socket.socket, parts: Iterable[bytes | RawExtent]) -> None:
     """Send what is given and stretches of an open file, one after the other, and close both."""
     try:
-        ready = select.poll()
-        ready.register(to, select.POLLOUT)
+        poller = select.poll()
+        poller.register(sock, select.POLLOUT)
         for part in parts:
-            length = part.length if isinstance(part, Stretch) else len(part)
+            length = part.length if isinstance(part, RawExtent) else len(part)
             done = 0
             while done < length:
                 try:
-                    done += _send_some(file, to, part, done)
+                    done += _send_some(file, sock, part, done)
                 except BlockingIOError:
-                    if not ready.poll(PATIENCE_SECONDS * 1000):
+                    if not poller.poll(SEND_TIMEOUT_SECONDS * 1000):
                         raise TimeoutError("the client stopped reading") from None
     finally:
         os.close(file)
-        to.close()
+        sock.close()
 
 
-def _send_some(file: int, to: socket.socket, part: bytes | Stretch, done: int) -> int:
-    if not isinstance(part, Stretch):
-        return to.send(memoryview(part)[done:])
-    sent = os.sendfile(to.fileno(), file, part.offset + done, min(part.length - done, _PORTION))
+def _send_some(file: int, sock: socket.socket, part: bytes | RawExtent, done: int) -> int:
+    if not isinstance(part, RawExtent):
+        return sock.send(memoryview(part)[done:])
+    sent = os.sendfile(sock.fileno(), file, part.offset + done, min(part.length - done, _SENDFILE_BYTES))
     if not sent:
         raise OSError("unexpected end of file")
     return sent

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from dwcp_runtime.node_agent.peers import Peers
-from dwcp_runtime.node_agent.transfer_stats import Ledger
+from dwcp_runtime.node_agent.transfer_stats import TransferStats
 from dwcp_runtime.process.tls_context import TlsContexts
 from dwcp_runtime.transport.connection import tcp_info
 from dwcp_runtime.transport.connection.dial import dial
@@ -22,46 +22,46 @@ _IP_MTU: Final = 14
 _IPV6_MTU: Final = 24
 """From Linux's linux/in6.h, likewise."""
 
-_DNS_SECONDS: Final = 5.0
+_DNS_TIMEOUT_SECONDS: Final = 5.0
 
 
 @dataclass(frozen=True, kw_only=True)
-class Reach:
+class Reachability:
     rtt: float | None = None
     """The shortest round trip in seconds; None where the kernel doesn't say, or nobody was reached."""
     reason: str | None = None
     """Why the peer can't be reached; None if it can."""
 
 
-async def reach(endpoint: str, contexts: TlsContexts | None, expected: Collection[str]) -> Reach:
+async def probe_peer(endpoint: str, contexts: TlsContexts | None, expected: Collection[str]) -> Reachability:
     """Try `host:port` by a connection that proves who answers, and says nothing. expected: names of which the
     certificate there must have one. Never raises for what the network or the peer does."""
     host, _, port = endpoint.rpartition(":")
     try:
         channel = await dial(host, int(port), contexts=contexts, expected=expected or None)
     except DwcpError as error:
-        return Reach(reason=error.message)
+        return Reachability(reason=error.message)
     try:
-        found = tcp_info.read(channel.sock)
-        return Reach(rtt=found.min_rtt or found.rtt if found else None)
+        info = tcp_info.read(channel.sock)
+        return Reachability(rtt=info.min_rtt or info.rtt if info else None)
     finally:
         channel.close()
 
 
-def links(
+def describe_links(
     peers: Peers,
     paths: Mapping[str, PathMtu],
-    reached: Mapping[str, Reach],
-    ledger: Ledger,
+    reachability: Mapping[str, Reachability],
+    stats: TransferStats,
     configured_mtu: int,
 ) -> list[dict[str, Any]]:
     """One entry for each peer. Sizes in bytes, times in seconds; None for what is not known."""
-    loss = ledger.loss()
-    found = []
+    loss = stats.loss()
+    entries = []
     for name, region in peers.names.items():
-        path, tried = paths.get(region), reached.get(region)
-        running = [each for each in ledger.running if ledger.region(each) == region]
-        found.append(
+        path, probe = paths.get(region), reachability.get(region)
+        running = [each for each in stats.running if stats.region(each) == region]
+        entries.append(
             {
                 "region": region,
                 "endpoint": peers.by_region[region].endpoint,
@@ -70,15 +70,15 @@ def links(
                 "streams": sum(each.streams for each in running),
                 "rtt": max((each.rtt for each in running if each.rtt), default=None),
                 "loss": loss.get(region),
-                "reached": None if tried is None else tried.reason is None,
-                "reached_reason": tried.reason if tried else "not tried",
-                "path_rtt": tried.rtt if tried else None,
+                "reached": None if probe is None else probe.reason is None,
+                "reached_reason": probe.reason if probe else "not tried",
+                "path_rtt": probe.rtt if probe else None,
                 "path_mtu": path.mtu if path else None,
                 "path_mtu_reason": path.reason if path else "not measured yet",
                 "configured_mtu": configured_mtu,
             }
         )
-    return found
+    return entries
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -93,7 +93,7 @@ class PathMtu:
         return self.mtu is not None and self.mtu < configured
 
 
-def mtu_of(sock: socket.socket) -> int | None:
+def socket_mtu(sock: socket.socket) -> int | None:
     """The MTU of a connected socket's path in bytes; None where the kernel does not say."""
     if not sys.platform.startswith("linux"):
         return None
@@ -115,18 +115,18 @@ async def path_mtu(endpoint: str) -> PathMtu:
     host, _, port = endpoint.rpartition(":")
     loop = asyncio.get_running_loop()
     try:
-        async with asyncio.timeout(_DNS_SECONDS):
-            found = await loop.getaddrinfo(host.strip("[]"), int(port), type=socket.SOCK_DGRAM)
+        async with asyncio.timeout(_DNS_TIMEOUT_SECONDS):
+            addresses = await loop.getaddrinfo(host.strip("[]"), int(port), type=socket.SOCK_DGRAM)
     except TimeoutError:
-        return PathMtu(endpoint=endpoint, reason=f"no DNS response within {_DNS_SECONDS:.0f} s")
+        return PathMtu(endpoint=endpoint, reason=f"no DNS response within {_DNS_TIMEOUT_SECONDS:.0f} s")
     except (OSError, UnicodeError, ValueError) as error:
         return PathMtu(endpoint=endpoint, reason=f"name not found: {error}")
     reason = "no address"
-    for family, kind, protocol, _, address in found:
+    for family, kind, protocol, _, address in addresses:
         try:
             with socket.socket(family, kind, protocol) as sock:
                 sock.connect(address)
-                mtu = mtu_of(sock)
+                mtu = socket_mtu(sock)
         except OSError as error:
             reason = (error.strerror or str(error)).lower()
             continue

@@ -13,91 +13,91 @@ from typing import Any, Final
 
 import yaml
 
-MOST_BYTES: Final = 1024 * 1024
+MAX_FILE_BYTES: Final = 1024 * 1024
 """The most that a ConfigMap can hold."""
 
-_MOST_LEVELS: Final = 32
+_MAX_DEPTH: Final = 32
 
-Path = tuple[str | int, ...]
+KeyPath = tuple[str | int, ...]
 
 
-class MistakeError(Exception):
+class ConfigValueError(Exception):
     """What is wrong with the value at `path`, and what is allowed.
 
     `line` counts from 1 and is None where the file as a whole is wrong.
     """
 
-    def __init__(self, message: str, line: int | None = None, path: Path = ()) -> None:
+    def __init__(self, message: str, line: int | None = None, path: KeyPath = ()) -> None:
         super().__init__(message)
         self.line = line
         self.path = path
 
     def text(self, file: str) -> str:
         """As one line, with where it is."""
-        where = file if self.line is None else f"{file}:{self.line}"
+        location = file if self.line is None else f"{file}:{self.line}"
         path = ""
         for step in self.path:
             path += f"[{step}]" if isinstance(step, int) else f".{step}" if path else step
-        return f"{where}: {path}: {self}" if path else f"{where}: {self}"
+        return f"{location}: {path}: {self}" if path else f"{location}: {self}"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Lines:
+class LocatedYaml:
     value: Any
-    line: Mapping[Path, int]
+    line: Mapping[KeyPath, int]
     """The line of every path, counted from 1."""
 
-    def mistake(self, message: str, path: Path) -> MistakeError:
+    def error_at(self, message: str, path: KeyPath) -> ConfigValueError:
         """At the value at `path`, else at what should hold it."""
         known = (path[:length] for length in range(len(path), -1, -1) if path[:length] in self.line)
-        return MistakeError(message, self.line[next(known)], path)
+        return ConfigValueError(message, self.line[next(known)], path)
 
 
-def read_lines(data: bytes) -> Lines:
+def parse_yaml(data: bytes) -> LocatedYaml:
     """Raises MistakeError."""
-    if len(data) > MOST_BYTES:
-        raise MistakeError(f"the file is larger than the limit of {MOST_BYTES // 1024} KiB")
+    if len(data) > MAX_FILE_BYTES:
+        raise ConfigValueError(f"the file is larger than the limit of {MAX_FILE_BYTES // 1024} KiB")
     try:
-        return _read(data.decode("utf-8-sig"))
+        return _parse(data.decode("utf-8-sig"))
     except UnicodeDecodeError as error:
         message = f"not UTF-8: byte 0x{data[error.start]:02x}; save the file as UTF-8"
-        raise MistakeError(message, data.count(b"\n", 0, error.start) + 1) from None
+        raise ConfigValueError(message, data.count(b"\n", 0, error.start) + 1) from None
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         message = f"not valid YAML: {error.problem or 'unreadable'}; check indentation and quotes"
-        raise MistakeError(message, mark.line + 1 if mark else None) from None
+        raise ConfigValueError(message, mark.line + 1 if mark else None) from None
     except yaml.YAMLError as error:
-        raise MistakeError(f"not valid YAML: {getattr(error, 'reason', None) or 'unreadable'}") from None
+        raise ConfigValueError(f"not valid YAML: {getattr(error, 'reason', None) or 'unreadable'}") from None
 
 
-def _read(text: str) -> Lines:
+def _parse(text: str) -> LocatedYaml:
     loader = yaml.CSafeLoader(text)
     try:
-        _refuse_what_is_not_needed(text)
+        _reject_unsupported_features(text)
         node = loader.get_single_node()
         if node is None:
-            raise MistakeError("the file is empty; set at least environment and region")
-        lines: dict[Path, int] = {}
-        return Lines(value=_plain(loader, node, (), lines), line=lines)
+            raise ConfigValueError("the file is empty; set at least environment and region")
+        lines: dict[KeyPath, int] = {}
+        return LocatedYaml(value=_to_plain_data(loader, node, (), lines), line=lines)
     finally:
         loader.dispose()
 
 
-def _refuse_what_is_not_needed(text: str) -> None:
+def _reject_unsupported_features(text: str) -> None:
     """Before nodes are built: what could make building them expensive."""
     depth = 0
     for event in yaml.parse(text, Loader=yaml.CSafeLoader):
         line = event.start_mark.line + 1 if event.start_mark else 1
         if isinstance(event, yaml.AliasEvent):
-            raise MistakeError("YAML aliases are not supported; write the value out", line)
+            raise ConfigValueError("YAML aliases are not supported; write the value out", line)
         if getattr(event, "tag", None) is not None:
-            raise MistakeError(
+            raise ConfigValueError(
                 "YAML tags are not supported; remove the tag, and quote the value if it is a string", line
             )
         if isinstance(event, yaml.CollectionStartEvent):
             depth += 1
-            if depth > _MOST_LEVELS:
-                raise MistakeError(f"nested deeper than {_MOST_LEVELS} levels", line)
+            if depth > _MAX_DEPTH:
+                raise ConfigValueError(f"nested deeper than {_MAX_DEPTH} levels", line)
         elif isinstance(event, yaml.CollectionEndEvent):
             depth -= 1
 
@@ -106,33 +106,33 @@ def _line(node: yaml.Node) -> int:
     return node.start_mark.line + 1 if node.start_mark else 1
 
 
-def _plain(loader: Any, node: yaml.Node, path: Path, lines: dict[Path, int]) -> Any:
+def _to_plain_data(loader: Any, node: yaml.Node, path: KeyPath, lines: dict[KeyPath, int]) -> Any:
     lines[path] = _line(node)
     if isinstance(node, yaml.SequenceNode):
-        return [_plain(loader, item, (*path, at), lines) for at, item in enumerate(node.value)]
+        return [_to_plain_data(loader, item, (*path, index), lines) for index, item in enumerate(node.value)]
     if isinstance(node, yaml.MappingNode):
-        found: dict[str, Any] = {}
+        mapping: dict[str, Any] = {}
         for key, value in node.value:
             line = _line(key)
             if not isinstance(key, yaml.ScalarNode):
-                raise MistakeError("keys must be plain strings", line, path)
-            if key.value in found:
-                raise MistakeError("duplicate key", line, (*path, key.value))
-            found[key.value] = _plain(loader, value, (*path, key.value), lines)
-        return found
+                raise ConfigValueError("keys must be plain strings", line, path)
+            if key.value in mapping:
+                raise ConfigValueError("duplicate key", line, (*path, key.value))
+            mapping[key.value] = _to_plain_data(loader, value, (*path, key.value), lines)
+        return mapping
     return _scalar(loader, node)
 
 
-_WHOLE: Final = re.compile(r"[-+]?(0|[1-9][0-9]{0,18})")
-_WORDS: Final = {"true": True, "false": False, "null": None, "~": None, "": None}
+_INTEGER: Final = re.compile(r"[-+]?(0|[1-9][0-9]{0,18})")
+_KEYWORDS: Final = {"true": True, "false": False, "null": None, "~": None, "": None}
 
 
 def _scalar(loader: Any, node: yaml.Node) -> Any:
     """Only what every YAML reader takes for a number or a switch is one: 010, 1_000 and yes stay text."""
     if node.tag.endswith((":int", ":bool", ":null")):
-        if _WHOLE.fullmatch(node.value):
+        if _INTEGER.fullmatch(node.value):
             return int(node.value)
-        return _WORDS.get(node.value.lower(), node.value)
+        return _KEYWORDS.get(node.value.lower(), node.value)
     if node.tag.endswith(":float"):
         return loader.construct_object(node)
     return node.value

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from charts_py.contract.access.certificates import Holder, agent_name, holders
+from charts_py.contract.access.certificates import Identity, agent_name, parse_identities
 from charts_py.contract.settings.dwcp import AgentConfig, Peer
 from dwcp_runtime.vms.recovery_points.identity import Owner, owner_of
 
@@ -18,17 +18,17 @@ class Peers:
     """DNS names in the certificates of hosts that may bring copies of their machines."""
     together: tuple[tuple[str, ...], ...] = ()
     """Those between which machines move."""
-    host_role: Holder | None = None
+    host_role: Identity | None = None
     """The role that this region writes into its hosts' certificates."""
 
     @classmethod
-    def of(cls, config: AgentConfig) -> Peers:
+    def from_config(cls, config: AgentConfig) -> Peers:
         return cls(
             by_region={peer.region: peer for peer in config.peers},
             names={agent_name(config.environment, peer.region): peer.region for peer in config.peers},
             hosts=frozenset(config.hosts or ()),
             together=config.together or (),
-            host_role=Holder(config.environment, config.region, "host"),
+            host_role=Identity(config.environment, config.region, "host"),
         )
 
     @property
@@ -42,7 +42,7 @@ class Peers:
         Regions can share a CA. A certificate that names no region is accepted, and so is that of a KubeVirt
         namespace, whose host name includes its own region.
         """
-        roles = holders(certified)
+        roles = parse_identities(certified)
         if not roles or self.host_role is None or self.host_role in roles:
             return False
         return not any(name.endswith(f".{role.name}") for role in roles)

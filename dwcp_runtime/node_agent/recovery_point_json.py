@@ -9,114 +9,116 @@ from typing import Any
 
 from charts_py.contract.settings.dwcp import Recovery
 from dwcp_runtime.vms.recovery_points import drill_result
-from dwcp_runtime.vms.recovery_points.failover_state import Takeover
-from dwcp_runtime.vms.recovery_points.lag_reason import Coming, why
+from dwcp_runtime.vms.recovery_points.failover_state import FailoverRecord
+from dwcp_runtime.vms.recovery_points.lag_reason import SyncProgress, explain_lag
 from dwcp_runtime.vms.recovery_points.limits import MAX_STATE_FILES
 from dwcp_runtime.vms.recovery_points.scrub_state import verified_at
-from dwcp_runtime.vms.recovery_points.start_order import group
-from dwcp_runtime.vms.recovery_points.store_layout import Point
-from dwcp_runtime.vms.recovery_points.stored_vms import Machine
-from dwcp_runtime.vms.recovery_points.verification import known_sha256
-from dwcp_runtime.vms.recovery_points.vm_config import left_out
+from dwcp_runtime.vms.recovery_points.start_order import start_group_number
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
+from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
+from dwcp_runtime.vms.recovery_points.verification import cached_sha256
+from dwcp_runtime.vms.recovery_points.vm_config import excluded_disks
 
 
-def machine(found: Machine, coming: Coming | None, double: str | None, now: datetime) -> dict[str, Any]:
-    newest, mark = found.newest, found.mark
-    reasons = [words for words in (why(found, coming, now), double) if words]
-    intact = {each.path.name for each in found.points if not each.damage()}
+def describe_vm(
+    vm: StoredVm, progress: SyncProgress | None, duplicate_warning: str | None, now: datetime
+) -> dict[str, Any]:
+    newest, metadata = vm.newest, vm.metadata
+    reasons = [message for message in (explain_lag(vm, progress, now), duplicate_warning) if message]
+    intact = {each.path.name for each in vm.points if not each.damage()}
     return {
-        "name": found.vm,
-        "called": _called(found),
+        "name": vm.vm,
+        "called": _name_on_host(vm),
         # A mark that can't be read has none.
-        "owner": (mark and mark.owner) or None,
-        "uuid": None if mark is None else mark.uuid,
-        "newest": None if newest is None else point(newest, now),
+        "owner": (metadata and metadata.owner) or None,
+        "uuid": None if metadata is None else metadata.uuid,
+        "newest": None if newest is None else describe_point(newest, now),
         "why": "; ".join(reasons) or None,
-        "takeover": None if found.takeover is None else takeover(found.takeover),
-        "complete": sum(not each.late and each.path.name in intact for each in found.points),
-        "late": sum(each.late and each.path.name in intact for each in found.points),
-        "damaged_points": sum(each.path.name not in intact and each.is_damaged for each in found.points),
-        "verified": _time(found.verified_at(now)),
+        "takeover": None if vm.failover is None else describe_failover(vm.failover),
+        "complete": sum(not each.diverged and each.path.name in intact for each in vm.points),
+        "late": sum(each.diverged and each.path.name in intact for each in vm.points),
+        "damaged_points": sum(each.path.name not in intact and each.is_damaged for each in vm.points),
+        "verified": _isoformat(vm.verified_at(now)),
     }
 
 
-def in_order(found: Machine, wanted: Recovery, now: datetime) -> dict[str, Any]:
+def describe_boot_order(vm: StoredVm, settings: Recovery, now: datetime) -> dict[str, Any]:
     """When its turn is among all that are started."""
-    newest, mark, taken = found.newest, found.mark, found.takeover
+    newest, metadata, failover = vm.newest, vm.metadata, vm.failover
     # At the store, and at its host.
-    names = (found.vm,) if mark is None else (found.vm, mark.name)
+    names = (vm.vm,) if metadata is None else (vm.vm, metadata.name)
     return {
-        "name": found.vm,
-        "called": _called(found),
-        "group": group(wanted, names),
-        "uuid": None if mark is None else mark.uuid,
+        "name": vm.vm,
+        "called": _name_on_host(vm),
+        "group": start_group_number(settings, names),
+        "uuid": None if metadata is None else metadata.uuid,
         "point": None if newest is None else newest.path.name,
         "age": None if newest is None else _age(newest, now),
-        "why": why(found, None, now),
-        "takeover": None if taken is None else {**takeover(taken), "start": taken.start},
+        "why": explain_lag(vm, None, now),
+        "takeover": None if failover is None else {**describe_failover(failover), "start": failover.start},
     }
 
 
-def _called(found: Machine) -> str:
+def _name_on_host(vm: StoredVm) -> str:
     """By its host."""
-    return (found.mark and found.mark.name) or found.vm
+    return (vm.metadata and vm.metadata.name) or vm.vm
 
 
-def _time(at: datetime | None) -> str | None:
+def _isoformat(at: datetime | None) -> str | None:
     return None if at is None else at.isoformat()
 
 
-def _age(newest: Point, now: datetime) -> float:
+def _age(newest: StoredPoint, now: datetime) -> float:
     return round((now - newest.record.instant).total_seconds(), 1)
 
 
-def points(found: Machine, now: datetime) -> dict[str, Any]:
+def describe_points(vm: StoredVm, now: datetime) -> dict[str, Any]:
     """Those that can be used, and why others can't."""
-    damage = {each.path.name: each.damage() for each in found.points}
+    damage = {each.path.name: each.damage() for each in vm.points}
     return {
-        "points": [point(each, now) for each in found.points if not damage[each.path.name]],
+        "points": [describe_point(each, now) for each in vm.points if not damage[each.path.name]],
         "damaged": {name: "; ".join(map(": ".join, each.items())) for name, each in damage.items() if each},
     }
 
 
-def takeover(taken: Takeover) -> dict[str, Any]:
-    return {"at": taken.at.isoformat(), "by": taken.by, "point": taken.point}
+def describe_failover(failover: FailoverRecord) -> dict[str, Any]:
+    return {"at": failover.at.isoformat(), "by": failover.by, "point": failover.point}
 
 
-def point(found: Point, now: datetime) -> dict[str, Any]:
-    record = found.record
+def describe_point(point: StoredPoint, now: datetime) -> dict[str, Any]:
+    record = point.record
     return {
-        "point": found.path.name,
+        "point": point.path.name,
         "instant": record.instant.isoformat(),
-        "age": _age(found, now),
-        "arrived": found.sealed.arrived.isoformat(),
-        "verified": _time(verified_at(found, now)),
+        "age": _age(point, now),
+        "arrived": point.sealed.arrived.isoformat(),
+        "verified": _isoformat(verified_at(point, now)),
         "host": record.host,
         "hypervisor": record.hypervisor,
         "frozen": record.frozen,
         "not_frozen_why": record.not_frozen_why,
         "every": record.every_seconds,
         "keep": record.keep,
-        "late": found.late,
+        "late": point.diverged,
         "stopped": record.stopped,
         "disks": [
             {
                 "name": disk.name,
                 "size": disk.size,
-                "sha256": known_sha256(found, disk.name),
+                "sha256": cached_sha256(point, disk.name),
                 "encrypted": disk.encrypted,
             }
             for disk in record.disks
         ],
         "state": [each.name for each in record.state[:MAX_STATE_FILES]],
-        "left_out": left_out(record),
+        "left_out": excluded_disks(record),
     }
 
 
-def drill(folder: Path) -> dict[str, Any] | None:
+def describe_drill(directory: Path) -> dict[str, Any] | None:
     """The last one of all machines."""
-    found = drill_result.read(folder)
-    if found is None:
+    result = drill_result.read(directory)
+    if result is None:
         return None
-    times = {"at": found.at.isoformat(), "held": found.held and found.held.isoformat()}
-    return {key: value for key, value in {**asdict(found), **times}.items() if key != "format"}
+    times = {"at": result.at.isoformat(), "held": result.held and result.held.isoformat()}
+    return {key: value for key, value in {**asdict(result), **times}.items() if key != "format"}

@@ -29,205 +29,211 @@ from dwcp_runtime.node_agent import (
     recovery_point_json,
     thin_disks,
 )
-from dwcp_runtime.node_agent.disk_checksums import DiskChecksums, Reading
+from dwcp_runtime.node_agent.disk_checksums import ChecksumJob, DiskChecksums
 from dwcp_runtime.node_agent.peers import Peers
-from dwcp_runtime.node_agent.recovery_point_watcher import coming_points
+from dwcp_runtime.node_agent.recovery_point_watcher import sync_progress_by_vm
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.http_error import HttpError, bad_request, conflict, not_found
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.vms.recovery_points import drill_result, state_files, stored_vms, vm_metadata
 from dwcp_runtime.vms.recovery_points import record as records
-from dwcp_runtime.vms.recovery_points.identity import Marks
-from dwcp_runtime.vms.recovery_points.lag_reason import Coming, double
+from dwcp_runtime.vms.recovery_points.identity import MetadataByHandle
+from dwcp_runtime.vms.recovery_points.lag_reason import SyncProgress, explain_duplicate
 from dwcp_runtime.vms.recovery_points.record import Disk, PointsError
-from dwcp_runtime.vms.recovery_points.seal import use
+from dwcp_runtime.vms.recovery_points.seal import mark_in_use
 from dwcp_runtime.vms.recovery_points.store_layout import (
     AWAITS_VERIFICATION,
-    RECORD,
+    RECORD_FILE,
     THIN_SUFFIX,
-    Point,
+    StoredPoint,
     disk_file,
-    handles,
-    machine,
-    tag,
+    list_handles,
+    thin_disk_etag,
     thin_file,
+    vm_directory,
 )
-from dwcp_runtime.vms.recovery_points.stored_vms import Machine
+from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
 from dwcp_runtime.vms.recovery_points.thin_disk import ThinDisk
-from dwcp_runtime.vms.recovery_points.vm_config import PATTERN
+from dwcp_runtime.vms.recovery_points.vm_config import FAILOVER_ID_PATTERN
 
-MOST_LISTED: Final = 501
+MAX_LISTED_VMS: Final = 501
 """Machines of one answer: one more than the API shows, which tells it whether any follow."""
 
-MOST_DOWNLOADS: Final = 32
+MAX_DOWNLOADS: Final = 32
 """Disks that are sent at a time, each by a thread."""
 
-USE_SECONDS: Final = 600.0
+MARK_IN_USE_INTERVAL_SECONDS: Final = 600.0
 """Between two notes that somebody still gets a disk."""
 
 _T = TypeVar("_T")
 _log = logs.logger("points")
 
 
-class _Takeover(msgspec.Struct):
+class _FailoverBody(msgspec.Struct):
     by: str
     point: str | None = None
-    start: Annotated[str, msgspec.Meta(pattern=rf"^{PATTERN}\Z")] | None = None
+    start: Annotated[str, msgspec.Meta(pattern=rf"^{FAILOVER_ID_PATTERN}\Z")] | None = None
     script_issued: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
 
 
-class _Held(msgspec.Struct):
+class _DrillBody(msgspec.Struct):
     by: str
     machines: Annotated[int, msgspec.Meta(ge=0)]
     answered: Annotated[int, msgspec.Meta(ge=0)]
     seconds: Annotated[float, msgspec.Meta(ge=0)]
 
 
-class PointRoutes:
+class RecoveryPointRoutes:
     """Copies in `folder`. `transfers` tells of those that others send here, `wanted` in which order machines
     start, `admit` raises for a request that may change nothing, `body` reads one within bounds. Belongs to
     one event loop. Close it."""
 
     def __init__(
         self,
-        folder: Path,
+        directory: Path,
         *,
         transfers: Callable[[], Iterable[Progress]],
         peers: Callable[[], Peers],
-        wanted: Callable[[], Recovery],
-        admit: Callable[[web.Request], None],
-        body: Callable[[web.Request], Awaitable[bytes]],
+        recovery_settings: Callable[[], Recovery],
+        authorize: Callable[[web.Request], None],
+        read_body: Callable[[web.Request], Awaitable[bytes]],
     ) -> None:
-        self._folder = folder
+        self._directory = directory
         self._transfers = transfers
         self._peers = peers
-        self._wanted = wanted
-        self._admit = admit
-        self._body = body
-        self._readings = DiskChecksums(folder)
-        self._threads = ThreadPoolExecutor(MOST_DOWNLOADS, thread_name_prefix="disk")
-        self._slots = asyncio.Semaphore(MOST_DOWNLOADS)
+        self._recovery_settings = recovery_settings
+        self._authorize = authorize
+        self._read_body = read_body
+        self._checksums = DiskChecksums(directory)
+        self._threads = ThreadPoolExecutor(MAX_DOWNLOADS, thread_name_prefix="disk")
+        self._slots = asyncio.Semaphore(MAX_DOWNLOADS)
 
     def routes(self) -> list[web.RouteDef]:
         # By itself a name in a path has no braces for aiohttp, and that of a machine may have them.
-        one = http_paths.DWCP_POINTS + "/{vm:[^/]+}"
-        disk = one + "/{point}/{disk}"
+        vm_path = http_paths.DWCP_RECOVERY_POINTS + "/{vm:[^/]+}"
+        disk = vm_path + "/{point}/{disk}"
         return [
-            web.get(http_paths.DWCP_POINTS, self._list),
-            web.get(one, self._show),
-            web.delete(one, self._forget),
-            web.post(one + "/takeover", self._take_over),
-            web.delete(one + "/takeover", self._give_back),
-            web.get(one + "/{point}", self._show_point),
-            web.delete(one + "/{point}", self._delete_point),
-            web.get(disk, self._disk),
+            web.get(http_paths.DWCP_RECOVERY_POINTS, self._list),
+            web.get(vm_path, self._show),
+            web.delete(vm_path, self._delete_vm),
+            web.post(vm_path + "/takeover", self._commit_failover),
+            web.delete(vm_path + "/takeover", self._revert_failover),
+            web.get(vm_path + "/{point}", self._show_point),
+            web.delete(vm_path + "/{point}", self._delete_point),
+            web.get(disk, self._download_disk),
             web.get(disk + "/sha256", self._sha256),
             web.get(http_paths.DWCP_RECOVERY, self._show_recovery),
-            web.post(f"{http_paths.DWCP_RECOVERY}/drill", self._drill_held),
+            web.post(f"{http_paths.DWCP_RECOVERY}/drill", self._record_drill),
         ]
 
     async def close(self, _app: web.Application) -> None:
-        self._readings.close()
+        self._checksums.close()
         self._threads.shutdown(wait=False)
 
     async def _list(self, request: web.Request) -> web.Response:
         """Machines that have copies here, by name, 501 at a time: those after `?after=`."""
-        coming = coming_points(self._transfers())
-        found = await asyncio.to_thread(self._machines, request.query.get("after", ""), coming)
-        held = await asyncio.to_thread(recovery_point_json.drill, self._folder)
-        capacity = await asyncio.to_thread(capacity_report.capacity, self._folder)
-        return web.json_response({"machines": found} | capacity | ({"drill": held} if held else {}))
+        progress = sync_progress_by_vm(self._transfers())
+        entries = await asyncio.to_thread(self._list_vms, request.query.get("after", ""), progress)
+        last_drill = await asyncio.to_thread(recovery_point_json.describe_drill, self._directory)
+        capacity = await asyncio.to_thread(capacity_report.capacity, self._directory)
+        return web.json_response(
+            {"machines": entries} | capacity | ({"drill": last_drill} if last_drill else {})
+        )
 
-    def _machines(self, after: str, coming: dict[str, Coming]) -> list[dict[str, Any]]:
+    def _list_vms(self, after: str, progress: dict[str, SyncProgress]) -> list[dict[str, Any]]:
         now = datetime.now(UTC)
-        known = vm_metadata.read_all(self._folder)
+        metadata = vm_metadata.read_all(self._directory)
 
-        def describe(each: Machine) -> dict[str, Any]:
-            summary = recovery_point_json.machine(each, coming.get(each.vm), self._double(each, known), now)
-            return summary | capacity_report.retention(self._folder, each)
+        def describe(stored_vm: StoredVm) -> dict[str, Any]:
+            summary = recovery_point_json.describe_vm(
+                stored_vm, progress.get(stored_vm.vm), self._duplicate_warning(stored_vm, metadata), now
+            )
+            return summary | capacity_report.retention(self._directory, stored_vm)
 
-        return list(islice(self._entries(describe, after), MOST_LISTED))
+        return list(islice(self._entries(describe, after), MAX_LISTED_VMS))
 
-    def _double(self, machine: Machine, known: Marks) -> str | None:
+    def _duplicate_warning(self, stored_vm: StoredVm, metadata: MetadataByHandle) -> str | None:
         peers = self._peers()
-        return double(machine.vm, known, lambda owner: peers.owner(owner).names)
+        return explain_duplicate(stored_vm.vm, metadata, lambda owner: peers.owner(owner).names)
 
     async def _show(self, request: web.Request) -> web.Response:
         """One of them, with all its copies."""
         vm, now = await self._existing_vm(request), datetime.now(UTC)
-        coming = coming_points(self._transfers()).get(vm)
-        known = await asyncio.to_thread(vm_metadata.read_all, self._folder)
+        progress = sync_progress_by_vm(self._transfers()).get(vm)
+        metadata = await asyncio.to_thread(vm_metadata.read_all, self._directory)
 
-        def describe(found: Machine) -> dict[str, Any]:
-            summary = recovery_point_json.machine(found, coming, self._double(found, known), now)
+        def describe(stored_vm: StoredVm) -> dict[str, Any]:
+            summary = recovery_point_json.describe_vm(
+                stored_vm, progress, self._duplicate_warning(stored_vm, metadata), now
+            )
             return (
                 summary
-                | recovery_point_json.points(found, now)
-                | capacity_report.retention(self._folder, found)
+                | recovery_point_json.describe_points(stored_vm, now)
+                | capacity_report.retention(self._directory, stored_vm)
             )
 
-        described = await asyncio.to_thread(confinement.entry, self._folder, vm, describe)
+        described = await asyncio.to_thread(confinement.entry, self._directory, vm, describe)
         if described is None:
             raise _no_such_vm(vm)
-        held = await asyncio.to_thread(recovery_point_json.drill, self._folder)
-        capacity = await asyncio.to_thread(capacity_report.capacity, self._folder)
-        return web.json_response(described | capacity | ({"drill": held} if held else {}))
+        last_drill = await asyncio.to_thread(recovery_point_json.describe_drill, self._directory)
+        capacity = await asyncio.to_thread(capacity_report.capacity, self._directory)
+        return web.json_response(described | capacity | ({"drill": last_drill} if last_drill else {}))
 
-    async def _forget(self, request: web.Request) -> web.Response:
+    async def _delete_vm(self, request: web.Request) -> web.Response:
         """Forgets it: 204, or 409 while a copy is on its way."""
-        self._admit(request)
+        self._authorize(request)
         vm = await self._existing_vm(request)
-        coming = coming_points(self._transfers()).get(vm)
-        if coming is not None and coming.running:
+        progress = sync_progress_by_vm(self._transfers()).get(vm)
+        if progress is not None and progress.running:
             raise conflict(
                 f"a recovery point of {vm!r} is being received",
                 "stop `dwcp protect` on the VM's host first; otherwise the VM is replicated again",
             )
-        await self._changed(lambda: stored_vms.forget(self._folder, vm))
+        await self._modify(lambda: stored_vms.delete_vm(self._directory, vm))
         logs.event(_log, "recovery-points-deleted", vm=vm, remote=request.remote)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
     async def _delete_point(self, request: web.Request) -> web.Response:
         """Delete one recovery point. Returns 409 for the last good one, and while its disks are in use."""
-        self._admit(request)
-        point = await self._found_point(request)
-        await self._changed(
-            lambda: stored_vms.delete_point(self._folder, point.vm, point.path.name),
+        self._authorize(request)
+        point = await self._load_point(request)
+        await self._modify(
+            lambda: stored_vms.delete_point(self._directory, point.vm, point.path.name),
             allowed="another recovery point",
         )
         logs.event(_log, "recovery-point-deleted", vm=point.vm, point=point.path.name, remote=request.remote)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
-    async def _take_over(self, request: web.Request) -> web.Response:
+    async def _commit_failover(self, request: web.Request) -> web.Response:
         """Notes who runs a copy: `{"by": "ann"}`, and `point` if it is not the newest."""
-        self._admit(request)
-        vm = (await self._found(request)).vm
+        self._authorize(request)
+        vm = (await self._load_vm(request)).vm
         example = '{"by": "ann", "point": "20261222T062537.123Z"}; point is optional'
-        asked = await self._said(request, _Takeover, example)
+        body = await self._decode_body(request, _FailoverBody, example)
         now = datetime.now(UTC)
-        takeover = await self._changed(
-            lambda: stored_vms.take_over(
-                self._folder,
+        committed = await self._modify(
+            lambda: stored_vms.commit_failover(
+                self._directory,
                 vm,
-                by=asked.by,
-                point=asked.point,
-                start=asked.start,
+                by=body.by,
+                point=body.point,
+                start=body.start,
                 now=now,
-                script_issued=asked.script_issued,
+                script_issued=body.script_issued,
             )
         )
-        logs.event(_log, "failover-committed", vm=vm, by=takeover.by, point=takeover.point)
-        return web.json_response(recovery_point_json.takeover(takeover))
+        logs.event(_log, "failover-committed", vm=vm, by=committed.by, point=committed.point)
+        return web.json_response(recovery_point_json.describe_failover(committed))
 
-    async def _give_back(self, request: web.Request) -> web.Response:
+    async def _revert_failover(self, request: web.Request) -> web.Response:
         """Takes that back."""
-        self._admit(request)
-        vm = (await self._found(request)).vm
-        await self._changed(lambda: stored_vms.give_back(self._folder, vm))
+        self._authorize(request)
+        vm = (await self._load_vm(request)).vm
+        await self._modify(lambda: stored_vms.undo_failover(self._directory, vm))
         logs.event(_log, "failover-reverted", vm=vm, remote=request.remote)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
-    async def _changed(
+    async def _modify(
         self, change: Callable[[], Any], *, allowed: str = "one of the listed recovery points"
     ) -> Any:
         try:
@@ -235,15 +241,15 @@ class PointRoutes:
         except PointsError as error:
             raise conflict(str(error), allowed) from None
         except OSError as error:
-            words = f"cannot modify the recovery point directory: {error.strerror}"
-            raise conflict(words, "make the directory writable for the agent") from None
+            message = f"cannot modify the recovery point directory: {error.strerror}"
+            raise conflict(message, "make the directory writable for the agent") from None
 
     async def _show_point(self, request: web.Request) -> web.Response:
         """One copy, with the machine's definition."""
-        self._admit(request)
-        point = await self._found_point(request)
-        starts = (await self._found(request)).starts_before(point)
-        summary = await asyncio.to_thread(recovery_point_json.point, point, datetime.now(UTC))
+        self._authorize(request)
+        point = await self._load_point(request)
+        starts = (await self._load_vm(request)).inherited_failover_ids(point)
+        summary = await asyncio.to_thread(recovery_point_json.describe_point, point, datetime.now(UTC))
         damage = await asyncio.to_thread(point.damage)
         return web.json_response(
             {
@@ -254,26 +260,28 @@ class PointRoutes:
             }
         )
 
-    async def _disk(self, request: web.Request) -> web.StreamResponse:
+    async def _download_disk(self, request: web.Request) -> web.StreamResponse:
         """A disk of it, or a range. At most 32 are sent at a time."""
-        self._admit(request)
+        self._authorize(request)
         if request.match_info["disk"].endswith(state_files.SUFFIX):
-            return await self._state(request)
-        point, disk, thin = await self._found_disk(request)
+            return await self._download_state_file(request)
+        point, disk, thin = await self._load_disk(request)
         name = disk_file(disk.name) if thin is None else thin_file(disk.name)
         headers = {"Content-Disposition": f'attachment; filename="{name}"'}
-        known = await asyncio.to_thread(disk_checksums.known, point, disk, thin=thin is not None)
+        checksum = await asyncio.to_thread(disk_checksums.cached_sha256, point, disk, thin=thin is not None)
         if self._slots.locked():
-            words = f"the limit of {MOST_DOWNLOADS} concurrent disk downloads has been reached"
-            raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, words, "retry the request later", retry_after=30)
+            message = f"the limit of {MAX_DOWNLOADS} concurrent disk downloads has been reached"
+            raise HttpError(
+                HTTPStatus.SERVICE_UNAVAILABLE, message, "retry the request later", retry_after=30
+            )
         # The room is free before the storage is waited for: a client asks for its next disk at once.
         async with _in_use(point), self._slots:
             try:
-                return await file_response.respond(
+                return await file_response.send_file(
                     request,
                     point.disk(disk.name),
-                    tag=lambda _: disk.root if thin is None else tag(disk),
-                    sha256=known,
+                    tag=lambda _: disk.root if thin is None else thin_disk_etag(disk),
+                    sha256=checksum,
                     threads=self._threads,
                     headers=headers,
                     thin=thin,
@@ -282,156 +290,156 @@ class PointRoutes:
                 logs.event(_log, "disk-not-sent", vm=point.vm, disk=disk.name, error=str(error))
                 raise ConnectionResetError from None
 
-    async def _state(self, request: web.Request) -> web.Response:
-        point, asked = await self._found_point(request), request.match_info["disk"]
-        found = {state_files.state_file(each.name): each for each in point.record.state}
-        if asked not in found:
-            allowed = ", ".join(found) or "use a recovery point that has state files"
-            raise not_found(f"{point.vm!r} has no {asked[:200]!r}", allowed)
+    async def _download_state_file(self, request: web.Request) -> web.Response:
+        point, file_name = await self._load_point(request), request.match_info["disk"]
+        by_name = {state_files.state_file(each.name): each for each in point.record.state}
+        if file_name not in by_name:
+            allowed = ", ".join(by_name) or "use a recovery point that has state files"
+            raise not_found(f"{point.vm!r} has no {file_name[:200]!r}", allowed)
         try:
-            text = await asyncio.to_thread((point.path / RECORD).read_bytes)
-            content = await asyncio.to_thread(state_files.content, text, found[asked])
+            text = await asyncio.to_thread((point.path / RECORD_FILE).read_bytes)
+            content = await asyncio.to_thread(state_files.extract_state_file, text, by_name[file_name])
         except (OSError, records.RecordError) as error:
             raise conflict(
-                f"{asked} in recovery point {point.path.name} is damaged: {error}",
+                f"{file_name} in recovery point {point.path.name} is damaged: {error}",
                 "use another recovery point",
             ) from None
-        headers = {"Content-Disposition": f'attachment; filename="{asked}"', "Cache-Control": "no-store"}
+        headers = {"Content-Disposition": f'attachment; filename="{file_name}"', "Cache-Control": "no-store"}
         return web.Response(body=content, headers=headers)
 
     async def _sha256(self, request: web.Request) -> web.Response:
         """What it is known by, or how much of it was read for that. `?reread=true` discards the cached
         checksum."""
-        self._admit(request)
-        point, disk, thin = await self._found_disk(request)
+        self._authorize(request)
+        point, disk, thin = await self._load_disk(request)
         async with _in_use(point):
             if request.query.get("reread") == "true":
-                await self._readings.discard(point, disk)
-            found = await self._readings.sha256(point, disk, thin=thin is not None)
-        if isinstance(found, Reading) and found.error is not None:
-            words = f"disk {disk.name} in recovery point {point.path.name} is damaged: {found.error}"
-            raise conflict(words, "use another recovery point")
+                await self._checksums.discard(point, disk)
+            result = await self._checksums.sha256(point, disk, thin=thin is not None)
+        if isinstance(result, ChecksumJob) and result.error is not None:
+            message = f"disk {disk.name} in recovery point {point.path.name} is damaged: {result.error}"
+            raise conflict(message, "use another recovery point")
         size = disk.size if thin is None else thin.size
-        known, done = (None, found.done) if isinstance(found, Reading) else (found, size)
-        return web.json_response({"disk": disk.name, "size": size, "done": done, "sha256": known})
+        checksum, done = (None, result.done) if isinstance(result, ChecksumJob) else (result, size)
+        return web.json_response({"disk": disk.name, "size": size, "done": done, "sha256": checksum})
 
     async def _show_recovery(self, request: web.Request) -> web.Response:
         """The order in which [a failover](../guides/vm-failover.md) starts the VMs."""
         # The mark of a start is for nobody who may only look.
-        self._admit(request)
-        return web.json_response(await asyncio.to_thread(self._recovery))
+        self._authorize(request)
+        return web.json_response(await asyncio.to_thread(self._boot_order))
 
-    def _recovery(self) -> dict[str, Any]:
-        now, wanted = datetime.now(UTC), self._wanted()
-        told = self._entries(lambda each: recovery_point_json.in_order(each, wanted, now))
-        machines = sorted(told, key=lambda each: (each["group"], each["name"]))
-        return {"machines": machines, "drill": recovery_point_json.drill(self._folder)}
+    def _boot_order(self) -> dict[str, Any]:
+        now, settings = datetime.now(UTC), self._recovery_settings()
+        entries = self._entries(lambda each: recovery_point_json.describe_boot_order(each, settings, now))
+        ordered = sorted(entries, key=lambda each: (each["group"], each["name"]))
+        return {"machines": ordered, "drill": recovery_point_json.describe_drill(self._directory)}
 
-    async def _drill_held(self, request: web.Request) -> web.Response:
+    async def _record_drill(self, request: web.Request) -> web.Response:
         """Notes how a drill of all of them ended."""
-        self._admit(request)
+        self._authorize(request)
         example = '{"by": "ann", "machines": 3, "answered": 3, "seconds": 61.5}'
-        facts = msgspec.structs.asdict(await self._said(request, _Held, example))
+        fields = msgspec.structs.asdict(await self._decode_body(request, _DrillBody, example))
         at = datetime.now(UTC).replace(microsecond=0)
-        await self._changed(lambda: drill_result.note(self._folder, at=at, **facts))
-        logs.event(_log, "drill-of-all-machines", **facts)
-        return web.json_response(recovery_point_json.drill(self._folder))
+        await self._modify(lambda: drill_result.save(self._directory, at=at, **fields))
+        logs.event(_log, "drill-of-all-machines", **fields)
+        return web.json_response(recovery_point_json.describe_drill(self._directory))
 
-    async def _said(self, request: web.Request, of: type[_T], example: str) -> _T:
+    async def _decode_body(self, request: web.Request, body_type: type[_T], example: str) -> _T:
         """What the body says."""
         try:
-            return msgspec.json.decode(await self._body(request), type=of)
+            return msgspec.json.decode(await self._read_body(request), type=body_type)
         except msgspec.DecodeError as error:
-            words = f"a JSON object such as {example}"
-            raise bad_request(f"invalid request body: {error}", words) from None
+            message = f"a JSON object such as {example}"
+            raise bad_request(f"invalid request body: {error}", message) from None
 
     def _entries(
-        self, describe: Callable[[Machine], dict[str, Any]], after: str = ""
+        self, describe: Callable[[StoredVm], dict[str, Any]], after: str = ""
     ) -> Iterator[dict[str, Any]]:
         """Describe the VMs in order of name. A VM that is deleted meanwhile is skipped."""
-        names = (vm for vm in handles(self._folder) if vm > after)
-        return filter(None, (confinement.entry(self._folder, vm, describe) for vm in names))
+        names = (vm for vm in list_handles(self._directory) if vm > after)
+        return filter(None, (confinement.entry(self._directory, vm, describe) for vm in names))
 
     async def _existing_vm(self, request: web.Request) -> str:
         """Return the requested VM's name without reading its data, which may be unreadable."""
         vm = request.match_info["vm"]
         with suppress(PointsError):
-            if await asyncio.to_thread(machine(self._folder, vm).is_dir):
+            if await asyncio.to_thread(vm_directory(self._directory, vm).is_dir):
                 return vm
         raise _no_such_vm(vm)
 
-    async def _found(self, request: web.Request) -> Machine:
+    async def _load_vm(self, request: web.Request) -> StoredVm:
         vm = request.match_info["vm"]
         try:
-            found = await asyncio.to_thread(stored_vms.find, self._folder, vm)
+            stored_vm = await asyncio.to_thread(stored_vms.find_vm, self._directory, vm)
         except Exception as error:
             raise conflict(
                 confinement.failure(vm, error), "another region that has a recovery point"
             ) from None
-        if found is None:
+        if stored_vm is None:
             raise _no_such_vm(vm)
-        return found
+        return stored_vm
 
-    async def _found_point(self, request: web.Request) -> Point:
-        found, wanted = await self._found(request), request.match_info["point"]
-        for point in found.points:
-            if point.path.name == wanted:
+    async def _load_point(self, request: web.Request) -> StoredPoint:
+        stored_vm, point_name = await self._load_vm(request), request.match_info["point"]
+        for point in stored_vm.points:
+            if point.path.name == point_name:
                 return point
         raise not_found(
-            f"{found.vm!r} has no recovery point {wanted[:200]!r}; the retention policy may have removed it",
-            f"a recovery point listed by GET {http_paths.DWCP_POINTS}/NAME",
+            f"{stored_vm.vm!r} has no recovery point {point_name[:200]!r}; the retention policy may have removed it",
+            f"a recovery point listed by GET {http_paths.DWCP_RECOVERY_POINTS}/NAME",
         )
 
-    async def _found_disk(self, request: web.Request) -> tuple[Point, Disk, ThinDisk | None]:
+    async def _load_disk(self, request: web.Request) -> tuple[StoredPoint, Disk, ThinDisk | None]:
         """With its thin form where that is asked for."""
-        point, asked = await self._found_point(request), request.match_info["disk"]
-        name = asked.removesuffix(THIN_SUFFIX)
+        point, requested = await self._load_point(request), request.match_info["disk"]
+        name = requested.removesuffix(THIN_SUFFIX)
         disk = next((each for each in point.record.disks if each.name == name), None)
         if disk is None:
             raise not_found(
                 f"{point.vm!r} has no disk {name[:200]!r}",
                 ", ".join(each.name for each in point.record.disks),
             )
-        if words := (await asyncio.to_thread(point.damage)).get(name):
-            if words == AWAITS_VERIFICATION:
-                words = f"disk {name} in recovery point {point.path.name} is {words}"
-                raise conflict(words, "retry later, or use another recovery point")
+        if message := (await asyncio.to_thread(point.damage)).get(name):
+            if message == AWAITS_VERIFICATION:
+                message = f"disk {name} in recovery point {point.path.name} is {message}"
+                raise conflict(message, "retry later, or use another recovery point")
             raise conflict(
-                f"disk {name} in recovery point {point.path.name} is damaged: {words}",
+                f"disk {name} in recovery point {point.path.name} is damaged: {message}",
                 "use another recovery point",
             )
-        if name == asked:
+        if name == requested:
             return point, disk, None
         try:
             return point, disk, await asyncio.to_thread(thin_disks.layout, point, disk)
         except ValueError as error:
-            words = (
+            message = (
                 f"disk {name} in recovery point {point.path.name} cannot be served as a thin image: {error}"
             )
-            raise conflict(words, f"download the raw disk {name} instead") from None
+            raise conflict(message, f"download the raw disk {name} instead") from None
 
 
 def _no_such_vm(vm: str) -> HttpError:
     return not_found(
         f"VM {vm[:200]!r} has no recovery points in this region",
-        f"a VM listed by GET {http_paths.DWCP_POINTS}",
+        f"a VM listed by GET {http_paths.DWCP_RECOVERY_POINTS}",
     )
 
 
 @asynccontextmanager
-async def _in_use(point: Point) -> AsyncIterator[None]:
+async def _in_use(point: StoredPoint) -> AsyncIterator[None]:
     """Keep the point while somebody gets something of it, and a while longer."""
 
-    async def note() -> None:
+    async def keep_marking() -> None:
         while True:
             with suppress(OSError):
-                await asyncio.to_thread(use, point.path)
-            await asyncio.sleep(USE_SECONDS)
+                await asyncio.to_thread(mark_in_use, point.path)
+            await asyncio.sleep(MARK_IN_USE_INTERVAL_SECONDS)
 
-    noting = asyncio.create_task(note())
+    marker = asyncio.create_task(keep_marking())
     try:
         yield
     finally:
-        noting.cancel()
+        marker.cancel()
         with suppress(OSError):
-            await asyncio.to_thread(use, point.path)
+            await asyncio.to_thread(mark_in_use, point.path)

@@ -12,27 +12,27 @@ from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.node_agent.confinement import confined
-from dwcp_runtime.transport.progress import FINAL, Progress, State
+from dwcp_runtime.transport.progress import FINAL_STATES, Progress, State
 from dwcp_runtime.vms.recovery_points import drill_result, stored_vms
-from dwcp_runtime.vms.recovery_points.drill_result import Drill
-from dwcp_runtime.vms.recovery_points.lag_reason import Coming, due
+from dwcp_runtime.vms.recovery_points.drill_result import DrillRecord
+from dwcp_runtime.vms.recovery_points.lag_reason import SyncProgress, overdue_at
 from dwcp_runtime.vms.recovery_points.record import PointsError
-from dwcp_runtime.vms.recovery_points.store_layout import arriving, forget_gone, handles
-from dwcp_runtime.vms.recovery_points.stored_vms import Machine
+from dwcp_runtime.vms.recovery_points.store_layout import evict_deleted_vms, list_handles, parse_part_name
+from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
 
-LOOK_SECONDS: Final = 15.0
+REFRESH_INTERVAL_SECONDS: Final = 15.0
 """Between two looks: more often than Prometheus asks."""
 
-_PART_SECONDS: Final = 0.3
+_RESCAN_BUDGET_SECONDS: Final = 0.3
 """How long a look takes for machines of which no copy came or went. It goes on with the others next time."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Figures:
+class VmMetrics:
     """Of one machine, as of the last look. Times are seconds since 1970."""
 
     vm: str
-    copies: int
+    usable_points: int
     """Complete ones from which it can be started."""
     newest: float | None
     due: float | None
@@ -45,87 +45,87 @@ class Figures:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Looked:
+class _CacheEntry:
     """What a look has found of a machine."""
 
-    at: float
+    read_at: float
     change: Hashable
-    figures: Figures
+    metrics: VmMetrics
 
 
-class CopyWatch:
+class RecoveryPointWatcher:
     """Copies in `folder`. For one event loop."""
 
-    def __init__(self, folder: Path) -> None:
-        self.figures: list[Figures] = []
-        self.drill: Drill | None = None
+    def __init__(self, directory: Path) -> None:
+        self.vm_metrics: list[VmMetrics] = []
+        self.drill: DrillRecord | None = None
         """The last one of all machines."""
-        self._folder = folder
-        self._looked: dict[str, _Looked] = {}
+        self._directory = directory
+        self._cache: dict[str, _CacheEntry] = {}
 
     async def refresh(self) -> None:
-        self.figures = await asyncio.to_thread(self._read_copies)
-        self.drill = await asyncio.to_thread(drill_result.read, self._folder)
+        self.vm_metrics = await asyncio.to_thread(self._read_vm_metrics)
+        self.drill = await asyncio.to_thread(drill_result.read, self._directory)
 
-    def _read_copies(self) -> list[Figures]:
+    def _read_vm_metrics(self) -> list[VmMetrics]:
         """Of machines whose copies changed, and of as many others as there is time for: first those that
         were looked at longest ago."""
-        begin, there = time.monotonic(), handles(self._folder)
-        forget_gone(self._folder, there)
-        before, self._looked = self._looked, {}
-        changes = {vm: stored_vms.newest_change(self._folder, vm) for vm in there}
-        for vm in sorted(there, key=lambda vm: before[vm].at if vm in before else 0.0):
-            known = before.get(vm)
-            is_late = time.monotonic() - begin >= _PART_SECONDS
-            if known is not None and known.change == changes[vm] and is_late:
-                self._looked[vm] = known
-            elif figures := confined(self._folder, vm, _figures, _unreadable):
-                self._looked[vm] = _Looked(at=time.monotonic(), change=changes[vm], figures=figures)
-        return [self._looked[vm].figures for vm in there if vm in self._looked]
+        started, vm_names = time.monotonic(), list_handles(self._directory)
+        evict_deleted_vms(self._directory, vm_names)
+        before, self._cache = self._cache, {}
+        changes = {vm: stored_vms.change_token(self._directory, vm) for vm in vm_names}
+        for vm in sorted(vm_names, key=lambda vm: before[vm].read_at if vm in before else 0.0):
+            cached = before.get(vm)
+            is_over_budget = time.monotonic() - started >= _RESCAN_BUDGET_SECONDS
+            if cached is not None and cached.change == changes[vm] and is_over_budget:
+                self._cache[vm] = cached
+            elif metrics := confined(self._directory, vm, _vm_metrics, _unreadable_vm_metrics):
+                self._cache[vm] = _CacheEntry(read_at=time.monotonic(), change=changes[vm], metrics=metrics)
+        return [self._cache[vm].metrics for vm in vm_names if vm in self._cache]
 
 
-def _figures(machine: Machine) -> Figures:
-    newest = machine.newest
-    ends = None
-    if newest is not None and machine.awaits_copies:
-        ends = due(machine)
-    elif newest is None and machine.points:
+def _vm_metrics(stored_vm: StoredVm) -> VmMetrics:
+    newest = stored_vm.newest
+    due_at = None
+    if newest is not None and stored_vm.expects_new_points:
+        due_at = overdue_at(stored_vm)
+    elif newest is None and stored_vm.points:
         # All are damaged: whatever was asked for, none is new enough.
-        ends = machine.points[0].as_of
+        due_at = stored_vm.points[0].as_of
     now = datetime.now(UTC)
-    verified, since = machine.verified_at(now), machine.unverified_since(now)
-    return Figures(
-        vm=machine.vm,
-        copies=sum(not each.late and not each.damage() for each in machine.points),
+    verified, since = stored_vm.verified_at(now), stored_vm.unverified_since(now)
+    return VmMetrics(
+        vm=stored_vm.vm,
+        usable_points=sum(not each.diverged and not each.damage() for each in stored_vm.points),
         newest=None if newest is None else newest.as_of.timestamp(),
-        due=None if ends is None else ends.timestamp(),
-        damaged=sum(each.is_damaged for each in machine.points),
+        due=None if due_at is None else due_at.timestamp(),
+        damaged=sum(each.is_damaged for each in stored_vm.points),
         verified=None if verified is None else verified.timestamp(),
         unverified_since=None if since is None else since.timestamp(),
     )
 
 
-def _unreadable(empty: Machine, _problem: str) -> Figures:
+def _unreadable_vm_metrics(empty: StoredVm, _problem: str) -> VmMetrics:
     """A VM whose data cannot be read is overdue, so that an alert names it."""
-    return replace(_figures(empty), due=time.time())
+    return replace(_vm_metrics(empty), due=time.time())
 
 
-def coming_points(transfers: Iterable[Progress]) -> dict[str, Coming]:
+def sync_progress_by_vm(transfers: Iterable[Progress]) -> dict[str, SyncProgress]:
     """What transfers tell of the next points, by machine: the last one of a part. A running one counts more
     than those that ended."""
-    found: dict[str, Coming] = {}
-    for each in transfers:
+    by_vm: dict[str, SyncProgress] = {}
+    for transfer in transfers:
         with suppress(PointsError):
-            part = arriving(each.name) if each.direction == "in" else None
+            part = parse_part_name(transfer.name) if transfer.direction == "in" else None
             if part is None:
                 continue
-            running = each.state not in FINAL
-            if running or part.vm not in found or not found[part.vm].running:
-                found[part.vm] = Coming(
+            running = transfer.state not in FINAL_STATES
+            if running or part.vm not in by_vm or not by_vm[part.vm].running:
+                by_vm[part.vm] = SyncProgress(
                     part=part.disk or "the record",
                     running=running,
-                    done=each.durable,
-                    size=each.size,
-                    error=None if each.state is State.DONE else each.error,
+                    done=transfer.durable,
+                    size=transfer.size,
+                    error=None if transfer.state is State.DONE else transfer.error,
                 )
-    return found
+    return by_vm

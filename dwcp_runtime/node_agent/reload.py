@@ -16,7 +16,7 @@ from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.file_stamp import stamp
 
-RELOAD_SECONDS: Final = 2.0
+RELOAD_INTERVAL_SECONDS: Final = 2.0
 
 _log = logs.logger("reload")
 T = TypeVar("T")
@@ -30,36 +30,36 @@ class Reloader(Generic[T]):
 
     def __init__(
         self,
-        what: str,
+        label: str,
         path: Path,
         read: Callable[[Path], T],
-        use: Callable[[T], None],
-        failed: Callable[[str], None],
+        apply: Callable[[T], None],
+        on_failure: Callable[[str], None],
     ) -> None:
-        self._what = what
+        self._label = label
         self._path = path
         self._read = read
-        self._use = use
-        self._failed = failed
-        self._seen = stamp([path])
+        self._apply = apply
+        self._on_failure = on_failure
+        self._last_stamp = stamp([path])
 
-    async def refresh(self, *, asked: bool = False) -> None:
-        now = stamp([self._path])
-        if now == self._seen and not asked:
+    async def refresh(self, *, force: bool = False) -> None:
+        current_stamp = stamp([self._path])
+        if current_stamp == self._last_stamp and not force:
             return
         # Taken before the file is read: a change in between is seen by the next look.
-        self._seen = now
+        self._last_stamp = current_stamp
         try:
-            self._use(await asyncio.to_thread(self._read, self._path))
+            self._apply(await asyncio.to_thread(self._read, self._path))
         except UserError as error:
-            self._failed(self._what)
+            self._on_failure(self._label)
             logs.event(
                 _log,
                 "reload-refused",
                 level=logging.ERROR,
-                what=self._what,
+                what=self._label,
                 error=str(error),
                 consequence="the agent keeps using the last valid version",
             )
         else:
-            logs.event(_log, "reloaded", what=self._what)
+            logs.event(_log, "reloaded", what=self._label)

@@ -1,8 +1,8 @@
 from dwcp_runtime.node_agent.reload import Reloader
 
 
-async def test_a_change_while_reading_is_seen_by_the_next_look(tmp_path):
-    path, used = tmp_path / "dwcp.yaml", []
+async def test_change_during_read_is_detected_by_next_refresh(tmp_path):
+    path, applied = tmp_path / "dwcp.yaml", []
     path.write_text("first")
 
     def read(path):
@@ -10,8 +10,8 @@ async def test_a_change_while_reading_is_seen_by_the_next_look(tmp_path):
         path.write_text("the last one")
         return text
 
-    reloader = Reloader("config", path, read, used.append, failed=None)
+    reloader = Reloader("config", path, read, applied.append, on_failure=None)
     path.write_text("second")
     for _ in range(3):
         await reloader.refresh()
-    assert used[:2] == ["second", "the last one"]
+    assert applied[:2] == ["second", "the last one"]

@@ -3,46 +3,50 @@ import os
 
 import pytest
 
-from dwcp_runtime.node_agent.request_store import KEEP_SECONDS, OPEN, RequestStore
+from dwcp_runtime.node_agent.request_store import PENDING_DIR, RETENTION_SECONDS, RequestStore
 from dwcp_runtime.node_agent.transfer_request import parse_request
 from tests.fakes.agent_admin import PEERS
 
 
-def order(**to):
-    asked = {"path": "/data/a", "name": "vm/a", "baseline": "/data/b", **to}
-    return parse_request(json.dumps(asked).encode(), PEERS)
+def make_request(**target):
+    fields = {"path": "/data/a", "name": "vm/a", "baseline": "/data/b", **target}
+    return parse_request(json.dumps(fields).encode(), PEERS)
 
 
-@pytest.mark.parametrize("order", [order(peer="lab-2"), order(endpoint="two:1")], ids=["region", "endpoint"])
-def test_an_order_belongs_to_one_agent_until_that_leaves_it_as_it_was_given(tmp_path, order):
+@pytest.mark.parametrize(
+    "transfer_request",
+    [make_request(peer="lab-2"), make_request(endpoint="two:1")],
+    ids=["region", "endpoint"],
+)
+def test_saved_request_has_one_owner_and_is_claimed_unchanged_after_release(tmp_path, transfer_request):
     first, second = RequestStore(tmp_path), RequestStore(tmp_path)
-    first.keep("x", order)
-    assert second.take_up() == {}
-    first.leave("x")
-    assert parse_request(second.take_up()["x"], PEERS) == order
-    assert first.take_up() == second.take_up() == {}
+    first.save("x", transfer_request)
+    assert second.claim_orphaned() == {}
+    first.release("x")
+    assert parse_request(second.claim_orphaned()["x"], PEERS) == transfer_request
+    assert first.claim_orphaned() == second.claim_orphaned() == {}
 
 
-def test_an_order_whose_transfer_has_ended_is_gone(tmp_path):
-    orders = RequestStore(tmp_path)
-    orders.keep("x", order(peer="lab-2"))
-    orders.drop("x")
+def test_deleted_request_leaves_no_file(tmp_path):
+    request_store = RequestStore(tmp_path)
+    request_store.save("x", make_request(peer="lab-2"))
+    request_store.delete("x")
 
-    assert RequestStore(tmp_path).take_up() == {}
-    assert list((tmp_path / OPEN).iterdir()) == []
+    assert RequestStore(tmp_path).claim_orphaned() == {}
+    assert list((tmp_path / PENDING_DIR).iterdir()) == []
 
 
 @pytest.mark.parametrize("name", ["x", ".x.new"])
-def test_neither_an_old_order_nor_a_half_written_one_is_taken_up(tmp_path, name):
-    (tmp_path / OPEN).mkdir(parents=True)
-    path = tmp_path / OPEN / name
+def test_expired_or_partially_written_request_is_deleted_instead_of_claimed(tmp_path, name):
+    (tmp_path / PENDING_DIR).mkdir(parents=True)
+    path = tmp_path / PENDING_DIR / name
     path.write_text("{}")
-    long_ago = path.stat().st_mtime - KEEP_SECONDS - 1
+    long_ago = path.stat().st_mtime - RETENTION_SECONDS - 1
     os.utime(path, (long_ago, long_ago))
 
-    assert RequestStore(tmp_path).take_up() == {}
+    assert RequestStore(tmp_path).claim_orphaned() == {}
     assert not path.exists()
 
 
-def test_a_folder_that_is_not_there_has_no_orders(tmp_path):
-    assert RequestStore(tmp_path / "missing").take_up() == {}
+def test_missing_directory_has_no_requests(tmp_path):
+    assert RequestStore(tmp_path / "missing").claim_orphaned() == {}

@@ -11,44 +11,44 @@ class StreamPool:
     numbers, or one more than the others.
     """
 
-    def __init__(self, most: int) -> None:
-        self._wanted: dict[str, int] = {}
-        self.resize(most)
+    def __init__(self, max_streams: int) -> None:
+        self._demand: dict[str, int] = {}
+        self.resize(max_streams)
 
     @property
     def transfers(self) -> int:
-        return len(self._wanted)
+        return len(self._demand)
 
-    def resize(self, most: int) -> None:
+    def resize(self, max_streams: int) -> None:
         """Transfers that are in stay in, also where they are more than `most` now."""
-        self._most = max(most, len(self._wanted))
+        self._max_streams = max(max_streams, len(self._demand))
 
     def join(self, transfer: str) -> bool:
         """Let a transfer in; False if every stream is somebody's only one."""
-        if len(self._wanted) >= self._most:
+        if len(self._demand) >= self._max_streams:
             return False
-        self._wanted[transfer] = 1
+        self._demand[transfer] = 1
         return True
 
-    def want(self, transfer: str, streams: int) -> None:
-        self._wanted[transfer] = max(1, streams)
+    def set_demand(self, transfer: str, streams: int) -> None:
+        self._demand[transfer] = max(1, streams)
 
     def leave(self, transfer: str) -> None:
-        self._wanted.pop(transfer, None)
+        self._demand.pop(transfer, None)
 
     def share(self, transfer: str) -> int:
         """What a transfer that is in would get if it wanted everything: the bound for its controller."""
-        wanted = {**self._wanted, transfer: self._most}
-        left, waiting = self._most, len(wanted)
+        demand = {**self._demand, transfer: self._max_streams}
+        remaining, unsatisfied = self._max_streams, len(demand)
         # Whoever wants least is served first; what he leaves is for the others.
-        for each in sorted(wanted.values()):
-            if each * waiting > left:
+        for entry in sorted(demand.values()):
+            if entry * unsatisfied > remaining:
                 break
-            left -= each
-            waiting -= 1
-        if not waiting:
-            return self._most
-        level, more = divmod(left, waiting)
+            remaining -= entry
+            unsatisfied -= 1
+        if not unsatisfied:
+            return self._max_streams
+        fair_share, remainder = divmod(remaining, unsatisfied)
         # Earlier ones come first where the last streams cannot be halved.
-        before = [each for each in wanted if wanted[each] > level]
-        return level + (before.index(transfer) < more)
+        competing = [entry for entry in demand if demand[entry] > fair_share]
+        return fair_share + (competing.index(transfer) < remainder)

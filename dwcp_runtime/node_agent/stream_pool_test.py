@@ -4,52 +4,52 @@ from hypothesis import strategies as st
 from dwcp_runtime.node_agent.stream_pool import StreamPool
 
 
-def pool(most=8, **wanted):
-    made = StreamPool(most)
-    for transfer, streams in wanted.items():
-        assert made.join(transfer)
-        made.want(transfer, streams)
-    return made
+def make_pool(max_streams=8, **demand):
+    pool = StreamPool(max_streams)
+    for transfer, streams in demand.items():
+        assert pool.join(transfer)
+        pool.set_demand(transfer, streams)
+    return pool
 
 
-def test_who_is_alone_may_have_all_and_a_newcomer_takes_from_those_who_have_much():
-    made = pool(a=8)
-    assert made.share("a") == 8
-    made.join("b")
-    assert (made.share("a"), made.share("b")) == (7, 4)
-    made.want("b", 8)
-    assert (made.share("a"), made.share("b")) == (4, 4)
-    made.leave("a")
-    assert made.share("b") == 8
+def test_single_transfer_gets_all_streams_and_shares_them_with_a_new_one():
+    pool = make_pool(a=8)
+    assert pool.share("a") == 8
+    pool.join("b")
+    assert (pool.share("a"), pool.share("b")) == (7, 4)
+    pool.set_demand("b", 8)
+    assert (pool.share("a"), pool.share("b")) == (4, 4)
+    pool.leave("a")
+    assert pool.share("b") == 8
 
 
-def test_a_transfer_beyond_the_last_stream_is_not_let_in():
-    made = pool(**{f"t{number}": 8 for number in range(8)})
-    assert not made.join("late")
-    made.leave("t3")
-    made.leave("t3")
-    assert made.join("late")
+def test_join_fails_when_transfers_equal_streams():
+    pool = make_pool(**{f"t{number}": 8 for number in range(8)})
+    assert not pool.join("late")
+    pool.leave("t3")
+    pool.leave("t3")
+    assert pool.join("late")
 
 
-def test_other_bounds_keep_those_who_are_in():
-    made = pool(4, a=4, b=4, c=4)
-    made.resize(2)
-    assert [made.share(name) for name in "abc"] == [1, 1, 1]
-    assert not made.join("d")
-    made.leave("a")
-    made.leave("b")
-    made.resize(2)
-    assert made.share("c") == 2
+def test_lower_limit_keeps_existing_transfers():
+    pool = make_pool(4, a=4, b=4, c=4)
+    pool.resize(2)
+    assert [pool.share(name) for name in "abc"] == [1, 1, 1]
+    assert not pool.join("d")
+    pool.leave("a")
+    pool.leave("b")
+    pool.resize(2)
+    assert pool.share("c") == 2
 
 
 @given(st.integers(1, 512), st.lists(st.integers(-3, 600), max_size=40))
-def test_when_all_want_everything_they_get_equal_numbers_and_all_there_is(most, wants):
-    made = StreamPool(most)
-    joined = [str(number) for number in range(len(wants)) if made.join(str(number))]
-    for transfer, want in zip(joined, wants, strict=False):
-        made.want(transfer, want)
-        assert 1 <= made.share(transfer) <= most
+def test_transfers_with_unlimited_demand_split_all_streams_evenly(most, wants):
+    pool = StreamPool(most)
+    joined = [str(number) for number in range(len(wants)) if pool.join(str(number))]
+    for transfer, demand in zip(joined, wants, strict=False):
+        pool.set_demand(transfer, demand)
+        assert 1 <= pool.share(transfer) <= most
     for transfer in joined:
-        made.want(transfer, most)
-    rooms = [made.share(transfer) for transfer in joined]
-    assert not joined or (sum(rooms) == most and max(rooms) - min(rooms) <= 1)
+        pool.set_demand(transfer, most)
+    shares = [pool.share(transfer) for transfer in joined]
+    assert not joined or (sum(shares) == most and max(shares) - min(shares) <= 1)

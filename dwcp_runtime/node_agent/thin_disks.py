@@ -16,81 +16,83 @@ from dwcp_runtime.encoding.page_buffer import page_buffer
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.vms.recovery_points.block_check import MEDIA_ERRORS, drop_cache
 from dwcp_runtime.vms.recovery_points.record import Disk
-from dwcp_runtime.vms.recovery_points.store_layout import THIN_FORMAT, Point, blocks_file, thin_file
-from dwcp_runtime.vms.recovery_points.thin_disk import Stretch, ThinDisk
-from dwcp_runtime.vms.recovery_points.verification import read_disk
+from dwcp_runtime.vms.recovery_points.store_layout import THIN_FORMAT, StoredPoint, blocks_file, thin_file
+from dwcp_runtime.vms.recovery_points.thin_disk import RawExtent, ThinDisk
+from dwcp_runtime.vms.recovery_points.verification import verify_disk
 
-_MOST_REMEMBERED: Final = 32
+_MAX_CACHED_LAYOUTS: Final = 32
 """Layouts. That of a disk of 4 TiB has up to 48 MiB, and most have some KiB."""
 
 
-def layout(point: Point, disk: Disk) -> ThinDisk:
+def layout(point: StoredPoint, disk: Disk) -> ThinDisk:
     """ValueError in words where there is none."""
     return _layout(point.path, disk)
 
 
-@lru_cache(maxsize=_MOST_REMEMBERED)
+@lru_cache(maxsize=_MAX_CACHED_LAYOUTS)
 def _layout(point: Path, disk: Disk) -> ThinDisk:
     return ThinDisk(disk, _digests(point, disk))
 
 
 def _digests(point: Path, disk: Disk) -> bytes:
     with suppress(OSError):
-        found = (point / blocks_file(disk.name)).read_bytes()
-        if disk.consists_of(found):
-            return found
+        digests = (point / blocks_file(disk.name)).read_bytes()
+        if disk.matches_digests(digests):
+            return digests
     raise ValueError("its block digests are missing or corrupt")
 
 
-def known_sha256(point: Point, disk: Disk) -> str | None:
+def known_sha256(point: StoredPoint, disk: Disk) -> str | None:
     with suppress(OSError, ValueError):
         return bytes.fromhex(_sha256_file(point, disk).read_text("ascii")).hex()
     return None
 
 
-def _sha256_file(point: Point, disk: Disk) -> Path:
+def _sha256_file(point: StoredPoint, disk: Disk) -> Path:
     return point.path / f"{thin_file(disk.name)}-{THIN_FORMAT}.sha256"
 
 
-def read_thin(folder: Path, point: Point, disk: Disk, *, on_progress: Callable[[int], None]) -> str | None:
+def read_thin(
+    directory: Path, point: StoredPoint, disk: Disk, *, on_progress: Callable[[int], None]
+) -> str | None:
     """Read what the thin disk has of a disk, compare it with what had arrived, and keep its SHA-256. What is
     wrong with the disk, in words. `on_progress` is told how many bytes are done. OSError."""
     try:
-        found = _sha256(point, disk, on_progress)
+        checksum = _sha256(point, disk, on_progress)
     except ValueError as error:
         return str(error)
     except OSError as error:
         if error.errno not in MEDIA_ERRORS:
             raise
-        found = None
-    if found is None or disk.name in point.damage():
+        checksum = None
+    if checksum is None or disk.name in point.damage():
         # This notes what is wrong, for all who ask for the copy.
-        return read_disk(folder, point, disk, sha256=False, on_progress=lambda _: None)
-    write_synced(_sha256_file(point, disk), found.encode())
+        return verify_disk(directory, point, disk, sha256=False, on_progress=lambda _: None)
+    write_synced(_sha256_file(point, disk), checksum.encode())
     return None
 
 
-def _sha256(point: Point, disk: Disk, on_progress: Callable[[int], None]) -> str | None:
+def _sha256(point: StoredPoint, disk: Disk, on_progress: Callable[[int], None]) -> str | None:
     """None where a block is not what had arrived. ValueError where there is nothing to compare with."""
     digests, thin = _digests(point.path, disk), layout(point, disk)
-    hashed, done, buffer = hashlib.sha256(), 0, page_buffer(disk.block_size)
+    hasher, done, buffer = hashlib.sha256(), 0, page_buffer(disk.block_size)
     drop_cache(point.disk(disk.name))
     with os.fdopen(os.open(point.disk(disk.name), os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC), "rb") as file:
         for part in thin.parts(0, thin.size):
-            if not isinstance(part, Stretch):
-                hashed.update(part)
+            if not isinstance(part, RawExtent):
+                hasher.update(part)
                 done += len(part)
                 continue
             # It consists of whole blocks.
             end = part.offset + part.length
             for offset in range(part.offset, end, disk.block_size):
                 content = buffer[: min(disk.block_size, end - offset)]
-                at = offset // disk.block_size * DIGEST_BYTES
+                digest_offset = offset // disk.block_size * DIGEST_BYTES
                 if not read_into(file.fileno(), offset, content):
                     return None
-                if digest(content) != digests[at : at + DIGEST_BYTES]:
+                if digest(content) != digests[digest_offset : digest_offset + DIGEST_BYTES]:
                     return None
-                hashed.update(content)
+                hasher.update(content)
                 done += len(content)
                 on_progress(done)
-    return hashed.hexdigest()
+    return hasher.hexdigest()

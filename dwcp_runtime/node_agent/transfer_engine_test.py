@@ -15,26 +15,26 @@ from dwcp_runtime.encoding.page_index import MAX_PAGES
 from dwcp_runtime.encoding.shared_indexes import SHARED
 from dwcp_runtime.node_agent.agent import Agent, AgentOptions
 from dwcp_runtime.node_agent.config import load_config
-from dwcp_runtime.node_agent.transfer_engine import NotTakenError, TransferEngine
+from dwcp_runtime.node_agent.transfer_engine import TransferEngine, TransferNotAcceptedError
 from dwcp_runtime.node_agent.transfer_request import TransferRequest
 from dwcp_runtime.transport.progress import State
-from dwcp_runtime.vms.recovery_points.retention import told
-from tests.fakes.transfer_agent import LOOPBACK, alive, ask, issue, metric
+from dwcp_runtime.vms.recovery_points.retention import effective_policy
+from tests.fakes.transfer_agent import LOOPBACK, admin_request, metric, running_agent, write_certificate
 
 CONTENT = bytes(range(256)) * 4096 * 3 + bytes(1 << 20) + b"end"
 NAME = "vm/disk.img"
-ORDER = {"path": "disk.img", "name": NAME, "peer": "lab-2"}
+REQUEST = {"path": "disk.img", "name": NAME, "peer": "lab-2"}
 
 
 class Region:
     """One real agent with its own certificate, folder and ports."""
 
-    def __init__(self, root, authority, name, peer, endpoint):
+    def __init__(self, root, ca, name, peer, endpoint):
         self.data = root / name
         self.data.mkdir()
         self.config = root / f"{name}.yaml"
-        self.write(name, peer, endpoint)
-        tls = issue(authority, root / f"{name}-tls", f"{name}.lab.dwcp.novacron.io")
+        self.write_config(name, peer, endpoint)
+        tls = write_certificate(ca, root / f"{name}-tls", f"{name}.lab.dwcp.novacron.io")
         self.options = AgentOptions(
             config=self.config, listen=LOOPBACK, admin=LOOPBACK, tls=tls, data=self.data, grace=60.0
         )
@@ -44,47 +44,47 @@ class Region:
         """Put another agent in the place of the one that has ended."""
         self.agent = Agent(self.options, load_config(self.config))
 
-    def write(self, name, peer, endpoint, more=""):
+    def write_config(self, name, peer, endpoint, extra=""):
         text = f"environment: lab\nregion: {name}\npeers:\n- {{region: {peer}, endpoint: '{endpoint}'}}\n"
-        self.config.write_text(text + more)
+        self.config.write_text(text + extra)
 
     @asynccontextmanager
     async def alive(self):
-        async with alive(self.agent):
+        async with running_agent(self.agent):
             self.endpoint = f"127.0.0.1:{self.agent.dwcp_port.port}"
             yield
 
-    async def ask(self, method, path, **options):
-        return (await ask(self.agent.admin.port, method, path, **options))[1]
+    async def request(self, method, path, **options):
+        return (await admin_request(self.agent.admin.port, method, path, **options))[1]
 
-    async def to_the_end(self, order):
-        started = await self.ask("POST", "/transfers", json=order)
+    async def run_transfer(self, body):
+        started = await self.request("POST", "/transfers", json=body)
         assert "id" in started, started
-        text = await self.ask("GET", f"/transfers/{started['id']}/events")
-        found: dict[str, Any] = json.loads(text.strip().rpartition("data: ")[2])
-        return found
+        text = await self.request("GET", f"/transfers/{started['id']}/events")
+        last_event: dict[str, Any] = json.loads(text.strip().rpartition("data: ")[2])
+        return last_event
 
 
 @asynccontextmanager
-async def two(root):
-    authority = trustme.CA()
-    there = Region(root, authority, "lab-2", "lab-1", "127.0.0.1:9")
-    async with there.alive():
-        here = Region(root, authority, "lab-1", "lab-2", there.endpoint)
-        (here.data / "disk.img").write_bytes(CONTENT)
-        async with here.alive():
-            yield here, there
+async def two_regions(root):
+    ca = trustme.CA()
+    target = Region(root, ca, "lab-2", "lab-1", "127.0.0.1:9")
+    async with target.alive():
+        source = Region(root, ca, "lab-1", "lab-2", target.endpoint)
+        (source.data / "disk.img").write_bytes(CONTENT)
+        async with source.alive():
+            yield source, target
 
 
-async def test_a_file_goes_from_one_agent_to_another_and_both_tell_of_it(tmp_path):
-    async with two(tmp_path) as (here, there):
-        last = await here.to_the_end(ORDER)
+async def test_file_is_transferred_between_agents_and_reported_by_both(tmp_path):
+    async with two_regions(tmp_path) as (source, target):
+        last = await source.run_transfer(REQUEST)
         assert (last["state"], last["durable"], last["error"]) == ("done", len(CONTENT), None)
-        assert (there.data / "vm" / "disk.img").read_bytes() == CONTENT
-        (arrived,) = (await there.ask("GET", "/transfers"))["transfers"]
+        assert (target.data / "vm" / "disk.img").read_bytes() == CONTENT
+        (arrived,) = (await target.request("GET", "/transfers"))["transfers"]
         assert (arrived["direction"], arrived["state"], arrived["peer"]) == ("in", "done", "lab-1")
-        for region, direction, peer in ((here, "out", "lab-2"), (there, "in", "lab-1")):
-            text = await region.ask("GET", "/metrics")
+        for region, direction, peer in ((source, "out", "lab-2"), (target, "in", "lab-1")):
+            text = await region.request("GET", "/metrics")
             series = f'{contract.TRANSFERS.name}{{code="",direction="{direction}",outcome="done"}}'
             assert metric(text, series) == 1
             labels = f'{{direction="{direction}",peer="{peer}"}}'
@@ -92,70 +92,70 @@ async def test_a_file_goes_from_one_agent_to_another_and_both_tell_of_it(tmp_pat
 
 
 @pytest.mark.slow
-async def test_a_copy_tells_which_version_of_what_it_is_as_long_as_nobody_changes_it(tmp_path):
-    async with two(tmp_path) as (here, there):
-        (original,) = (await here.ask("GET", "/files"))["files"]
+async def test_received_file_reports_its_source_version_until_it_is_modified(tmp_path):
+    async with two_regions(tmp_path) as (source, target):
+        (original,) = (await source.request("GET", "/files"))["files"]
         assert original["source"] is None
-        last = await here.to_the_end(ORDER)
+        last = await source.run_transfer(REQUEST)
         version = {key: original[key] for key in ("name", "modified", "tag")}
         assert last["version"] == version and last["begun"] < last["ended"]
-        (arrived,) = (await there.ask("GET", "/transfers"))["transfers"]
+        (arrived,) = (await target.request("GET", "/transfers"))["transfers"]
         assert arrived["version"] == version
-        for copy in (
-            (await there.ask("GET", "/files"))["files"][0],
-            await there.ask("GET", f"/files/{NAME}"),
+        for replica in (
+            (await target.request("GET", "/files"))["files"][0],
+            await target.request("GET", f"/files/{NAME}"),
         ):
-            assert copy["source"] == {"peer": "lab-1", **version}
-        with (there.data / NAME).open("ab") as file:
+            assert replica["source"] == {"peer": "lab-1", **version}
+        with (target.data / NAME).open("ab") as file:
             file.write(b"more")
-        assert (await there.ask("GET", f"/files/{NAME}"))["source"] is None
+        assert (await target.request("GET", f"/files/{NAME}"))["source"] is None
 
 
 @pytest.mark.slow
-async def test_an_order_says_what_the_copy_may_take_the_place_of(tmp_path):
-    async with two(tmp_path) as (here, there):
-        (there.data / "vm").mkdir()
-        (there.data / NAME).write_bytes(b"newer")
-        tag = (await there.ask("GET", f"/files/{NAME}"))["tag"]
+async def test_replaces_precondition_protects_existing_file(tmp_path):
+    async with two_regions(tmp_path) as (source, target):
+        (target.data / "vm").mkdir()
+        (target.data / NAME).write_bytes(b"newer")
+        tag = (await target.request("GET", f"/files/{NAME}"))["tag"]
         for guard in ({}, {"replaces": "nothing"}, {"replaces": "1-2-3"}):
-            last = await here.to_the_end({**ORDER, **guard})
+            last = await source.run_transfer({**REQUEST, **guard})
             assert (last["state"], last["code"]) == ("failed", "precondition"), guard
-        assert (there.data / NAME).read_bytes() == b"newer"
-        assert (await here.to_the_end({**ORDER, "replaces": tag}))["state"] == "done"
+        assert (target.data / NAME).read_bytes() == b"newer"
+        assert (await source.run_transfer({**REQUEST, "replaces": tag}))["state"] == "done"
 
 
-async def test_an_endpoint_that_answers_as_nobody_we_know_gets_not_a_byte_of_the_file(tmp_path):
-    async with two(tmp_path) as (here, there):
+async def test_nothing_is_sent_to_endpoint_with_unexpected_certificate(tmp_path):
+    async with two_regions(tmp_path) as (source, target):
         # The agent there still knows lab-1; only we have been told of other peers.
-        here.write("lab-1", "lab-3", there.endpoint)
-        await here.agent.reload(asked=True)
-        for target in ({"peer": "lab-3"}, {"endpoint": there.endpoint}):
-            order = {"path": "disk.img", "name": "disk.img", **target}
-            last = await here.to_the_end(order)
+        source.write_config("lab-1", "lab-3", target.endpoint)
+        await source.agent.reload(force=True)
+        for destination in ({"peer": "lab-3"}, {"endpoint": target.endpoint}):
+            body = {"path": "disk.img", "name": "disk.img", **destination}
+            last = await source.run_transfer(body)
             assert (last["state"], last["code"]) == ("failed", "unauthorised")
             assert "correct the endpoint" in last["error"]
-        assert not (there.data / "disk.img").exists()
-        assert (await there.ask("GET", "/transfers"))["transfers"] == []
+        assert not (target.data / "disk.img").exists()
+        assert (await target.request("GET", "/transfers"))["transfers"] == []
 
 
-async def test_a_running_agent_hears_what_its_store_keeps_from_now_on(tmp_path):
+async def test_config_reload_updates_retention_policy(tmp_path):
     region = Region(tmp_path, trustme.CA(), "lab-1", "lab-2", "127.0.0.1:9")
     async with region.alive():
-        region.write("lab-1", "lab-2", "127.0.0.1:9", "history: {keepDaily: 3, keepWeekly: 2}\n")
+        region.write_config("lab-1", "lab-2", "127.0.0.1:9", "history: {keepDaily: 3, keepWeekly: 2}\n")
         await region.agent.reload()
-        assert told(region.data) == History(keep_daily=3, keep_weekly=2)
+        assert effective_policy(region.data) == History(keep_daily=3, keep_weekly=2)
 
 
-async def test_a_peer_that_is_no_longer_listed_is_told_so_and_sends_nothing(tmp_path):
-    async with two(tmp_path) as (here, there):
-        there.write("lab-2", "lab-9", "127.0.0.1:9")
-        await there.agent.reload(asked=True)
-        last = await here.to_the_end(ORDER)
+async def test_removed_peer_is_rejected_as_unauthorised(tmp_path):
+    async with two_regions(tmp_path) as (source, target):
+        target.write_config("lab-2", "lab-9", "127.0.0.1:9")
+        await target.agent.reload(force=True)
+        last = await source.run_transfer(REQUEST)
         assert (last["state"], last["code"]) == ("failed", "unauthorised")
 
 
-def config(most=4, **networking):
-    amst = Amst(min_streams=1, max_streams=most)
+def config(max_streams=4, **networking):
+    amst = Amst(min_streams=1, max_streams=max_streams)
     return AgentConfig(environment="lab", region="lab-1", amst=amst, networking=Networking(**networking))
 
 
@@ -169,75 +169,75 @@ async def engine(tmp_path):
 
 
 @pytest.fixture
-def order(tmp_path):
+def transfer_request(tmp_path):
     return TransferRequest(path=tmp_path / "disk.img", name="n", endpoint="127.0.0.1:9", names=frozenset())
 
 
-async def test_a_transfer_that_is_cancelled_before_it_runs_ends_all_the_same(engine, order):
-    order.path.write_bytes(b"x")
-    outgoing = engine.send(order)
+async def test_transfer_cancelled_before_run_finishes_as_cancelled(engine, transfer_request):
+    transfer_request.path.write_bytes(b"x")
+    outgoing = engine.send(transfer_request)
     assert outgoing.progress().elapsed == 0.0
     outgoing.cancel()
     assert (await outgoing.run()).state is State.CANCELLED
 
 
-async def test_the_streams_of_all_transfers_stay_within_the_agents_and_come_back(engine, order):
-    sent = [engine.send(order) for _ in range(4)]
-    with pytest.raises(NotTakenError, match="all 4 streams"):
-        engine.send(order)
+async def test_stream_limit_rejects_extra_transfer_until_one_finishes(engine, transfer_request):
+    sent = [engine.send(transfer_request) for _ in range(4)]
+    with pytest.raises(TransferNotAcceptedError, match="all 4 streams"):
+        engine.send(transfer_request)
     assert (await sent[0].run()).state is State.FAILED  # there is no file
-    engine.send(order)
+    engine.send(transfer_request)
 
 
-async def test_a_transfer_that_would_get_too_little_of_the_agents_rate_is_refused(engine, order):
+async def test_transfer_is_rejected_if_its_bandwidth_share_would_be_too_small(engine, transfer_request):
     engine.configure(config(agent_rate_limit=1_500_000))
     for _ in range(2):
-        engine.send(order)
-    with pytest.raises(NotTakenError, match=r"1500000 bit/s .* 2 concurrent transfers; wait"):
-        engine.send(order)
+        engine.send(transfer_request)
+    with pytest.raises(TransferNotAcceptedError, match=r"1500000 bit/s .* 2 concurrent transfers; wait"):
+        engine.send(transfer_request)
 
 
-async def test_the_baselines_of_all_transfers_stay_within_what_an_agent_may_take(engine):
-    assert SHARED.most == agent_memory.BASELINE_PAGES < MAX_PAGES
+async def test_engine_limits_baseline_indexes_to_agent_memory_budget(engine):
+    assert SHARED.max_pages == agent_memory.BASELINE_PAGES < MAX_PAGES
 
 
 @pytest.mark.slow
-async def test_all_transfers_of_an_agent_together_keep_to_its_rate(tmp_path):
+async def test_concurrent_transfers_share_agent_rate_limit(tmp_path):
     size, rate = 3_000_000, 32_000_000
-    async with two(tmp_path) as (here, there):
+    async with two_regions(tmp_path) as (source, target):
         for name in ("a", "b", "c"):
-            (here.data / name).write_bytes(random.Random(name).randbytes(size))
-        here.write("lab-1", "lab-2", there.endpoint, f"networking: {{agentRateLimit: {rate}}}\n")
-        await here.agent.reload(asked=True)
-        begun = time.monotonic()
-        orders = [{"path": name, "name": name, "peer": "lab-2"} for name in ("a", "b", "c")]
-        ended = await asyncio.gather(*map(here.to_the_end, orders))
-        seconds = time.monotonic() - begun
+            (source.data / name).write_bytes(random.Random(name).randbytes(size))
+        source.write_config("lab-1", "lab-2", target.endpoint, f"networking: {{agentRateLimit: {rate}}}\n")
+        await source.agent.reload(force=True)
+        started_at = time.monotonic()
+        bodies = [{"path": name, "name": name, "peer": "lab-2"} for name in ("a", "b", "c")]
+        ended = await asyncio.gather(*map(source.run_transfer, bodies))
+        seconds = time.monotonic() - started_at
         assert [each["state"] for each in ended] == ["done"] * 3
         # The first one may have all of it until the others begin.
         assert 3 * size * 8 / seconds < 1.5 * rate
 
 
 @pytest.mark.slow
-async def test_the_next_agent_with_the_data_folder_goes_on_with_what_was_cut(tmp_path):
-    authority = trustme.CA()
-    there = Region(tmp_path, authority, "lab-2", "lab-1", "127.0.0.1:9")
-    async with there.alive():
-        here = Region(tmp_path, authority, "lab-1", "lab-2", there.endpoint)
+async def test_restarted_agent_resumes_interrupted_transfer(tmp_path):
+    ca = trustme.CA()
+    target = Region(tmp_path, ca, "lab-2", "lab-1", "127.0.0.1:9")
+    async with target.alive():
+        source = Region(tmp_path, ca, "lab-1", "lab-2", target.endpoint)
         content = random.Random(1).randbytes(6 << 20)
-        (here.data / "disk.img").write_bytes(content)
-        here.write("lab-1", "lab-2", there.endpoint, "networking: {rateLimit: 16000000}\n")
-        here.restart()
-        async with here.alive():
-            started = await here.ask("POST", "/transfers", json=ORDER)
+        (source.data / "disk.img").write_bytes(content)
+        source.write_config("lab-1", "lab-2", target.endpoint, "networking: {rateLimit: 16000000}\n")
+        source.restart()
+        async with source.alive():
+            started = await source.request("POST", "/transfers", json=REQUEST)
             path = f"/transfers/{started['id']}"
-            while (await here.ask("GET", path))["durable"] < 1 << 20:
+            while (await source.request("GET", path))["durable"] < 1 << 20:
                 await asyncio.sleep(0.05)
-        cut = here.agent.transfers.get(started["id"])
-        here.restart()
-        async with here.alive():
-            while (last := await here.ask("GET", path)).get("state") != "done":
+        interrupted = source.agent.transfers.get(started["id"])
+        source.restart()
+        async with source.alive():
+            while (last := await source.request("GET", path)).get("state") != "done":
                 await asyncio.sleep(0.05)
-    assert cut is not None and cut.progress.code == "shutdown"
+    assert interrupted is not None and interrupted.progress.code == "shutdown"
     assert last["resumed"] >= 1 << 20
-    assert (there.data / "vm" / "disk.img").read_bytes() == content
+    assert (target.data / "vm" / "disk.img").read_bytes() == content

@@ -11,15 +11,15 @@ from dwcp_runtime.node_agent.transfer_request import TransferRequest, parse_requ
 from dwcp_runtime.process.http_error import HttpError
 from tests.fakes.agent_admin import PEERS
 
-SOUND = {"path": "disk.img", "name": "vm/disk.img", "peer": "lab-2"}
+VALID_BODY = {"path": "disk.img", "name": "vm/disk.img", "peer": "lab-2"}
 
 
 def parsed(**changes):
-    entries = {key: value for key, value in {**SOUND, **changes}.items() if value is not ...}
+    entries = {key: value for key, value in {**VALID_BODY, **changes}.items() if value is not ...}
     return parse_request(json.dumps(entries).encode(), PEERS)
 
 
-def test_a_peer_is_dialled_at_its_endpoint_and_must_prove_its_name():
+def test_peer_request_uses_configured_endpoint_and_certificate_name():
     assert parsed(baseline="old.img") == TransferRequest(
         path=Path("disk.img"),
         name="vm/disk.img",
@@ -30,13 +30,13 @@ def test_a_peer_is_dialled_at_its_endpoint_and_must_prove_its_name():
     )
 
 
-def test_an_endpoint_that_is_no_peers_must_prove_to_be_some_peer():
-    order = parsed(peer=..., endpoint="10.0.0.9:1234")
-    assert (order.region, order.endpoint, order.names) == (None, "10.0.0.9:1234", PEERS.allowed)
+def test_unconfigured_endpoint_must_present_any_peer_certificate():
+    request = parsed(peer=..., endpoint="10.0.0.9:1234")
+    assert (request.region, request.endpoint, request.names) == (None, "10.0.0.9:1234", PEERS.allowed)
 
 
 @pytest.mark.parametrize(
-    ("changes", "words"),
+    ("changes", "message"),
     [
         ({"path": ...}, "missing required field `path`"),
         ({"path": 7}, "Expected `str`, got `int` - at `$.path`"),
@@ -60,28 +60,28 @@ def test_an_endpoint_that_is_no_peers_must_prove_to_be_some_peer():
         ({"token": "x"}, "unknown field `token`"),
     ],
 )
-def test_each_wrong_order_is_refused_with_what_is_allowed(changes, words):
+def test_invalid_request_is_rejected_with_allowed_values(changes, message):
     with pytest.raises(HttpError) as caught:
         parsed(**changes)
-    assert words in str(caught.value)
+    assert message in str(caught.value)
     assert caught.value.fields["allowed"]
 
 
 @pytest.mark.parametrize("body", [b"", b"{", b"[]", b"null", b"[" * 60000, b"\xff\xfe", b'{"path": NaN}'])
-def test_a_body_that_is_no_object_is_refused(body):
+def test_body_that_is_not_a_json_object_is_rejected(body):
     with pytest.raises(HttpError):
         parse_request(body, PEERS)
 
 
-def test_a_region_that_was_named_is_the_only_one_that_may_answer_also_where_another_has_its_endpoint():
-    copied = tuple(Peer(region=region, endpoint="two:8888") for region in ("lab-2", "lab-3"))
-    peers = Peers.of(AgentConfig(environment="lab", region="lab-1", peers=copied))
-    order = parse_request(b'{"path": "a", "name": "a", "peer": "lab-3"}', peers)
-    assert order.names == {"lab-3.lab.dwcp.novacron.io"}
+def test_named_peer_is_the_only_accepted_name_even_if_endpoint_is_shared():
+    same_endpoint = tuple(Peer(region=region, endpoint="two:8888") for region in ("lab-2", "lab-3"))
+    peers = Peers.from_config(AgentConfig(environment="lab", region="lab-1", peers=same_endpoint))
+    request = parse_request(b'{"path": "a", "name": "a", "peer": "lab-3"}', peers)
+    assert request.names == {"lab-3.lab.dwcp.novacron.io"}
 
 
-def test_nothing_is_sent_to_a_host_that_may_send():
-    peers = Peers.of(AgentConfig(environment="lab", region="lab-1", hosts=("kvm-1.example",)))
+def test_hypervisor_host_is_never_an_accepted_receiver():
+    peers = Peers.from_config(AgentConfig(environment="lab", region="lab-1", hosts=("kvm-1.example",)))
     assert "kvm-1.example" in peers.allowed
     assert not peers.expected_names("kvm-1.example:8888")
 
@@ -91,11 +91,11 @@ VALUES = st.text(max_size=8) | st.integers() | st.none() | st.sampled_from(["lab
 
 
 @given(st.dictionaries(KEYS, VALUES, max_size=6))
-def test_whatever_is_asked_gives_a_safe_order_or_a_refusal(entries):
+def test_arbitrary_body_yields_safe_request_or_http_error(entries):
     try:
-        order = parse_request(json.dumps(entries).encode(), PEERS)
+        request = parse_request(json.dumps(entries).encode(), PEERS)
     except HttpError:
         return
-    assert ".." not in Path(order.name).parts
-    assert not Path(order.name).is_absolute()
-    assert order.names
+    assert ".." not in Path(request.name).parts
+    assert not Path(request.name).is_absolute()
+    assert request.names

@@ -2,118 +2,123 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dwcp_runtime.node_agent.transfer_stats import OTHER, Ledger
+from dwcp_runtime.node_agent.transfer_stats import OTHER_REGION, TransferStats
 from dwcp_runtime.transport.progress import Progress, State
 
 RUNNING, DONE, FAILED = State.RUNNING, State.DONE, State.FAILED
 
 
-def at(state=RUNNING, **values):
-    given = {"transfer": "t", "name": "n", "peer": "lab-2", "direction": "out", **values}
-    return Progress(state=state, **given)
+def snapshot(state=RUNNING, **values):
+    fields = {"transfer": "t", "name": "n", "peer": "lab-2", "direction": "out", **values}
+    return Progress(state=state, **fields)
 
 
-def ledger():
-    return Ledger(regions={"lab-2": "lab-2", "two:8888": "lab-2"})
+def new_stats():
+    return TransferStats(regions={"lab-2": "lab-2", "two:8888": "lab-2"})
 
 
-def watched(*steps):
-    made = ledger()
+def stats_after(*steps):
+    stats = new_stats()
     for now, step in enumerate(steps):
-        made.observe(float(now), [(each.transfer, each) for each in step])
-    return made
+        stats.observe(float(now), [(each.transfer, each) for each in step])
+    return stats
 
 
-def test_what_is_seen_twice_counts_once():
-    seen = at(wire=10, durable=7, retransmits=1, lost_streams=3, blocks={"zstd": 2}, limited={"link": 0.5})
-    made = watched([seen], [seen])
-    assert made.wire["lab-2", "out"] == 10
-    assert made.durable["lab-2", "out"] == 7
-    assert made.retransmits["lab-2"] == 1
-    assert made.lost_streams["lab-2"] == 3
-    assert made.blocks["out", "zstd"] == made.encoded == 2
-    assert made.limited["out", "link"] == 0.5
-
-
-def test_totals_stay_when_a_transfer_is_forgotten():
-    made = watched([at(wire=10)], [at(DONE, wire=15, elapsed=1)], [])
-    assert made.wire["lab-2", "out"] == 15
-    assert made.outcomes == {("out", "done", ""): 1}
-    assert made.running == []
-
-
-def test_a_second_run_under_the_same_id_adds_to_the_first_while_both_are_listed():
-    first = at(FAILED, begun=1.0, wire=10, code="closed")
-    made = watched(
-        [at(begun=1.0, wire=8)],
-        [first, at(begun=2.0, wire=4)],
-        [first, at(begun=2.0, wire=20)],
-        [first, at(DONE, begun=2.0, wire=21)],
-        [first, at(DONE, begun=2.0, wire=21)],
+def test_repeated_snapshot_is_counted_once():
+    progress = snapshot(
+        wire=10, durable=7, retransmits=1, lost_streams=3, blocks={"zstd": 2}, limited={"link": 0.5}
     )
-    assert made.wire["lab-2", "out"] == 31
-    assert made.outcomes == {("out", "failed", "closed"): 1, ("out", "done", ""): 1}
+    stats = stats_after([progress], [progress])
+    assert stats.wire["lab-2", "out"] == 10
+    assert stats.durable["lab-2", "out"] == 7
+    assert stats.retransmits["lab-2"] == 1
+    assert stats.lost_streams["lab-2"] == 3
+    assert stats.blocks["out", "zstd"] == stats.encoded == 2
+    assert stats.limited["out", "link"] == 0.5
 
 
-def test_bytes_from_an_earlier_run_are_not_made_durable_again():
-    made = watched([at()], [at(durable=100, resumed=100)], [at(durable=130, resumed=100)])
-    assert made.durable["lab-2", "out"] == 30
+def test_totals_remain_after_transfer_leaves_the_list():
+    stats = stats_after([snapshot(wire=10)], [snapshot(DONE, wire=15, elapsed=1)], [])
+    assert stats.wire["lab-2", "out"] == 15
+    assert stats.outcomes == {("out", "done", ""): 1}
+    assert stats.running == []
 
 
-def test_peers_that_are_not_configured_share_one_label():
-    made = watched([at(transfer=str(n), peer=f"10.0.0.{n}:1", wire=1) for n in range(3)])
-    assert made.wire == {(OTHER, "out"): 3}
+def test_two_runs_with_same_id_are_added_together():
+    first = snapshot(FAILED, begun=1.0, wire=10, code="closed")
+    stats = stats_after(
+        [snapshot(begun=1.0, wire=8)],
+        [first, snapshot(begun=2.0, wire=4)],
+        [first, snapshot(begun=2.0, wire=20)],
+        [first, snapshot(DONE, begun=2.0, wire=21)],
+        [first, snapshot(DONE, begun=2.0, wire=21)],
+    )
+    assert stats.wire["lab-2", "out"] == 31
+    assert stats.outcomes == {("out", "failed", "closed"): 1, ("out", "done", ""): 1}
 
 
-def test_loss_is_that_of_the_last_minute():
-    made = ledger()
-    made.observe(0.0, [("t", at(segments=100, retransmits=2))])
-    assert made.loss() == {"lab-2": pytest.approx(0.02)}
-    made.observe(59.0, [("t", at(segments=200, retransmits=2))])
-    assert made.loss() == {"lab-2": pytest.approx(2 / 200)}
-    made.observe(60.0, [("t", at(segments=200, retransmits=2))])
-    assert made.loss() == {"lab-2": 0.0}
-    made.observe(200.0, [("t", at(segments=200, retransmits=2))])
-    assert made.loss() == {}
+def test_resumed_bytes_are_not_counted_as_durable_again():
+    stats = stats_after(
+        [snapshot()], [snapshot(durable=100, resumed=100)], [snapshot(durable=130, resumed=100)]
+    )
+    assert stats.durable["lab-2", "out"] == 30
 
 
-def test_connections_are_degraded_by_loss_or_by_not_coming_about():
-    lossy = watched([at(segments=100, retransmits=10, streams=4)])
+def test_unconfigured_peers_share_one_label():
+    stats = stats_after([snapshot(transfer=str(n), peer=f"10.0.0.{n}:1", wire=1) for n in range(3)])
+    assert stats.wire == {(OTHER_REGION, "out"): 3}
+
+
+def test_loss_covers_only_the_last_minute():
+    stats = new_stats()
+    stats.observe(0.0, [("t", snapshot(segments=100, retransmits=2))])
+    assert stats.loss() == {"lab-2": pytest.approx(0.02)}
+    stats.observe(59.0, [("t", snapshot(segments=200, retransmits=2))])
+    assert stats.loss() == {"lab-2": pytest.approx(2 / 200)}
+    stats.observe(60.0, [("t", snapshot(segments=200, retransmits=2))])
+    assert stats.loss() == {"lab-2": 0.0}
+    stats.observe(200.0, [("t", snapshot(segments=200, retransmits=2))])
+    assert stats.loss() == {}
+
+
+def test_connection_is_degraded_by_packet_loss_or_slow_connect():
+    lossy = stats_after([snapshot(segments=100, retransmits=10, streams=4)])
     assert lossy.connections() == {("lab-2", False): 4}
-    fine = watched([at(segments=1000, retransmits=1, streams=4)])
+    fine = stats_after([snapshot(segments=1000, retransmits=1, streams=4)])
     assert fine.connections() == {("lab-2", True): 4}
-    stuck = watched(*[[at(State.CONNECTING, elapsed=float(now))] for now in range(12)])
+    stuck = stats_after(*[[snapshot(State.CONNECTING, elapsed=float(now))] for now in range(12)])
     assert stuck.connections() == {("lab-2", False): 1}
-    assert watched([at(State.CONNECTING, elapsed=1.0)]).connections() == {}
+    assert stats_after([snapshot(State.CONNECTING, elapsed=1.0)]).connections() == {}
 
 
-def test_a_long_transfer_that_connects_anew_is_degraded_no_sooner_than_a_new_one():
+def test_reconnecting_transfer_gets_same_grace_as_new_one_before_it_is_degraded():
     hour = 3600.0
-    lost = [[at(streams=2, elapsed=hour)], [at(State.CONNECTING, elapsed=hour + 1)]]
-    assert watched(*lost).connections() == {}
-    again = watched(
-        *lost, [at(streams=2, elapsed=hour + 2)], *[[at(State.CONNECTING, elapsed=hour + 3)]] * 10
+    lost = [[snapshot(streams=2, elapsed=hour)], [snapshot(State.CONNECTING, elapsed=hour + 1)]]
+    assert stats_after(*lost).connections() == {}
+    reconnecting = stats_after(
+        *lost, [snapshot(streams=2, elapsed=hour + 2)], *[[snapshot(State.CONNECTING, elapsed=hour + 3)]] * 10
     )
-    assert again.connections() == {}
-    again.observe(15.0, [("t", at(State.CONNECTING, elapsed=hour + 15))])
-    assert again.connections() == {("lab-2", False): 1}
+    assert reconnecting.connections() == {}
+    reconnecting.observe(15.0, [("t", snapshot(State.CONNECTING, elapsed=hour + 15))])
+    assert reconnecting.connections() == {("lab-2", False): 1}
 
 
-def test_what_is_received_is_no_work_of_the_encoder():
-    made = watched([at(direction="in", blocks={"raw": 5}, encoding_failures=1, retransmits=3)])
-    assert (made.encoded, made.encoding_failures) == (0, 0)
-    assert not made.retransmits
-    assert made.blocks["in", "raw"] == 5
+def test_incoming_transfers_do_not_count_toward_sender_totals():
+    stats = stats_after([snapshot(direction="in", blocks={"raw": 5}, encoding_failures=1, retransmits=3)])
+    assert (stats.encoded, stats.encoding_failures) == (0, 0)
+    assert not stats.retransmits
+    assert stats.blocks["in", "raw"] == 5
 
 
 @settings(max_examples=30)
 @given(st.lists(st.lists(st.tuples(st.sampled_from("ab"), st.integers(0, 50), st.sampled_from(list(State))))))
-def test_no_total_ever_falls(steps):
-    made, last = ledger(), (0, 0, 0)
+def test_totals_never_decrease(steps):
+    stats, last = new_stats(), (0, 0, 0)
     for now, step in enumerate(steps):
-        made.observe(
-            float(now), [(t, at(state, transfer=t, wire=n, durable=n, elapsed=n)) for t, n, state in step]
+        stats.observe(
+            float(now),
+            [(t, snapshot(state, transfer=t, wire=n, durable=n, elapsed=n)) for t, n, state in step],
         )
-        figures = (made.wire.total(), made.durable.total(), made.outcomes.total())
-        assert all(new >= old for new, old in zip(figures, last, strict=True))
-        last = figures
+        totals = (stats.wire.total(), stats.durable.total(), stats.outcomes.total())
+        assert all(new >= old for new, old in zip(totals, last, strict=True))
+        last = totals

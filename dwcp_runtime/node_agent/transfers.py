@@ -12,18 +12,23 @@ from pathlib import Path
 from typing import Any, Final
 
 from dwcp_runtime.node_agent.request_store import CLIENT_ID, RequestStore
-from dwcp_runtime.node_agent.transfer_engine import NotTakenError, Outgoing, TransferEngine, log_ended
+from dwcp_runtime.node_agent.transfer_engine import (
+    OutgoingTransfer,
+    TransferEngine,
+    TransferNotAcceptedError,
+    log_finished,
+)
 from dwcp_runtime.node_agent.transfer_request import TransferRequest
 from dwcp_runtime.process import logs
-from dwcp_runtime.transport.progress import FINAL, Progress, State
+from dwcp_runtime.transport.progress import FINAL_STATES, Progress, State
 
-MOST_RUNNING: Final = 64
+MAX_RUNNING: Final = 64
 """Transfers that one agent sends at a time: each takes block buffers and threads."""
 
-MOST_KEPT: Final = 256
+MAX_FINISHED: Final = 256
 """Ended transfers that can still be asked for."""
 
-_CUT: Final = (
+_INTERRUPTED_MESSAGE: Final = (
     "interrupted by the agent's shutdown; the next agent that uses this data directory will resume the "
     "transfer"
 )
@@ -31,7 +36,7 @@ _CUT: Final = (
 _log = logs.logger("transfers")
 
 
-class AlreadySentError(NotTakenError):
+class DuplicateTransferError(TransferNotAcceptedError):
     """A running transfer sends to the same name of the same peer. `transfer` is its id."""
 
     def __init__(self, transfer: str) -> None:
@@ -40,7 +45,7 @@ class AlreadySentError(NotTakenError):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Entry:
+class TransferEntry:
     id: str
     """An outgoing transfer has an id of this agent's own, another one for each run of the same file. An
     incoming one has the id that its sender gave it."""
@@ -48,7 +53,7 @@ class Entry:
 
     @property
     def ended(self) -> bool:
-        return self.progress.state in FINAL
+        return self.progress.state in FINAL_STATES
 
     def as_json(self) -> dict[str, Any]:
         return {"id": self.id, **self.progress.as_json()}
@@ -56,90 +61,95 @@ class Entry:
 
 @dataclass(eq=False, kw_only=True)
 class _Run:
-    wanted: TransferRequest
-    outgoing: Outgoing
-    last: Progress | None = None
-    cut: bool = False
+    request: TransferRequest
+    outgoing: OutgoingTransfer
+    final_progress: Progress | None = None
+    interrupted: bool = False
     """Whether the agent ends, and so the transfer does."""
     ended: asyncio.Event = field(default_factory=asyncio.Event)
     task: asyncio.Task[None] | None = None
 
     def progress(self) -> Progress:
-        return self.last if self.last is not None else self.outgoing.progress()
+        return self.final_progress if self.final_progress is not None else self.outgoing.progress()
 
 
-class Transfers:
+class TransferManager:
     """Starts, lists, cancels and follows. Belongs to one event loop."""
 
-    def __init__(self, engine: TransferEngine, kept: RequestStore) -> None:
+    def __init__(self, engine: TransferEngine, request_store: RequestStore) -> None:
         self._engine = engine
-        self._kept = kept
+        self._request_store = request_store
         self._runs: dict[str, _Run] = {}
         self._draining = False
 
     @property
     def running(self) -> int:
-        return sum(run.last is None for run in self._runs.values())
+        return sum(run.final_progress is None for run in self._runs.values())
 
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[TransferEntry]:
         """Every transfer that is known, in the order of their start: own ones, then incoming ones."""
-        own = [Entry(id=key, progress=run.progress()) for key, run in self._runs.items()]
-        return own + self._incoming()
+        outgoing = [TransferEntry(id=key, progress=run.progress()) for key, run in self._runs.items()]
+        return outgoing + self._incoming()
 
-    def _incoming(self) -> list[Entry]:
+    def _incoming(self) -> list[TransferEntry]:
         # Runs of one transfer have one id and follow each other: the ended ones come before the running one.
-        found = sorted(self._engine.incoming.progress(), key=lambda each: each.state not in FINAL)
-        return [Entry(id=each.transfer, progress=each) for each in found]
+        snapshots = sorted(self._engine.incoming.progress(), key=lambda each: each.state not in FINAL_STATES)
+        return [TransferEntry(id=each.transfer, progress=each) for each in snapshots]
 
-    def get(self, key: str) -> Entry | None:
+    def get(self, key: str) -> TransferEntry | None:
         """The transfer with this id; of several runs the last one."""
         if (run := self._runs.get(key)) is not None:
-            return Entry(id=key, progress=run.progress())
+            return TransferEntry(id=key, progress=run.progress())
         return next((each for each in reversed(self._incoming()) if each.id == key), None)
 
-    async def known(self, key: str) -> dict[str, Any] | None:
+    async def describe(self, key: str) -> dict[str, Any] | None:
         """The same as plain values, also of one that ended long ago and was asked for under this id."""
         entry = self.get(key)
-        return entry.as_json() if entry else await asyncio.to_thread(self._kept.outcome, key)
+        return entry.as_json() if entry else await asyncio.to_thread(self._request_store.load_outcome, key)
 
-    async def never(self, key: str) -> dict[str, Any]:
+    async def cancel_in_advance(self, key: str) -> dict[str, Any]:
         """One with an id of a client's that doesn't run: if it has not ended, it never begins any more."""
-        known = await self.known(key)
-        if known is None:
+        description = await self.describe(key)
+        if description is None:
             cancelled = Progress(
                 transfer="", name="", peer="", direction="out", state=State.CANCELLED, code="cancelled"
             )
-            known = Entry(id=key, progress=cancelled).as_json()
-            await asyncio.to_thread(self._kept.note_outcome, key, known)
-        return known
+            description = TransferEntry(id=key, progress=cancelled).as_json()
+            await asyncio.to_thread(self._request_store.save_outcome, key, description)
+        return description
 
-    def start(self, wanted: TransferRequest, *, key: str | None = None) -> Entry:
+    def start(self, request: TransferRequest, *, key: str | None = None) -> TransferEntry:
         """Begin a transfer, or go on with the one whose id is `key`. Raises NotTakenError while draining and
         when too many run, AlreadySentError where one with the same target runs: two would only take turns."""
         if self._draining:
-            raise NotTakenError(
+            raise TransferNotAcceptedError(
                 "this agent is draining; use another agent, or retry after this one has restarted"
             )
-        if self.running >= MOST_RUNNING:
-            raise NotTakenError(
-                f"{MOST_RUNNING} transfers are already running; wait for one to finish, or cancel one"
+        if self.running >= MAX_RUNNING:
+            raise TransferNotAcceptedError(
+                f"{MAX_RUNNING} transfers are already running; wait for one to finish, or cancel one"
             )
-        target = (wanted.endpoint, wanted.name)
-        for other, each in self._runs.items():
-            if each.last is None and (each.wanted.endpoint, each.wanted.name) == target:
-                raise AlreadySentError(other)
-        run = _Run(wanted=wanted, outgoing=self._engine.send(wanted))
+        target = (request.endpoint, request.name)
+        for other_key, other_run in self._runs.items():
+            if (
+                other_run.final_progress is None
+                and (other_run.request.endpoint, other_run.request.name) == target
+            ):
+                raise DuplicateTransferError(other_key)
+        run = _Run(request=request, outgoing=self._engine.send(request))
         key = key or secrets.token_hex(8)
         self._runs[key] = run
-        run.task = asyncio.create_task(self._to_the_end(key, run), name=f"transfer {key}")
-        self._forget()
-        logs.event(_log, "transfer-started", id=key, name=wanted.name, peer=wanted.region or wanted.endpoint)
-        return Entry(id=key, progress=run.progress())
+        run.task = asyncio.create_task(self._run_transfer(key, run), name=f"transfer {key}")
+        self._prune_finished()
+        logs.event(
+            _log, "transfer-started", id=key, name=request.name, peer=request.region or request.endpoint
+        )
+        return TransferEntry(id=key, progress=run.progress())
 
     def sending(self, path: Path) -> str | None:
         """The id of a running transfer that reads this file, by its real path; None if none does."""
         for key, run in self._runs.items():
-            if run.last is None and path in (run.wanted.path, run.wanted.baseline):
+            if run.final_progress is None and path in (run.request.path, run.request.baseline):
                 return key
         return None
 
@@ -149,11 +159,11 @@ class Transfers:
         run = self._runs.get(key)
         if run is None:
             return False
-        if run.last is None:
+        if run.final_progress is None:
             run.outgoing.cancel()
         return True
 
-    async def follow(self, key: str, *, every: float) -> AsyncIterator[Entry]:
+    async def follow(self, key: str, *, interval: float) -> AsyncIterator[TransferEntry]:
         """The transfer now, every `every` seconds, and once more when it has ended; then it stops.
 
         Stops also when the transfer is forgotten.
@@ -165,7 +175,7 @@ class Transfers:
             run = self._runs.get(key)
             waiting = run.ended.wait() if run is not None else asyncio.Event().wait()
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(waiting, every)
+                await asyncio.wait_for(waiting, interval)
 
     def drain(self) -> None:
         self._draining = True
@@ -177,69 +187,79 @@ class Transfers:
             await run.ended.wait()
         await self._engine.incoming.wait_idle()
 
-    async def cut(self, *, timeout: float) -> int:
+    async def interrupt(self, *, timeout: float) -> int:
         """Stop what still runs here, tell the senders of what still comes to take it up again later, and
         say how many own ones that were. What does not end within `timeout` seconds is not waited for."""
         if timeout > 0:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(timeout):
                     await self._engine.incoming.interrupt()
-        cut = [run for run in self._runs.values() if run.last is None]
-        for run in cut:
-            run.cut = True
+        running = [run for run in self._runs.values() if run.final_progress is None]
+        for run in running:
+            run.interrupted = True
             run.outgoing.stop()
-        tasks = [run.task for run in cut if run.task is not None]
+        tasks = [run.task for run in running if run.task is not None]
         if tasks:
-            _, late = await asyncio.wait(tasks, timeout=timeout)
-            for task in late:
+            _, pending = await asyncio.wait(tasks, timeout=timeout)
+            for task in pending:
                 task.cancel()
-            await asyncio.gather(*late, return_exceptions=True)
-        return len(cut)
+            await asyncio.gather(*pending, return_exceptions=True)
+        return len(running)
 
-    async def _to_the_end(self, key: str, run: _Run) -> None:
+    async def _run_transfer(self, key: str, run: _Run) -> None:
         try:
-            await self._keep(key, run.wanted)
-            run.last = await run.outgoing.run()
+            await self._save_request(key, run.request)
+            run.final_progress = await run.outgoing.run()
         except asyncio.CancelledError:
-            run.last = _closed(run.outgoing.progress(), State.CANCELLED, "interrupted", "cancelled")
+            run.final_progress = _finalized(
+                run.outgoing.progress(), State.CANCELLED, "interrupted", "cancelled"
+            )
             raise
         except Exception as error:
             # The engine promises not to raise; a fault in one transfer must not take the agent along.
             logs.fault(_log, "transfer-fault", error, id=key)
-            words = f"internal error in the agent: {type(error).__name__}"
-            run.last = _closed(run.outgoing.progress(), State.FAILED, words, "internal")
+            message = f"internal error in the agent: {type(error).__name__}"
+            run.final_progress = _finalized(run.outgoing.progress(), State.FAILED, message, "internal")
         finally:
-            if run.cut and run.last is not None and run.last.state is State.CANCELLED:
-                run.last = replace(run.last, error=_CUT, code="shutdown")
-            self._let_go(key, run)
+            if (
+                run.interrupted
+                and run.final_progress is not None
+                and run.final_progress.state is State.CANCELLED
+            ):
+                run.final_progress = replace(run.final_progress, error=_INTERRUPTED_MESSAGE, code="shutdown")
+            self._release_request(key, run)
             run.ended.set()
-            log_ended(key, run.progress())
+            log_finished(key, run.progress())
 
-    async def _keep(self, key: str, wanted: TransferRequest) -> None:
+    async def _save_request(self, key: str, request: TransferRequest) -> None:
         try:
-            await asyncio.to_thread(self._kept.keep, key, wanted)
+            await asyncio.to_thread(self._request_store.save, key, request)
         except OSError as error:
             # It is sent all the same, and only a restart would lose it.
             logs.event(_log, "request-not-saved", level=logging.WARNING, id=key, error=str(error))
 
-    def _let_go(self, key: str, run: _Run) -> None:
-        if run.last is not None and run.last.code == "shutdown":
+    def _release_request(self, key: str, run: _Run) -> None:
+        if run.final_progress is not None and run.final_progress.code == "shutdown":
             # For the next agent.
-            self._kept.leave(key)
+            self._request_store.release(key)
             return
         if CLIENT_ID.fullmatch(key):
             try:
                 # First: one that is neither open nor ended would be sent a second time.
-                self._kept.note_outcome(key, Entry(id=key, progress=run.progress()).as_json())
+                self._request_store.save_outcome(
+                    key, TransferEntry(id=key, progress=run.progress()).as_json()
+                )
             except OSError as error:
                 logs.event(_log, "outcome-not-saved", level=logging.WARNING, id=key, error=str(error))
-        self._kept.drop(key)
+        self._request_store.delete(key)
 
-    def _forget(self) -> None:
-        ended = [key for key, run in self._runs.items() if run.last is not None]
-        for key in ended[: max(0, len(ended) - MOST_KEPT)]:
+    def _prune_finished(self) -> None:
+        ended = [key for key, run in self._runs.items() if run.final_progress is not None]
+        for key in ended[: max(0, len(ended) - MAX_FINISHED)]:
             del self._runs[key]
 
 
-def _closed(progress: Progress, state: State, error: str, code: str) -> Progress:
-    return progress if progress.state in FINAL else replace(progress, state=state, error=error, code=code)
+def _finalized(progress: Progress, state: State, error: str, code: str) -> Progress:
+    return (
+        progress if progress.state in FINAL_STATES else replace(progress, state=state, error=error, code=code)
+    )

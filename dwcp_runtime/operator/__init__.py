@@ -11,15 +11,15 @@
 4. A work compares everything that is wanted with everything that is there, and writes the difference. It
    never relies on what it did before, so it may be killed anywhere. What to do is decided by pure functions
    (`decisions`).
-5. `Statuses` writes last what a person or an alert should know of all that.
+5. `StatusReconciler` writes last what a person or an alert should know of all that.
 
 The works: `certificates` makes and renews those of all members and agents, `consensus` brings the group to
-the number of members that is wanted, one at a time, `volumes` lets volumes grow, `StoreToken` makes the
+the number of members that is wanted, one at a time, `volumes` lets volumes grow, `StoreTokenReconciler` makes the
 Secret by which the API gives orders to the store, `links` asks how the store reaches other regions, and `vms`
 has KubeVirt's machines copied to those.
 
 To try again: a work simply fails. `WorkQueue` repeats it whole, with longer pauses, and logs each error once.
-So no work repeats a request, and `Kube` only waits where the API server asks for that (`Retry-After`).
+So no work repeats a request, and `KubeClient` only waits where the API server asks for that (`Retry-After`).
 `backup_drill` is a process of its own without a queue: there `kubernetes.answered` repeats the calls that are
 wrapped in it, and any other one that fails ends the drill. Whether an error is worth another try says
 `KubeError.passes`, and nothing else.

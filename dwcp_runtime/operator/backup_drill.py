@@ -12,123 +12,129 @@ from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.processes import metrics as contract
-from charts_py.contract.processes.backup_drill import BackupDrillResult, parse
+from charts_py.contract.processes.backup_drill import BackupDrillResult, parse_drill_result
 from dwcp_runtime.operator.decisions import backup_drill_plan as plan
-from dwcp_runtime.operator.decisions.backup_drill_plan import Source
-from dwcp_runtime.operator.decisions.conditions import HinderedError
-from dwcp_runtime.operator.kube.client import Kube, KubeError, answered
+from dwcp_runtime.operator.decisions.backup_drill_plan import SourceBackup
+from dwcp_runtime.operator.decisions.conditions import ReconcileBlockedError
+from dwcp_runtime.operator.kube.client import KubeClient, KubeError, retry_transient
 from dwcp_runtime.operator.kube.kind import BACKUPS, DRILL_PODS, DRILL_RESULTS, RESTORES
-from dwcp_runtime.process.metrics import Figures
+from dwcp_runtime.process.metrics import MetricSamples
 
-RESTORE_SECONDS: Final = 3600
-LEAVE_SECONDS: Final = 120
+RESTORE_TIMEOUT_SECONDS: Final = 3600
+DELETE_TIMEOUT_SECONDS: Final = 120
 """How long an earlier Restore may take to go: Velero deletes its logs first."""
 
 
 async def run(
-    kube: Kube,
+    kube: KubeClient,
     *,
     clock: Callable[[], float] = time.time,
-    look_seconds: float = 2.0,
+    poll_seconds: float = 2.0,
 ) -> BackupDrillResult:
     """Hold one, and keep how it went for the metrics. Raises KubeError if that can't be kept."""
-    result = BackupDrillResult(begun=clock())
-    await _keep(kube, result)
+    result = BackupDrillResult(started_at=clock())
+    await _save_result(kube, result)
     try:
-        await _tidy(kube, look_seconds)
-        source = plan.newest((await kube.get(BACKUPS.path))["items"])
+        await _clean_up_previous_drill(kube, poll_seconds)
+        source = plan.newest_backup((await kube.get(BACKUPS.path))["items"])
         if source is None:
-            raise HinderedError(
+            raise ReconcileBlockedError(
                 "there is no completed backup to restore; list the backups with `velero backup get`"
             )
-        result = replace(result, backup=source.name, loss_seconds=result.begun - source.begun)
-        begun = clock()
-        await _restore(kube, source, look_seconds)
+        result = replace(result, backup=source.name, loss_seconds=result.started_at - source.started_at)
+        restore_started = clock()
+        await _restore(kube, source, poll_seconds)
         result = replace(
             result,
             passed=True,
             message=f"{source.name} was restored, and a standalone etcd read its snapshot",
-            recovery_seconds=clock() - begun,
+            recovery_seconds=clock() - restore_started,
         )
-    except (HinderedError, KubeError) as error:
+    except (ReconcileBlockedError, KubeError) as error:
         result = replace(result, message=str(error))
     finally:
-        await _end_pods(kube)
+        await _delete_restored_pods(kube)
     if result.passed:
         # One that failed stays until the next drill, because its logs would go with it.
-        await _end_restore(kube)
-    await _keep(kube, result)
+        await _delete_restore(kube)
+    await _save_result(kube, result)
     return result
 
 
-async def _restore(kube: Kube, source: Source, look_seconds: float) -> None:
-    created = await kube.create(RESTORES.path, plan.restore(source, wait_seconds=RESTORE_SECONDS))
-    read = partial(kube.get, RESTORES.one(names.DRILL))
+async def _restore(kube: KubeClient, source: SourceBackup, poll_seconds: float) -> None:
+    created = await kube.create(
+        RESTORES.path, plan.restore_manifest(source, wait_seconds=RESTORE_TIMEOUT_SECONDS)
+    )
+    read = partial(kube.get, RESTORES.object_path(names.DRILL))
     try:
-        async with asyncio.timeout(RESTORE_SECONDS):
+        async with asyncio.timeout(RESTORE_TIMEOUT_SECONDS):
             # An API server that is away says nothing of the backup.
-            while not plan.ended(restored := await answered(read, pause=look_seconds)):
-                await asyncio.sleep(look_seconds)
+            while not plan.is_finished(restored := await retry_transient(read, interval=poll_seconds)):
+                await asyncio.sleep(poll_seconds)
     except TimeoutError:
-        raise HinderedError(f"{source.name} was not restored within {RESTORE_SECONDS} s") from None
+        raise ReconcileBlockedError(
+            f"{source.name} was not restored within {RESTORE_TIMEOUT_SECONDS} s"
+        ) from None
     if restored["metadata"]["uid"] != created["metadata"]["uid"]:
-        raise HinderedError(f"the Restore {names.DRILL} was replaced by another one during the restore test")
-    if (problem := plan.problem(restored)) is not None:
-        raise HinderedError(problem)
+        raise ReconcileBlockedError(
+            f"the Restore {names.DRILL} was replaced by another one during the restore test"
+        )
+    if (problem := plan.failure_reason(restored)) is not None:
+        raise ReconcileBlockedError(problem)
 
 
-async def _tidy(kube: Kube, look_seconds: float) -> None:
+async def _clean_up_previous_drill(kube: KubeClient, poll_seconds: float) -> None:
     """Take away what an earlier drill may have left."""
-    await _end_pods(kube)
-    await _end_restore(kube)
+    await _delete_restored_pods(kube)
+    await _delete_restore(kube)
     try:
-        async with asyncio.timeout(LEAVE_SECONDS):
-            while await kube.find(RESTORES.one(names.DRILL)) is not None:
-                await asyncio.sleep(look_seconds)
+        async with asyncio.timeout(DELETE_TIMEOUT_SECONDS):
+            while await kube.find(RESTORES.object_path(names.DRILL)) is not None:
+                await asyncio.sleep(poll_seconds)
     except TimeoutError:
-        raise HinderedError(
+        raise ReconcileBlockedError(
             f"timed out deleting the Restore {names.DRILL} left by an earlier restore test; check that "
             "Velero is running"
         ) from None
 
 
-async def _end_pods(kube: Kube) -> None:
+async def _delete_restored_pods(kube: KubeClient) -> None:
     """Those that a drill has restored. People may restore something there, too."""
-    await kube.delete_marked(DRILL_PODS.path, plan.RESTORED_BY, names.DRILL)
+    await kube.delete_by_label(DRILL_PODS.path, plan.RESTORE_NAME_LABEL, names.DRILL)
 
 
-async def _end_restore(kube: Kube) -> None:
-    found = await kube.find(RESTORES.one(names.DRILL))
-    if found is None:
+async def _delete_restore(kube: KubeClient) -> None:
+    restore = await kube.find(RESTORES.object_path(names.DRILL))
+    if restore is None:
         return
-    if not plan.is_drill(found):
-        raise HinderedError(
+    if not plan.is_drill_restore(restore):
+        raise ReconcileBlockedError(
             f"the Restore {names.DRILL} in {names.VELERO_NAMESPACE} was not created by a restore test; use "
             "another name for it"
         )
-    await kube.delete(RESTORES.one(names.DRILL), {"uid": found["metadata"]["uid"]})
+    await kube.delete(RESTORES.object_path(names.DRILL), {"uid": restore["metadata"]["uid"]})
 
 
-async def _keep(kube: Kube, result: BackupDrillResult) -> None:
-    marks = labels.standard(names.DRILL, component="drill")
-    body = DRILL_RESULTS.made(names.DRILL, marks, data=result.data())
-    await kube.apply(DRILL_RESULTS.one(names.DRILL), body)
+async def _save_result(kube: KubeClient, result: BackupDrillResult) -> None:
+    object_labels = labels.standard(names.DRILL, component="drill")
+    body = DRILL_RESULTS.manifest(names.DRILL, object_labels, data=result.to_config_map_data())
+    await kube.apply(DRILL_RESULTS.object_path(names.DRILL), body)
 
 
-async def last(kube: Kube) -> BackupDrillResult | None:
+async def read_last_result(kube: KubeClient) -> BackupDrillResult | None:
     """What the last one has kept; None: there was none yet."""
-    found = await kube.find(DRILL_RESULTS.one(names.DRILL))
-    return parse((found or {}).get("data") or {})
+    config_map = await kube.find(DRILL_RESULTS.object_path(names.DRILL))
+    return parse_drill_result((config_map or {}).get("data") or {})
 
 
-def figures(result: BackupDrillResult | None) -> Figures:
+def metric_values(result: BackupDrillResult | None) -> MetricSamples:
     """For the metrics of the operator."""
     if result is None:
         return {}
-    known = {
+    values = {
         contract.DRILL_PASSED: float(result.passed),
-        contract.DRILL_BEGUN: result.begun,
+        contract.DRILL_START_TIME: result.started_at,
         contract.DRILL_RECOVERY: result.recovery_seconds,
         contract.DRILL_LOSS: result.loss_seconds,
     }
-    return {metric: [((), value)] for metric, value in known.items() if value is not None}
+    return {metric: [((), value)] for metric, value in values.items() if value is not None}

@@ -20,21 +20,21 @@ from cryptography.hazmat.primitives.serialization import (
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from charts_py.contract.access.certificates import LIFETIME
-from dwcp_runtime.operator.decisions.certificate_plan import AUTHORITY_LIFETIME
+from dwcp_runtime.operator.decisions.certificate_plan import CA_LIFETIME
 
-BACKDATED: Final = timedelta(minutes=5)
+BACKDATE: Final = timedelta(minutes=5)
 """Clocks of nodes differ by a little, and nobody takes a certificate that begins later."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Pair:
+class KeyPair:
     """A certificate and its private key, in PEM."""
 
     certificate: bytes
     key: bytes
 
 
-def authority(environment: str, region: str, now: float) -> Pair:
+def create_ca(environment: str, region: str, now: float) -> KeyPair:
     """A new authority of a region, signed by itself. No two have the same name."""
     key, serial = ec.generate_private_key(ec.SECP256R1()), x509.random_serial_number()
     name = x509.Name(
@@ -45,60 +45,62 @@ def authority(environment: str, region: str, now: float) -> Pair:
     )
     extensions = {
         x509.BasicConstraints(ca=True, path_length=0): True,
-        _usage(signs_certificates=True): True,
+        _key_usage(signs_certificates=True): True,
         x509.SubjectKeyIdentifier.from_public_key(key.public_key()): False,
     }
-    return _signed(key, name, extensions, serial, begin=now, lifetime=AUTHORITY_LIFETIME, by=(name, key))
+    return _sign(key, name, extensions, serial, issued_at=now, lifetime=CA_LIFETIME, signed_by=(name, key))
 
 
-def certificate(by: Pair, names: Collection[str], now: float) -> Pair:
+def issue_certificate(ca: KeyPair, names: Collection[str], now: float) -> KeyPair:
     """A new certificate, for both sides of a connection. It has no subject, as the contract says; so its
     names are critical (RFC 5280, 4.2.1.6)."""
-    issuer, signer = x509.load_pem_x509_certificate(by.certificate), load_pem_private_key(by.key, None)
+    issuer, signer = x509.load_pem_x509_certificate(ca.certificate), load_pem_private_key(ca.key, None)
     assert isinstance(signer, ec.EllipticCurvePrivateKey)
-    own = issuer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+    ca_key_id = issuer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
     extensions = {
-        x509.SubjectAlternativeName([_name(name) for name in names]): True,
+        x509.SubjectAlternativeName([_alternative_name(name) for name in names]): True,
         x509.BasicConstraints(ca=False, path_length=None): True,
-        _usage(signs_certificates=False): True,
+        _key_usage(signs_certificates=False): True,
         x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]): False,
-        x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(own): False,
+        x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(ca_key_id): False,
     }
     key, serial = ec.generate_private_key(ec.SECP256R1()), x509.random_serial_number()
     signed_by = issuer.subject, signer
-    return _signed(key, x509.Name([]), extensions, serial, begin=now, lifetime=LIFETIME, by=signed_by)
+    return _sign(
+        key, x509.Name([]), extensions, serial, issued_at=now, lifetime=LIFETIME, signed_by=signed_by
+    )
 
 
-def _signed(
+def _sign(
     key: ec.EllipticCurvePrivateKey,
     subject: x509.Name,
     extensions: Mapping[x509.ExtensionType, bool],
     serial: int,
     *,
-    begin: float,
+    issued_at: float,
     lifetime: timedelta,
-    by: tuple[x509.Name, ec.EllipticCurvePrivateKey],
-) -> Pair:
+    signed_by: tuple[x509.Name, ec.EllipticCurvePrivateKey],
+) -> KeyPair:
     """extensions: each with whether it is critical."""
-    since, (issuer, signer) = datetime.fromtimestamp(begin, UTC), by
-    built = (
+    start, (issuer, signer) = datetime.fromtimestamp(issued_at, UTC), signed_by
+    builder = (
         x509.CertificateBuilder()
         .subject_name(subject)
         .issuer_name(issuer)
         .serial_number(serial)
         .public_key(key.public_key())
-        .not_valid_before(since - BACKDATED)
-        .not_valid_after(since + lifetime)
+        .not_valid_before(start - BACKDATE)
+        .not_valid_after(start + lifetime)
     )
     for extension, critical in extensions.items():
-        built = built.add_extension(extension, critical=critical)
-    return Pair(
-        certificate=built.sign(signer, SHA256()).public_bytes(Encoding.PEM),
+        builder = builder.add_extension(extension, critical=critical)
+    return KeyPair(
+        certificate=builder.sign(signer, SHA256()).public_bytes(Encoding.PEM),
         key=key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()),
     )
 
 
-def _name(text: str) -> x509.GeneralName:
+def _alternative_name(text: str) -> x509.GeneralName:
     """A DNS name, or an address where members know each other by theirs."""
     try:
         return x509.IPAddress(ip_address(text))
@@ -106,7 +108,7 @@ def _name(text: str) -> x509.GeneralName:
         return x509.DNSName(text)
 
 
-def _usage(*, signs_certificates: bool) -> x509.KeyUsage:
+def _key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
     return x509.KeyUsage(
         digital_signature=not signs_certificates,
         content_commitment=False,

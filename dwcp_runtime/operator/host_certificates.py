@@ -9,84 +9,91 @@ import time
 from collections.abc import Mapping, Sequence
 
 from charts_py.contract import labels, names
-from charts_py.contract.access.certificates import of_hosts
+from charts_py.contract.access.certificates import host_certificates
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from dwcp_runtime.operator import certificate_issuer
-from dwcp_runtime.operator.caches import Caches, known, only
-from dwcp_runtime.operator.certificate_issuer import Pair
+from dwcp_runtime.operator.caches import Caches, all_synced, single_object
+from dwcp_runtime.operator.certificate_issuer import KeyPair
 from dwcp_runtime.operator.decisions import issued_secrets
-from dwcp_runtime.operator.decisions.certificate_plan import Files, Issue, end_of, read
-from dwcp_runtime.operator.decisions.conditions import stamp
-from dwcp_runtime.operator.decisions.host_certificate_plan import all_trust, host_plan
-from dwcp_runtime.operator.events import tell
+from dwcp_runtime.operator.decisions.certificate_plan import (
+    IssueCertificate,
+    TlsSecret,
+    expiry_time,
+    parse_certificate,
+)
+from dwcp_runtime.operator.decisions.conditions import format_time
+from dwcp_runtime.operator.decisions.host_certificate_plan import all_hosts_trust, plan_host_certificates
+from dwcp_runtime.operator.events import record_event
 
 
-class HostCertificates:
+class HostCertificateReconciler:
     def __init__(self, caches: Caches) -> None:
         self.is_foreign = False
         """Whether somebody else has put a Secret where a new one is due."""
         self._caches = caches
-        self._secret = caches.host_secret
+        self._informer = caches.host_secret
 
-    def follow(self) -> bool:
+    def update_watch(self) -> bool:
         """Follow the Secret where the tree lets the operator do so. Whether all is known for `keep`."""
-        asked = self._agents() is not None
-        self._caches.follow(self._secret, wanted=asked)
+        requested = self._requesting_daemon_set() is not None
+        self._caches.set_watching(self._informer, enabled=requested)
         # Without the word of the fleet nobody has left it.
-        return asked and known(self._secret) and self._caches.region is not None
+        return requested and all_synced(self._informer) and self._caches.region is not None
 
-    async def keep(self, region: Region, authority: Pair, of_agents: Files) -> float | None:
+    async def reconcile(self, region: Region, ca: KeyPair, agent_secret: TlsSecret) -> float | None:
         """Take the steps that are due; in how many seconds to look again. of_agents: their own files."""
-        agents, found, now = self._agents(), only(self._secret), time.time()
-        assert agents is not None
-        data, wanted = issued_secrets.content(found), _names(region)
-        plan = host_plan(data, wanted, agents=of_agents, authority=authority.certificate, now=now)
-        self.is_foreign = bool(plan.steps or plan.gone) and issued_secrets.is_foreign(found)
+        daemon_set, secret, now = self._requesting_daemon_set(), single_object(self._informer), time.time()
+        assert daemon_set is not None
+        data, dns_names = issued_secrets.decode_data(secret), _dns_names_by_host(region)
+        plan = plan_host_certificates(data, dns_names, agent_secret=agent_secret, ca=ca.certificate, now=now)
+        self.is_foreign = bool(plan.steps or plan.stale_keys) and issued_secrets.is_foreign(secret)
         if self.is_foreign:
             return None
-        if not plan.steps and not plan.gone:
+        if not plan.steps and not plan.stale_keys:
             return None if plan.until is None else max(1.0, plan.until - now)
-        new: dict[str, bytes | None] = dict.fromkeys(plan.gone)
+        updates: dict[str, bytes | None] = dict.fromkeys(plan.stale_keys)
         for host, step in plan.steps.items():
-            files = {names.host_file(host, "ca.crt"): step.authorities}
-            if isinstance(step, Issue):
-                made = certificate_issuer.certificate(authority, wanted[host], now)
-                files[names.host_file(host, "tls.crt")] = made.certificate
-                files[names.host_file(host, "tls.key")] = made.key
-            new |= files
-        body = issued_secrets.secret(names.DWCP_HOSTS, new, app=names.DWCP_STORE, component="certificates")
-        body["metadata"]["annotations"] = {labels.CHANGED: stamp(now)}
-        await self._secret.write(body)
+            files = {names.host_file(host, "ca.crt"): step.ca_bundle}
+            if isinstance(step, IssueCertificate):
+                pair = certificate_issuer.issue_certificate(ca, dns_names[host], now)
+                files[names.host_file(host, "tls.crt")] = pair.certificate
+                files[names.host_file(host, "tls.key")] = pair.key
+            updates |= files
+        body = issued_secrets.secret_manifest(
+            names.DWCP_HOSTS, updates, app=names.DWCP_STORE, component="certificates"
+        )
+        body["metadata"]["annotations"] = {labels.CHANGED: format_time(now)}
+        await self._informer.write(body)
         for host, step in plan.steps.items():
-            reason = "CertificateIssued" if isinstance(step, Issue) else "AuthoritiesChanged"
-            await tell(self._caches.kube, agents, reason, f"host {host}: {step.why}")
+            reason = "CertificateIssued" if isinstance(step, IssueCertificate) else "AuthoritiesChanged"
+            await record_event(self._caches.kube, daemon_set, reason, f"host {host}: {step.reason}")
         return 1.0
 
-    def all_trust(self, region: Region, authority: Pair) -> bool:
+    def all_trust(self, region: Region, ca: KeyPair) -> bool:
         """Whether the agents may show a certificate of this authority."""
-        if self._agents() is None:
+        if self._requesting_daemon_set() is None:
             return True
-        data = issued_secrets.content(only(self._secret))
-        return all_trust(authority.certificate, data, _names(region), time.time())
+        data = issued_secrets.decode_data(single_object(self._informer))
+        return all_hosts_trust(ca.certificate, data, _dns_names_by_host(region), time.time())
 
-    def ends(self, region: Region) -> dict[str, float | None]:
+    def expiry_times(self, region: Region) -> dict[str, float | None]:
         """As `Certificates.ends`: the first one that ends counts. Empty without hosts."""
-        hosts = _names(region)
-        if not hosts or self._agents() is None:
+        hosts = _dns_names_by_host(region)
+        if not hosts or self._requesting_daemon_set() is None:
             return {}
-        data = issued_secrets.content(only(self._secret))
-        found = [read(data.get(names.host_file(host, "tls.crt"), b"")) for host in hosts]
-        ends = [end_of(each) for each in found if each is not None]
-        return {names.DWCP_HOSTS: min(ends) if len(ends) == len(hosts) else None}
+        data = issued_secrets.decode_data(single_object(self._informer))
+        certificates = [parse_certificate(data.get(names.host_file(host, "tls.crt"), b"")) for host in hosts]
+        expiries = [expiry_time(each) for each in certificates if each is not None]
+        return {names.DWCP_HOSTS: min(expiries) if len(expiries) == len(hosts) else None}
 
-    def _agents(self) -> Manifest | None:
+    def _requesting_daemon_set(self) -> Manifest | None:
         """Their DaemonSet, if it asks for certificates of hosts."""
-        agents = only(self._caches.daemon_set)
-        annotations = (agents or {}).get("metadata", {}).get("annotations") or {}
-        return agents if annotations.get(labels.ISSUE_FOR_HOSTS) == names.DWCP_HOSTS else None
+        daemon_set = single_object(self._caches.daemon_set)
+        annotations = (daemon_set or {}).get("metadata", {}).get("annotations") or {}
+        return daemon_set if annotations.get(labels.ISSUE_FOR_HOSTS) == names.DWCP_HOSTS else None
 
 
-def _names(region: Region) -> Mapping[str, Sequence[str]]:
+def _dns_names_by_host(region: Region) -> Mapping[str, Sequence[str]]:
     """Those in the certificate of each host."""
-    return {each.dns_names[0]: each.dns_names for each in of_hosts(region)}
+    return {each.dns_names[0]: each.dns_names for each in host_certificates(region)}

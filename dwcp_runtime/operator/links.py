@@ -6,46 +6,46 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from dwcp_runtime.operator.caches import Caches
-from dwcp_runtime.operator.decisions.link_report import read_links, steady, unknown
+from dwcp_runtime.operator.decisions.link_report import parse_links, stabilize_links, unknown_links
 from dwcp_runtime.operator.decisions.region_status import has_store
 from dwcp_runtime.operator.kube.kind import PODS
 from dwcp_runtime.operator.pod_client import PodClient, PodError
 
-LOOK_SECONDS: Final = 15.0
+POLL_INTERVAL_SECONDS: Final = 15.0
 """How often. The store tries each way as often."""
 
-PATIENCE: Final = 3
+MAX_FAILED_POLLS: Final = 3
 """After so many looks without an answer nothing is claimed any more."""
 
-_STORE: Final = f"{names.DWCP_STORE}-0"
+_STORE_POD: Final = f"{names.DWCP_STORE}-0"
 
 
-class Links:
-    def __init__(self, caches: Caches, pods: PodClient) -> None:
-        self.found: list[dict[str, Any]] | None = None
+class LinkMonitor:
+    def __init__(self, caches: Caches, pod_client: PodClient) -> None:
+        self.entries: list[dict[str, Any]] | None = None
         """As the region's status has them; None before the store was asked."""
         self._caches = caches
-        self._pods = pods
-        self._silent = 0
+        self._pod_client = pod_client
+        self._failed_polls = 0
 
     async def run(self) -> float:
         """Ask once; in how many seconds to look again."""
         region = self._caches.region
         if region is None:
-            return LOOK_SECONDS
-        before = self.found
-        if before is None:
-            before = (region.get("status") or {}).get("links") or []
+            return POLL_INTERVAL_SECONDS
+        previous = self.entries
+        if previous is None:
+            previous = (region.get("status") or {}).get("links") or []
         if not has_store(region["spec"]):
-            self.found = []
-            return LOOK_SECONDS
-        store = await self._caches.kube.get(PODS.path, {"fieldSelector": f"metadata.name={_STORE}"})
+            self.entries = []
+            return POLL_INTERVAL_SECONDS
+        pod_list = await self._caches.kube.get(PODS.path, {"fieldSelector": f"metadata.name={_STORE_POD}"})
         try:
-            (pod,) = store.get("items") or []
-            self.found = steady(before, read_links(await self._pods.links(pod)))
-            self._silent = 0
+            (pod,) = pod_list.get("items") or []
+            self.entries = stabilize_links(previous, parse_links(await self._pod_client.links(pod)))
+            self._failed_polls = 0
         except (PodError, ValueError):
-            self._silent += 1
-            if self._silent >= PATIENCE:
-                self.found = unknown(before, f"the replica store {_STORE} is not responding")
-        return LOOK_SECONDS
+            self._failed_polls += 1
+            if self._failed_polls >= MAX_FAILED_POLLS:
+                self.entries = unknown_links(previous, f"the replica store {_STORE_POD} is not responding")
+        return POLL_INTERVAL_SECONDS

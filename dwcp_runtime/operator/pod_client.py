@@ -18,16 +18,16 @@ from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from charts_py.contract.access.ports import Port
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.consensus_client.status import GroupStatus, read_status
-from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.consensus_client.status import ClusterStatus, read_status
+from dwcp_runtime.operator.kube.client import KubeClient
 from dwcp_runtime.operator.kube.kind import SECRETS
 from dwcp_runtime.process import tls_context
 from dwcp_runtime.process.tls_context import TlsFilesError
 
-ANSWER_SECONDS: Final = 3.0
+REQUEST_TIMEOUT_SECONDS: Final = 3.0
 """How long a pod may take. It answers from memory."""
 
-MOST_BYTES: Final = 1 << 20
+MAX_RESPONSE_BYTES: Final = 1 << 20
 
 
 class PodError(Exception):
@@ -37,79 +37,83 @@ class PodError(Exception):
 class PodClient:
     """Close it. `certificate` gives the TLS context for members that want one."""
 
-    def __init__(self, certificate: Callable[[], Awaitable[ssl.SSLContext]]) -> None:
-        self._certificate = certificate
+    def __init__(self, load_tls_context: Callable[[], Awaitable[ssl.SSLContext]]) -> None:
+        self._load_tls_context = load_tls_context
         self._session: aiohttp.ClientSession | None = None
 
-    async def reports(self, pods: Collection[Manifest]) -> tuple[GroupStatus, ...]:
+    async def reports(self, pods: Collection[Manifest]) -> tuple[ClusterStatus, ...]:
         """What each member's agent says that answers, in the order of their names."""
-        asked = await asyncio.gather(*(self._report(pod) for pod in pods))
-        return tuple(sorted((report for report in asked if report), key=lambda report: report.name))
+        results = await asyncio.gather(*(self._report(pod) for pod in pods))
+        return tuple(sorted((report for report in results if report), key=lambda report: report.name))
 
-    async def want_voters(self, pod: Manifest, voters: int) -> None:
+    async def set_desired_voters(self, pod: Manifest, voters: int) -> None:
         """Tell the group how many voters it is to have. Raises PodError."""
-        body, at = json.dumps({"voters": voters}).encode(), _member(pod)
-        status, said = await self._ask("POST", at, http_paths.CONSENSUS_MEMBERS, body)
+        body, endpoint = json.dumps({"voters": voters}).encode(), _member_address(pod)
+        status, content = await self._request("POST", endpoint, http_paths.CONSENSUS_MEMBERS, body)
         if status == HTTPStatus.FORBIDDEN:
             # Older members, and those in a mesh, take a plain request, and speak no TLS here.
-            context = await self._certificate()
-            status, said = await self._ask("POST", at, http_paths.CONSENSUS_MEMBERS, body, context)
+            context = await self._load_tls_context()
+            status, content = await self._request(
+                "POST", endpoint, http_paths.CONSENSUS_MEMBERS, body, context
+            )
         if status >= 300:
             raise PodError(
-                f"{pod['metadata']['name']} rejected the change to {voters} voters: {status} {said[:400]!r}"
+                f"{pod['metadata']['name']} rejected the change to {voters} voters: {status} {content[:400]!r}"
             )
 
     async def links(self, store: Manifest) -> bytes:
         """What the store says of its ways to other regions. Raises PodError."""
-        at = pod_address(store, names.DWCP_STORE, ports.DWCP_ADMIN)
-        status, said = await self._ask("GET", at, http_paths.DWCP_LINKS)
+        endpoint = pod_address(store, names.DWCP_STORE, ports.DWCP_ADMIN)
+        status, content = await self._request("GET", endpoint, http_paths.DWCP_LINKS)
         if status != HTTPStatus.OK:
             raise PodError(f"the replica store returned status {status}")
-        return said
+        return content
 
     async def close(self) -> None:
         if self._session is not None:
             await self._session.close()
 
-    async def _report(self, pod: Manifest) -> GroupStatus | None:
+    async def _report(self, pod: Manifest) -> ClusterStatus | None:
         try:
-            status, document = await self._ask("GET", _member(pod), http_paths.CONSENSUS_STATUS)
+            status, document = await self._request("GET", _member_address(pod), http_paths.CONSENSUS_STATUS)
             return read_status(document) if status == HTTPStatus.OK else None
         except (PodError, ValueError):
             return None
 
-    async def _ask(
+    async def _request(
         self,
-        verb: str,
-        at: tuple[str, str],
+        method: str,
+        endpoint: tuple[str, str],
         path: str,
         body: bytes | None = None,
         context: ssl.SSLContext | None = None,
     ) -> tuple[int, bytes]:
         if self._session is None:
-            self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=ANSWER_SECONDS))
-        address, called = at
-        name = called.partition(".")[0]
+            self._session = aiohttp.ClientSession(
+                timeout=aiohttp.ClientTimeout(total=REQUEST_TIMEOUT_SECONDS)
+            )
+        address, host_header = endpoint
+        name = host_header.partition(".")[0]
         try:
             async with self._session.request(
-                verb,
+                method,
                 f"{'http' if context is None else 'https'}://{address}{path}",
                 data=body,
-                headers={"Host": called},
+                headers={"Host": host_header},
                 allow_redirects=False,
                 ssl=True if context is None else context,
-            ) as answer:
+            ) as response:
                 document = bytearray()
-                async for part in answer.content.iter_any():
-                    document += part
-                    if len(document) > MOST_BYTES:
-                        raise PodError(f"the response from {name} is larger than {MOST_BYTES} bytes")
-                return answer.status, bytes(document)
+                async for chunk in response.content.iter_any():
+                    document += chunk
+                    if len(document) > MAX_RESPONSE_BYTES:
+                        raise PodError(f"the response from {name} is larger than {MAX_RESPONSE_BYTES} bytes")
+                return response.status, bytes(document)
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             raise PodError(f"{name} is not responding: {str(error) or type(error).__name__}") from error
 
 
-def _member(pod: Manifest) -> tuple[str, str]:
+def _member_address(pod: Manifest) -> tuple[str, str]:
     return pod_address(pod, names.CONSENSUS_HEADLESS, ports.CONSENSUS_HTTP)
 
 
@@ -126,17 +130,17 @@ def pod_address(pod: Manifest, service: str, port: Port) -> tuple[str, str]:
     return f"{host}:{port.number}", f"{name}.{service}.{names.NAMESPACE}.svc:{port.number}"
 
 
-async def member_context(kube: Kube) -> ssl.SSLContext:
+async def member_tls_context(kube: KubeClient) -> ssl.SSLContext:
     """By which members let the operator change the group: their own certificate, read when it is needed and
     kept nowhere. Raises KubeError, and PodError if the Secret holds none."""
     name = names.tls_secret(names.CONSENSUS)
-    data = (await kube.get(SECRETS.one(name))).get("data") or {}
+    data = (await kube.get(SECRETS.object_path(name))).get("data") or {}
     # OpenSSL takes a private key from a file only.
-    with TemporaryDirectory() as folder:
-        for file in (tls_context.CERTIFICATE, tls_context.KEY, tls_context.AUTHORITIES):
-            (Path(folder) / file).write_bytes(base64.b64decode(data.get(file) or ""))
+    with TemporaryDirectory() as directory:
+        for file in (tls_context.CERTIFICATE, tls_context.KEY, tls_context.CA_BUNDLE):
+            (Path(directory) / file).write_bytes(base64.b64decode(data.get(file) or ""))
         try:
-            return tls_context.load(Path(folder)).client
+            return tls_context.load(Path(directory)).client
         except TlsFilesError as error:
             raise PodError(
                 f"the members require a client certificate, but the Secret {name} has no usable one: {error}"

@@ -12,18 +12,18 @@ from charts_py.contract.processes import metrics as contract
 from charts_py.contract.processes.backup_drill import BackupDrillResult
 from dwcp_runtime.operator import backup_drill
 from dwcp_runtime.operator.caches import ALL_PODS, Caches
-from dwcp_runtime.operator.certificates import Certificates, StoreToken
-from dwcp_runtime.operator.consensus import Consensus
-from dwcp_runtime.operator.decisions.conditions import holds
-from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.certificates import CertificateReconciler, StoreTokenReconciler
+from dwcp_runtime.operator.consensus import ConsensusReconciler
+from dwcp_runtime.operator.decisions.conditions import is_condition_true
+from dwcp_runtime.operator.kube.client import KubeClient
 from dwcp_runtime.operator.kube.workqueue import WorkQueue
-from dwcp_runtime.operator.links import Links
+from dwcp_runtime.operator.links import LinkMonitor
 from dwcp_runtime.operator.manager import Manager, ManagerOptions
-from dwcp_runtime.operator.pod_client import PodClient, member_context
-from dwcp_runtime.operator.statuses import Statuses
-from dwcp_runtime.operator.vm_replication import Vms
-from dwcp_runtime.operator.volumes import Volumes
-from dwcp_runtime.process.metrics import Figures
+from dwcp_runtime.operator.pod_client import PodClient, member_tls_context
+from dwcp_runtime.operator.statuses import StatusReconciler
+from dwcp_runtime.operator.vm_replication import VmReconciler
+from dwcp_runtime.operator.volumes import VolumeReconciler
+from dwcp_runtime.process.metrics import MetricSamples
 
 CERTIFICATES: Final = "certificates"
 CONSENSUS: Final = "consensus"
@@ -34,7 +34,7 @@ VMS: Final = "vms"
 DRILL: Final = "drill"
 STATUS: Final = "status"
 
-WORK_AFTER: Final[dict[str, tuple[str, ...]]] = {
+RECONCILERS_BY_KIND: Final[dict[str, tuple[str, ...]]] = {
     "novacronregions": (CERTIFICATES, CONSENSUS, VOLUMES, VMS, STATUS),
     "novacronclusters": (STATUS,),
     "statefulsets": (CERTIFICATES, CONSENSUS, VOLUMES, STATUS),
@@ -48,7 +48,7 @@ WORK_AFTER: Final[dict[str, tuple[str, ...]]] = {
     ALL_PODS: (STATUS,),
 }
 
-DRILL_SECONDS: Final = 60.0
+DRILL_POLL_SECONDS: Final = 60.0
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -59,91 +59,99 @@ class OperatorOptions(ManagerOptions):
     """Whether the region has recovery drills, of which the metrics tell."""
 
 
-class Region:
+class RegionController:
     """The work for the region of one cluster, while this replica leads there."""
 
     def __init__(
-        self, kube: Kube, pods: PodClient, options: OperatorOptions, runs: Counter[tuple[str, str]]
+        self,
+        kube: KubeClient,
+        pod_client: PodClient,
+        options: OperatorOptions,
+        runs: Counter[tuple[str, str]],
     ) -> None:
-        self._queue = WorkQueue(self._work, runs)
+        self._queue = WorkQueue(self._reconcile, runs)
         self._caches = caches = Caches(
-            kube, self._changed, environment=options.environment, region=options.region
+            kube, self._on_change, environment=options.environment, region=options.region
         )
-        self._certificates = Certificates(caches)
-        self._consensus = Consensus(caches, pods)
-        volumes, links = Volumes(caches), Links(caches, pods)
-        statuses = Statuses(caches, self._certificates, self._consensus, volumes, links)
+        self._certificates = CertificateReconciler(caches)
+        self._consensus = ConsensusReconciler(caches, pod_client)
+        volumes, links = VolumeReconciler(caches), LinkMonitor(caches, pod_client)
+        statuses = StatusReconciler(caches, self._certificates, self._consensus, volumes, links)
         self._last_drill: BackupDrillResult | None = None
-        self._works: dict[str, Callable[[], Awaitable[float | None]]] = {
+        self._reconcilers: dict[str, Callable[[], Awaitable[float | None]]] = {
             CERTIFICATES: lambda: self._certificates.run(self._consensus.reports),
             CONSENSUS: self._consensus.run,
             VOLUMES: volumes.run,
-            STORE_TOKEN: StoreToken(caches).run,
+            STORE_TOKEN: StoreTokenReconciler(caches).run,
             LINKS: links.run,
-            VMS: Vms(caches).run,
+            VMS: VmReconciler(caches).run,
             STATUS: statuses.run,
         }
         if options.drills:
-            self._works[DRILL] = self._read_drill
+            self._reconcilers[DRILL] = self._read_drill
 
     async def run(self) -> None:
-        for name in self._works:
+        for name in self._reconcilers:
             self._queue.add(name)
         async with asyncio.TaskGroup() as group:
             group.create_task(self._caches.run())
             group.create_task(self._queue.run())
 
-    def figures(self) -> Figures:
+    def metric_values(self) -> MetricSamples:
         watches: dict[str, bool] = {}
         for each in self._caches:
             watches[each.kind.plural] = watches.get(each.kind.plural, True) and each.problem is None
         statuses = {name: each.get("status") for name, each in self._caches.regions.objects.items()}
-        group, ends = self._consensus.group, self._certificates.ends()
+        etcd_record, expiries = self._consensus.etcd_record, self._certificates.expiry_times()
         return {
             contract.OPERATOR_WATCHES: [((kind,), float(up)) for kind, up in watches.items()],
             contract.REGION_READY: [
-                ((name,), float(holds(each, "Ready"))) for name, each in statuses.items()
+                ((name,), float(is_condition_true(each, "Ready"))) for name, each in statuses.items()
             ],
             contract.REGION_DEGRADED: [
-                ((name,), float(holds(each, "Degraded"))) for name, each in statuses.items()
+                ((name,), float(is_condition_true(each, "Degraded"))) for name, each in statuses.items()
             ],
-            contract.FOUNDED_ANEW: [] if group is None else [((), float(bool(group.former)))],
-            contract.CERTIFICATES_END: [((secret,), end) for secret, end in ends.items() if end is not None],
-            **backup_drill.figures(self._last_drill),
+            contract.CONSENSUS_REINITIALIZED: []
+            if etcd_record is None
+            else [((), float(bool(etcd_record.former_volumes)))],
+            contract.ISSUED_CERTIFICATE_EXPIRY: [
+                ((secret,), expires_at) for secret, expires_at in expiries.items() if expires_at is not None
+            ],
+            **backup_drill.metric_values(self._last_drill),
         }
 
     async def _read_drill(self) -> float:
-        self._last_drill = await backup_drill.last(self._caches.kube)
-        return DRILL_SECONDS
+        self._last_drill = await backup_drill.read_last_result(self._caches.kube)
+        return DRILL_POLL_SECONDS
 
-    def _changed(self, plural: str) -> None:
-        for name in WORK_AFTER[plural]:
+    def _on_change(self, plural: str) -> None:
+        for name in RECONCILERS_BY_KIND[plural]:
             self._queue.add(name)
 
-    async def _work(self, name: str) -> float | None:
-        after = await self._works[name]()
+    async def _reconcile(self, name: str) -> float | None:
+        requeue_after = await self._reconcilers[name]()
         if name != STATUS:
             # The answers to own writes are in the caches already, so no watch asks for this.
             self._queue.add(STATUS)
-        return after
+        return requeue_after
 
 
 class Operator(Manager):
     def __init__(self, options: OperatorOptions) -> None:
-        super().__init__(Kube(options.server), options, about=options.region)
+        super().__init__(KubeClient(options.server), options, scope=options.region)
         self._options = options
-        self._pods = PodClient(lambda: member_context(self._kube))
-        self._region: Region | None = None
+        self._pod_client = PodClient(lambda: member_tls_context(self._kube))
+        self._controller: RegionController | None = None
 
     async def _lead(self) -> None:
-        self._region = Region(self._kube, self._pods, self._options, self.runs)
+        self._controller = RegionController(self._kube, self._pod_client, self._options, self.runs)
         try:
-            await self._region.run()
+            await self._controller.run()
         finally:
-            self._region = None
+            self._controller = None
 
-    def _figures(self) -> Figures:
-        return self._region.figures() if self._region is not None else {}
+    def _leader_metric_values(self) -> MetricSamples:
+        return self._controller.metric_values() if self._controller is not None else {}
 
     async def _close(self) -> None:
-        await self._pods.close()
+        await self._pod_client.close()

@@ -16,15 +16,15 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.processes import commands
-from dwcp_runtime.operator.decisions.conditions import stamp
-from dwcp_runtime.operator.kube.client import Kube, KubeError
+from dwcp_runtime.operator.decisions.conditions import format_time
+from dwcp_runtime.operator.kube.client import KubeClient, KubeError
 from dwcp_runtime.operator.kube.kind import CLUSTERS, LEASES, REGIONS
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.api_server import ApiServer
 
-LOOK_SECONDS: Final = 15.0
+POLL_INTERVAL_SECONDS: Final = 15.0
 
-AWAY_SECONDS: Final = 60.0
+OPERATOR_DOWN_AFTER_SECONDS: Final = 60.0
 """After so long without a renewal nobody looks at the region. Another replica leads within 20 seconds."""
 
 REASON: Final = "OperatorAway"
@@ -33,7 +33,7 @@ _log = logs.logger("operator")
 
 
 @asynccontextmanager
-async def watched(server: ApiServer | None, environment: Mapping[str, str]) -> AsyncIterator[None]:
+async def monitor_operator(server: ApiServer | None, environment: Mapping[str, str]) -> AsyncIterator[None]:
     """Look for the operator meanwhile, by what Kubernetes tells a pod. Outside of one nobody does."""
     region, cluster = (
         environment.get(name) for name in (commands.REGION_VARIABLE, commands.ENVIRONMENT_VARIABLE)
@@ -41,46 +41,51 @@ async def watched(server: ApiServer | None, environment: Mapping[str, str]) -> A
     if server is None or not region or not cluster:
         yield
         return
-    looking = asyncio.create_task(_look(server, (REGIONS.one(region), CLUSTERS.one(cluster))))
+    task = asyncio.create_task(
+        _poll_lease(server, (REGIONS.object_path(region), CLUSTERS.object_path(cluster)))
+    )
     try:
         yield
     finally:
-        looking.cancel()
-        await asyncio.gather(looking, return_exceptions=True)
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
 
 
-async def _look(server: ApiServer, paths: Sequence[str]) -> None:
-    kube, clock = Kube(server, field_manager=names.CONSENSUS), time.monotonic
-    renewed, seen_at = None, clock()
+async def _poll_lease(server: ApiServer, paths: Sequence[str]) -> None:
+    kube, clock = KubeClient(server, field_manager=names.CONSENSUS), time.monotonic
+    renew_time, last_change = None, clock()
     try:
         while True:
             try:
-                lease = await kube.find(LEASES.one(names.OPERATOR)) or {}
+                lease = await kube.find(LEASES.object_path(names.OPERATOR)) or {}
                 # Clocks need not agree: what counts is whether it changes.
-                before, renewed = renewed, str((lease.get("spec") or {}).get("renewTime", ""))
-                seen_at = seen_at if renewed == before else clock()
+                previous_renew_time, renew_time = (
+                    renew_time,
+                    str((lease.get("spec") or {}).get("renewTime", "")),
+                )
+                last_change = last_change if renew_time == previous_renew_time else clock()
             except KubeError:
                 # An API server that doesn't answer or refuses says nothing of the operator.
-                seen_at = clock()
-            for path in paths if clock() - seen_at >= AWAY_SECONDS else ():
+                last_change = clock()
+            for path in paths if clock() - last_change >= OPERATOR_DOWN_AFTER_SECONDS else ():
                 with suppress(KubeError):
-                    await _tell(kube, path, since=renewed or "")
-            await asyncio.sleep(LOOK_SECONDS)
+                    await _mark_unknown(kube, path, since=renew_time or "")
+            await asyncio.sleep(POLL_INTERVAL_SECONDS)
     finally:
         await kube.close()
 
 
-async def _tell(kube: Kube, path: str, *, since: str) -> None:
-    found = await kube.get(path)
-    status = found.get("status") or {}
-    conditions = unknown(status.get("conditions") or (), since=since, now=time.time())
+async def _mark_unknown(kube: KubeClient, path: str, *, since: str) -> None:
+    resource = await kube.get(path)
+    status = resource.get("status") or {}
+    conditions = unknown_conditions(status.get("conditions") or (), since=since, now=time.time())
     if conditions is not None:
         # With the version that was read: an operator that has just come back is not overruled.
-        await kube.replace(f"{path}/status", {**found, "status": {**status, "conditions": conditions}})
+        await kube.replace(f"{path}/status", {**resource, "status": {**status, "conditions": conditions}})
         logs.event(_log, "operator-down", level=logging.WARNING, since=since, status=path)
 
 
-def unknown(
+def unknown_conditions(
     conditions: Sequence[Mapping[str, Any]], *, since: str, now: float
 ) -> list[dict[str, Any]] | None:
     """The same conditions as nobody knows them any more; None if they say that already, or if there are none.
@@ -95,7 +100,7 @@ def unknown(
             **each,
             "status": "Unknown",
             "reason": REASON,
-            "lastTransitionTime": stamp(now),
+            "lastTransitionTime": format_time(now),
             "message": (
                 f"the operator has not updated this status{when}; see "
                 f"docs/runbooks/novacron-operator-down.md. The last known status was {each['status']}: "

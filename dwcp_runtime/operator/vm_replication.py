@@ -14,20 +14,27 @@ from charts_py.contract.settings.vms import ProtectedVms
 from dwcp_runtime.operator import vm_snapshot
 from dwcp_runtime.operator.caches import Caches
 from dwcp_runtime.operator.decisions import vm_backup, vm_plan
-from dwcp_runtime.operator.decisions.conditions import HinderedError, stamp
-from dwcp_runtime.operator.decisions.vm_objects import OWN
-from dwcp_runtime.operator.decisions.vm_plan import Make, Remove, Seen, Step, Take, Tell
+from dwcp_runtime.operator.decisions.conditions import ReconcileBlockedError, format_time
+from dwcp_runtime.operator.decisions.vm_objects import REPLICATION_SELECTOR
+from dwcp_runtime.operator.decisions.vm_plan import (
+    CreateObject,
+    DeleteObject,
+    ObservedState,
+    TakeSnapshot,
+    UpdateStatus,
+    VmAction,
+)
 from dwcp_runtime.operator.kube import kind as kinds
-from dwcp_runtime.operator.kube.client import KubeError, side_by_side
+from dwcp_runtime.operator.kube.client import KubeError, run_concurrently
 from dwcp_runtime.operator.kube.kind import Kind
 
-LOOK_SECONDS: Final = 15.0
+IDLE_INTERVAL_SECONDS: Final = 15.0
 
-BUSY_SECONDS: Final = 3.0
+BUSY_INTERVAL_SECONDS: Final = 3.0
 """The same while a copy is on its way."""
 
 
-class Vms:
+class VmReconciler:
     def __init__(self, caches: Caches) -> None:
         self._caches = caches
 
@@ -37,75 +44,91 @@ class Vms:
         entries = [load(ProtectedVms, each) for each in spec.get("vms") or ()]
         namespaces = dict.fromkeys(each.select.namespace for each in entries)
         # What fails in one namespace holds up no other.
-        looks = [partial(self._look, each, entries) for each in namespaces]
-        return min(await side_by_side(looks, len(looks)), default=None)
+        calls = [partial(self._reconcile_namespace, each, entries) for each in namespaces]
+        return min(await run_concurrently(calls, len(calls)), default=None)
 
-    async def _look(self, namespace: str, entries: Sequence[ProtectedVms]) -> float:
-        seen = await self._seen(namespace, entries)
-        steps = vm_plan.plan(seen)
-        await side_by_side([partial(self._do, each) for each in steps], len(steps))
-        return BUSY_SECONDS if steps or any(map(vm_plan.copy_of, seen.protected)) else LOOK_SECONDS
+    async def _reconcile_namespace(self, namespace: str, entries: Sequence[ProtectedVms]) -> float:
+        observed = await self._observe(namespace, entries)
+        actions = vm_plan.plan(observed)
+        await run_concurrently([partial(self._execute, each) for each in actions], len(actions))
+        return (
+            BUSY_INTERVAL_SECONDS
+            if actions or any(map(vm_plan.point_in_progress, observed.protected))
+            else IDLE_INTERVAL_SECONDS
+        )
 
-    async def _seen(self, namespace: str, entries: Sequence[ProtectedVms]) -> Seen:
-        async def listed(group: str, kind: str, **query: str) -> list[Manifest]:
-            found, head = [], {"apiVersion": group, "kind": kind}
-            async for page in self._caches.kube.pages(Kind(group, kind, namespace).path, query):
-                found += [{**head, **each} for each in page.get("items") or ()]
-            return found
+    async def _observe(self, namespace: str, entries: Sequence[ProtectedVms]) -> ObservedState:
+        async def list_objects(api_version: str, kind: str, **query: str) -> list[Manifest]:
+            items, type_meta = [], {"apiVersion": api_version, "kind": kind}
+            async for page in self._caches.kube.pages(Kind(api_version, kind, namespace).path, query):
+                items += [{**type_meta, **each} for each in page.get("items") or ()]
+            return items
 
-        receivers = {each.to for each in entries if each.select.namespace == namespace}
+        target_regions = {each.to for each in entries if each.select.namespace == namespace}
         kind = Kind("v1", "PodTemplate", namespace)
-        templates = {each: await self._caches.kube.find(kind.one(names.vm_pods(each))) for each in receivers}
+        templates = {
+            each: await self._caches.kube.find(kind.object_path(names.vm_pods(each)))
+            for each in target_regions
+        }
         # What is made of others is listed before them: else it could seem to be a leftover.
-        protected = await listed(names.API_VERSION, "ProtectedVM")
-        instances = await listed("kubevirt.io/v1", "VirtualMachineInstance")
+        protected = await list_objects(names.API_VERSION, "ProtectedVM")
+        instances = await list_objects("kubevirt.io/v1", "VirtualMachineInstance")
         backups: list[Manifest] | None = None
         trackers: list[Manifest] = []
-        if any(vm_backup.has_notes(each, ()) for each in instances):
+        if any(vm_backup.has_cbt(each, ()) for each in instances):
             try:
-                backups = await listed(vm_backup.VERSION, "VirtualMachineBackup", **OWN)
-                trackers = await listed(vm_backup.VERSION, "VirtualMachineBackupTracker", **OWN)
+                backups = await list_objects(
+                    vm_backup.API_VERSION, "VirtualMachineBackup", **REPLICATION_SELECTOR
+                )
+                trackers = await list_objects(
+                    vm_backup.API_VERSION, "VirtualMachineBackupTracker", **REPLICATION_SELECTOR
+                )
             except KubeError as error:
                 # Of another version, which may mean other things by its words.
                 if error.status != 404:
                     raise
-        return Seen(
+        return ObservedState(
             namespace=namespace,
             now=time.time(),
             entries=entries,
             templates={name: each for name, each in templates.items() if each is not None},
             protected=protected,
-            machines=await listed("kubevirt.io/v1", "VirtualMachine"),
+            vms=await list_objects("kubevirt.io/v1", "VirtualMachine"),
             instances=instances,
-            snapshots=await listed(f"{vm_plan.SNAPSHOTS}/v1", "VolumeSnapshot", **OWN),
-            claims=await listed("v1", "PersistentVolumeClaim"),
-            pods=await listed("v1", "Pod", **OWN),
+            snapshots=await list_objects(
+                f"{vm_plan.SNAPSHOT_API_GROUP}/v1", "VolumeSnapshot", **REPLICATION_SELECTOR
+            ),
+            pvcs=await list_objects("v1", "PersistentVolumeClaim"),
+            pods=await list_objects("v1", "Pod", **REPLICATION_SELECTOR),
             backups=backups,
             trackers=trackers,
         )
 
-    async def _do(self, step: Step) -> None:
+    async def _execute(self, action: VmAction) -> None:
         """KubeError."""
         kube = self._caches.kube
-        match step:
-            case Make(body=body):
-                await kube.create(kinds.of(body).path, body)
-            case Remove(found=found):
+        match action:
+            case CreateObject(body=body):
+                await kube.create(kinds.kind_of(body).path, body)
+            case DeleteObject(manifest=manifest):
                 await kube.delete(
-                    kinds.of(found).one(found["metadata"]["name"]), {"uid": found["metadata"]["uid"]}
+                    kinds.kind_of(manifest).object_path(manifest["metadata"]["name"]),
+                    {"uid": manifest["metadata"]["uid"]},
                 )
-            case Tell(about=about, status=status):
-                await self._tell(about, status)
-            case Take(about=about):
-                now = stamp(time.time())
+            case UpdateStatus(protected_vm=protected_vm, status=status):
+                await self._update_status(protected_vm, status)
+            case TakeSnapshot(protected_vm=protected_vm):
+                now = format_time(time.time())
                 try:
-                    copy = await vm_snapshot.take(kube, self._caches.region_name, step)
-                except (HinderedError, KubeError) as problem:
-                    await self._tell(about, {"tried": now, "message": str(problem)})
+                    point = await vm_snapshot.take_snapshot(kube, self._caches.region_name, action)
+                except (ReconcileBlockedError, KubeError) as error:
+                    await self._update_status(protected_vm, {"tried": now, "message": str(error)})
                 else:
-                    await self._tell(about, {"tried": now, "copy": copy.written(), "message": None})
+                    await self._update_status(
+                        protected_vm, {"tried": now, "copy": point.to_json(), "message": None}
+                    )
 
-    async def _tell(self, about: Manifest, status: Mapping[str, str | None]) -> None:
-        metadata = about["metadata"]
-        path = kinds.of(about).one(metadata["name"], "status")
+    async def _update_status(self, protected_vm: Manifest, status: Mapping[str, str | None]) -> None:
+        metadata = protected_vm["metadata"]
+        path = kinds.kind_of(protected_vm).object_path(metadata["name"], "status")
         await self._caches.kube.merge(path, {"status": dict(status)}, version=metadata["resourceVersion"])

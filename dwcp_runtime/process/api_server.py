@@ -10,18 +10,18 @@ from typing import Final
 
 from dwcp_runtime.process.file_stamp import stamp
 
-ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+SERVICE_ACCOUNT_DIR: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 """Where Kubernetes puts a pod's token and the API server's authority."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ApiServer:
     url: str
-    account: Path = ACCOUNT
+    account: Path = SERVICE_ACCOUNT_DIR
     """The folder of `token` and `ca.crt`. They are read for each request, since tokens are renewed."""
 
     @property
-    def authority(self) -> Path:
+    def ca_file(self) -> Path:
         """Who signs the API server's certificate."""
         return self.account / "ca.crt"
 
@@ -31,7 +31,7 @@ class ApiServer:
 
     def state(self) -> Hashable:
         """Something else as soon as `context` has changed."""
-        return stamp([self.authority])
+        return stamp([self.ca_file])
 
     def context(self) -> ssl.SSLContext:
         """What trusts the cluster's authority and nobody else. Raises OSError, of which ssl.SSLError is one.
@@ -40,12 +40,12 @@ class ApiServer:
         made long ago, and of MicroK8s, don't; an authority can't be changed without its cluster, and every
         other client of Kubernetes takes them.
         """
-        context = ssl.create_default_context(cafile=self.authority)
+        context = ssl.create_default_context(cafile=self.ca_file)
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         return context
 
     @classmethod
-    def of_pod(cls, environment: Mapping[str, str]) -> ApiServer | None:
+    def from_pod_environment(cls, environment: Mapping[str, str]) -> ApiServer | None:
         """From the variables that Kubernetes sets in a pod; None outside of one."""
         host, port = environment.get("KUBERNETES_SERVICE_HOST"), environment.get("KUBERNETES_SERVICE_PORT")
         if not host:

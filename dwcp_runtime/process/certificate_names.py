@@ -10,13 +10,13 @@ from cryptography import x509
 
 from dwcp_runtime.process.file_stamp import Stamp, stamp
 
-_KINDS: Final = frozenset({"DNS", "IP Address"})
+_NAME_TYPES: Final = frozenset({"DNS", "IP Address"})
 
 
-def of_peer(certificate: Mapping[str, Any] | None) -> frozenset[str]:
+def peer_certificate_names(certificate: Mapping[str, Any] | None) -> frozenset[str]:
     """Of a certificate as `SSLObject.getpeercert` gives it; none without one."""
     entries = (certificate or {}).get("subjectAltName", ())
-    return frozenset(value.lower() for kind, value in entries if kind in _KINDS)
+    return frozenset(value.lower() for kind, value in entries if kind in _NAME_TYPES)
 
 
 class CertificateFile:
@@ -24,31 +24,34 @@ class CertificateFile:
         self._path = path
         self._stamp: Stamp | None = None
         self._names: frozenset[str] = frozenset()
-        self.begins = 0.0
+        self.not_before = 0.0
         """From when on it holds, in seconds since 1970, as `names` last found it."""
 
     def names(self) -> frozenset[str]:
         """Of the first certificate in it. While it can't be read, those that it had."""
-        now = stamp([self._path])
-        if now != self._stamp:
+        current_stamp = stamp([self._path])
+        if current_stamp != self._stamp:
             try:
-                found = leaf(self._path.read_bytes())
-                self._names, self.begins = names_of(found), found.not_valid_before_utc.timestamp()
-                self._stamp = now
+                certificate = leaf_certificate(self._path.read_bytes())
+                self._names, self.not_before = (
+                    subject_alt_names(certificate),
+                    certificate.not_valid_before_utc.timestamp(),
+                )
+                self._stamp = current_stamp
             except (OSError, ValueError):
                 pass
         return self._names
 
 
-def leaf(pem: bytes) -> x509.Certificate:
+def leaf_certificate(pem: bytes) -> x509.Certificate:
     """The first certificate, which is the holder's own. ValueError if there is none that can be read."""
     return x509.load_pem_x509_certificate(pem)
 
 
-def names_of(certificate: x509.Certificate) -> frozenset[str]:
+def subject_alt_names(certificate: x509.Certificate) -> frozenset[str]:
     try:
-        found = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        alt_names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
         return frozenset()
-    addresses = map(str, found.get_values_for_type(x509.IPAddress))
-    return frozenset(name.lower() for name in (*found.get_values_for_type(x509.DNSName), *addresses))
+    addresses = map(str, alt_names.get_values_for_type(x509.IPAddress))
+    return frozenset(name.lower() for name in (*alt_names.get_values_for_type(x509.DNSName), *addresses))

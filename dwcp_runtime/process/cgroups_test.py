@@ -12,11 +12,11 @@ from dwcp_runtime.process import memory, processors
 
 
 @pytest.fixture
-def groups(tmp_path):
+def fake_cgroups(tmp_path):
     """Makes a tree of control groups, and gives what leads to it."""
 
-    def make(own, files):
-        (tmp_path / "own").write_text(own)
+    def make(membership, files):
+        (tmp_path / "own").write_text(membership)
         for name, text in files.items():
             (tmp_path / "groups" / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / "groups" / name).write_text(text)
@@ -26,7 +26,7 @@ def groups(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("own", "files", "limit"),
+    ("membership", "files", "limit"),
     [
         ("0::/\n", {"memory.max": "536870912\n"}, 536870912),
         ("0::/\n", {"memory.max": "max\n"}, None),
@@ -36,12 +36,12 @@ def groups(tmp_path):
         ("", {}, None),
     ],
 )
-def test_the_memory_of_a_container_is_the_lowest_limit_around_it(groups, own, files, limit):
-    assert memory.limit(*groups(own, files)) == limit
+def test_memory_limit_is_lowest_of_cgroup_and_its_ancestors(fake_cgroups, membership, files, limit):
+    assert memory.limit(*fake_cgroups(membership, files)) == limit
 
 
 @pytest.mark.parametrize(
-    ("own", "files", "kills"),
+    ("membership", "files", "kills"),
     [
         ("0::/\n", {"memory.events": "low 0\noom 7\noom_kill 3\noom_group_kill 0\n"}, 3),
         ("0::/a\n", {"memory.events": "oom_kill 9\n", "a/memory.events": "oom_kill 0\n"}, 0),
@@ -50,12 +50,12 @@ def test_the_memory_of_a_container_is_the_lowest_limit_around_it(groups, own, fi
         ("", {}, None),
     ],
 )
-def test_the_kernel_says_how_often_memory_was_short_in_the_own_group(groups, own, files, kills):
-    assert memory.kills(*groups(own, files)) == kills
+def test_oom_kill_count_is_read_from_own_cgroup(fake_cgroups, membership, files, kills):
+    assert memory.oom_kills(*fake_cgroups(membership, files)) == kills
 
 
 @pytest.mark.parametrize(
-    ("own", "files", "limits"),
+    ("membership", "files", "limits"),
     [
         ("0::/\n", {"cpu.max": "250000 100000\n"}, [3]),
         ("0::/\n", {"cpu.max": "max 100000\n"}, []),
@@ -70,21 +70,21 @@ def test_the_kernel_says_how_often_memory_was_short_in_the_own_group(groups, own
         ("", {}, []),
     ],
 )
-def test_the_processors_of_a_container_are_found(groups, own, files, limits):
-    assert sorted(processors.quotas(*groups(own, files))) == limits
+def test_cpu_quotas_are_read_from_cgroup_v1_and_v2(fake_cgroups, membership, files, limits):
+    assert sorted(processors.quotas(*fake_cgroups(membership, files))) == limits
 
 
-def test_a_process_that_is_bound_to_one_processor_uses_one():
+def test_cpu_affinity_limits_usable_processors():
     code = "import os; os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})\n"
     code += "from dwcp_runtime.process import processors; print(processors.usable())"
     environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[2])}
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", code], capture_output=True, text=True, check=True, env=environment
     )
-    assert done.stdout.strip() == "1"
+    assert result.stdout.strip() == "1"
 
 
-def test_no_more_are_used_than_the_agents_memory_is_reckoned_for(monkeypatch):
+def test_usable_processors_are_capped_by_agent_memory_budget(monkeypatch):
     monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(96)))
     processors.usable.cache_clear()
     assert processors.usable() <= PROCESSORS

@@ -13,7 +13,7 @@ from email.utils import parsedate_to_datetime
 from statistics import median_low
 from typing import Final
 
-DIFFER_SECONDS: Final = 60.0
+MAX_SKEW_SECONDS: Final = 60.0
 """How far two clocks may differ without a word."""
 
 _UNITS: Final = ((86400.0, "days"), (3600.0, "hours"), (60.0, "minutes"))
@@ -25,70 +25,75 @@ class Clocks:
 
     def __init__(
         self,
-        me: str,
+        local_name: str,
         *,
-        own: Callable[[], float] = time.time,
-        passed: Callable[[], float] = time.monotonic,
+        local_clock: Callable[[], float] = time.time,
+        monotonic: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._me = me
-        self._own = own
-        self._passed = passed
-        self._others: dict[str, float] = {}
+        self._local_name = local_name
+        self._local_clock = local_clock
+        self._monotonic = monotonic
+        self._offsets: dict[str, float] = {}
         """What the clock of each showed when `passed` was 0."""
 
-    def hear(self, whose: str, headers: Mapping[str, str]) -> None:
+    def observe(self, name: str, headers: Mapping[str, str]) -> None:
         """Take note of the `Date` of an answer."""
         try:
-            told = parsedate_to_datetime(headers["Date"]).timestamp()
+            remote_time = parsedate_to_datetime(headers["Date"]).timestamp()
         except (KeyError, ValueError, OverflowError):
             return
-        self._others[whose] = told - self._passed()
+        self._offsets[name] = remote_time - self._monotonic()
 
-    def of(self, whose: str) -> float:
+    def time_of(self, name: str) -> float:
         """What the clock of another one shows; before it was heard, the own one."""
-        at = self._others.get(whose)
-        return self._own() if at is None else at + self._passed()
+        offset = self._offsets.get(name)
+        return self._local_clock() if offset is None else offset + self._monotonic()
 
     def now(self) -> float | None:
         """The own time, or that of most where it differs. None: two differ, and no third one decides."""
-        shown = self._shown()
-        middle = median_low(shown.values())
-        if len(shown) == 2 and _differ(*shown.values()):
+        readings = self._readings()
+        median = median_low(readings.values())
+        if len(readings) == 2 and _differ(*readings.values()):
             return None
-        own = shown[self._me]
-        return middle if _differ(own, middle) else own
+        local_time = readings[self._local_name]
+        return median if _differ(local_time, median) else local_time
 
-    def moment(self) -> datetime:
+    def now_datetime(self) -> datetime:
         """The same, and the own time where nobody knows."""
         now = self.now()
-        return datetime.fromtimestamp(self._own() if now is None else now, UTC)
+        return datetime.fromtimestamp(self._local_clock() if now is None else now, UTC)
 
     def problems(self) -> list[str]:
         """A sentence for each clock that is wrong."""
-        shown = self._shown()
+        readings = self._readings()
         if self.now() is None:
-            (one, first), (other, second) = shown.items()
+            (first_name, first), (second_name, second) = readings.items()
             return [
-                (f"the clocks of {one} and {other} differ by {_long(first - second)}; sync both with NTP")
+                (
+                    f"the clocks of {first_name} and {second_name} differ by {_format_skew(first - second)}; sync both with NTP"
+                )
             ]
-        middle = median_low(shown.values())
-        ahead = {True: "ahead", False: "behind"}
+        median = median_low(readings.values())
+        direction = {True: "ahead", False: "behind"}
         return [
-            f"the clock of {whose} is {_long(at - middle)} {ahead[at > middle]}; sync it with NTP"
-            for whose, at in shown.items()
-            if _differ(at, middle)
+            f"the clock of {name} is {_format_skew(reading - median)} {direction[reading > median]}; sync it with NTP"
+            for name, reading in readings.items()
+            if _differ(reading, median)
         ]
 
-    def _shown(self) -> dict[str, float]:
-        passed = self._passed()
-        return {self._me: self._own(), **{whose: at + passed for whose, at in self._others.items()}}
+    def _readings(self) -> dict[str, float]:
+        elapsed = self._monotonic()
+        return {
+            self._local_name: self._local_clock(),
+            **{name: offset + elapsed for name, offset in self._offsets.items()},
+        }
 
 
 def _differ(one: float, other: float) -> bool:
-    return abs(one - other) > DIFFER_SECONDS
+    return abs(one - other) > MAX_SKEW_SECONDS
 
 
-def _long(seconds: float) -> str:
+def _format_skew(seconds: float) -> str:
     for length, unit in _UNITS:
         if abs(seconds) >= 2 * length:
             return f"{round(abs(seconds) / length)} {unit}"

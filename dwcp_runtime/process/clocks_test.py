@@ -7,57 +7,59 @@ from dwcp_runtime.process.clocks import Clocks
 NOW, DAY = 1_800_000_000.0, 86400.0
 
 
-class Played:
+class FakeClocks:
     """Clocks of which the test sets the own one."""
 
     def __init__(self):
-        self.own = self.passed = 0.0
+        self.local_offset = self.elapsed = 0.0
         self.clocks = Clocks(
-            "this server", own=lambda: NOW + self.own + self.passed, passed=lambda: self.passed
+            "this server",
+            local_clock=lambda: NOW + self.local_offset + self.elapsed,
+            monotonic=lambda: self.elapsed,
         )
 
-    def hear(self, whose, ahead=0.0):
-        self.clocks.hear(whose, {"Date": formatdate(NOW + ahead + self.passed, usegmt=True)})
+    def observe(self, name, ahead=0.0):
+        self.clocks.observe(name, {"Date": formatdate(NOW + ahead + self.elapsed, usegmt=True)})
 
 
 @pytest.fixture
-def played():
-    return Played()
+def fake():
+    return FakeClocks()
 
 
-def test_a_clock_that_jumps_while_two_others_agree_decides_nothing_and_is_named(played):
-    played.hear("the store")
-    played.hear("consensus")
-    assert (played.clocks.now(), played.clocks.problems()) == (NOW, [])
-    played.own, played.passed = 500 * DAY, 5.0
-    assert played.clocks.now() == NOW + 5
-    assert played.clocks.problems() == ["the clock of this server is 500 days ahead; sync it with NTP"]
-    played.own = 0.0
-    assert (played.clocks.now(), played.clocks.problems()) == (NOW + 5, [])
+def test_local_clock_jump_is_outvoted_by_two_remote_clocks_and_reported(fake):
+    fake.observe("the store")
+    fake.observe("consensus")
+    assert (fake.clocks.now(), fake.clocks.problems()) == (NOW, [])
+    fake.local_offset, fake.elapsed = 500 * DAY, 5.0
+    assert fake.clocks.now() == NOW + 5
+    assert fake.clocks.problems() == ["the clock of this server is 500 days ahead; sync it with NTP"]
+    fake.local_offset = 0.0
+    assert (fake.clocks.now(), fake.clocks.problems()) == (NOW + 5, [])
 
 
-def test_another_ones_wrong_clock_changes_nothing_here_and_is_named(played):
-    played.hear("the store", ahead=-2 * DAY)
-    played.hear("consensus")
-    assert played.clocks.now() == NOW
-    assert played.clocks.problems() == ["the clock of the store is 2 days behind; sync it with NTP"]
+def test_skewed_remote_clock_is_reported_and_does_not_change_the_time(fake):
+    fake.observe("the store", ahead=-2 * DAY)
+    fake.observe("consensus")
+    assert fake.clocks.now() == NOW
+    assert fake.clocks.problems() == ["the clock of the store is 2 days behind; sync it with NTP"]
 
 
-def test_where_two_differ_alone_nobody_knows_the_time(played):
-    played.hear("consensus", ahead=-3600)
-    assert played.clocks.now() is None
-    assert played.clocks.problems() == [
+def test_time_is_unknown_if_the_only_two_clocks_disagree(fake):
+    fake.observe("consensus", ahead=-3600)
+    assert fake.clocks.now() is None
+    assert fake.clocks.problems() == [
         "the clocks of this server and consensus differ by 60 minutes; sync both with NTP"
     ]
 
 
-def test_clocks_that_differ_by_seconds_are_as_good_as_the_same(played):
-    played.hear("consensus", ahead=30)
-    played.hear("the store", ahead=-30)
-    assert (played.clocks.now(), played.clocks.problems()) == (NOW, [])
+def test_skew_of_seconds_is_tolerated(fake):
+    fake.observe("consensus", ahead=30)
+    fake.observe("the store", ahead=-30)
+    assert (fake.clocks.now(), fake.clocks.problems()) == (NOW, [])
 
 
 @pytest.mark.parametrize("date", [None, "", "yesterday", "Wed, 32 Dec 2026 04:48:17 GMT"])
-def test_an_answer_without_a_time_says_nothing(played, date):
-    played.clocks.hear("consensus", {} if date is None else {"Date": date})
-    assert played.clocks.now() == NOW
+def test_missing_or_invalid_date_header_is_ignored(fake, date):
+    fake.clocks.observe("consensus", {} if date is None else {"Date": date})
+    assert fake.clocks.now() == NOW

@@ -13,12 +13,12 @@ def stamp(paths: Sequence[Path]) -> Stamp:
     """The stamp of the files that the paths lead to, through links. When a mounted ConfigMap or Secret
     changes, Kubernetes writes a new folder and points one link (`..data`) to it, so the same paths lead to
     other files."""
-    return tuple(_of(path) for path in paths)
+    return tuple(_stamp_file(path) for path in paths)
 
 
-def _of(path: Path) -> tuple[int, int, int, int] | None:
+def _stamp_file(path: Path) -> tuple[int, int, int, int] | None:
     try:
-        found = path.stat()
+        status = path.stat()
     except (OSError, ValueError):
         return None
-    return (found.st_dev, found.st_ino, found.st_mtime_ns, found.st_size)
+    return (status.st_dev, status.st_ino, status.st_mtime_ns, status.st_size)

@@ -6,6 +6,6 @@ import socket
 import threading
 
 
-def learn(names: set[str]) -> None:
+def add_in_background(names: set[str]) -> None:
     """Add the machine's full name as soon as it is known. Nobody waits for a name service that is down."""
     threading.Thread(target=lambda: names.add(socket.getfqdn()), name="own-name", daemon=True).start()

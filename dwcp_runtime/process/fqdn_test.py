@@ -4,18 +4,18 @@ import threading
 from dwcp_runtime.process import fqdn
 
 
-def test_nobody_waits_for_a_name_service_that_is_slow(monkeypatch):
-    answers = threading.Event()
+def test_slow_dns_lookup_does_not_block_caller(monkeypatch):
+    dns_ready = threading.Event()
 
-    def slow():
-        answers.wait(10)
+    def slow_getfqdn():
+        dns_ready.wait(10)
         return "server1.example.com"
 
-    monkeypatch.setattr(socket, "getfqdn", slow)
+    monkeypatch.setattr(socket, "getfqdn", slow_getfqdn)
     names = {"lab-0"}
-    fqdn.learn(names)
+    fqdn.add_in_background(names)
     assert names == {"lab-0"}
-    answers.set()
+    dns_ready.set()
     for thread in threading.enumerate():
         if thread.name == "own-name":
             thread.join(10)

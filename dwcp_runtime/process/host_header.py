@@ -13,14 +13,14 @@ from collections.abc import Collection
 from http import HTTPStatus
 from typing import Final
 
-REFUSED: Final = HTTPStatus.MISDIRECTED_REQUEST
+REJECTED_STATUS: Final = HTTPStatus.MISDIRECTED_REQUEST
 """The status for a request that was meant for somebody else."""
 
-PRIVATE_ENDS: Final = frozenset({"localhost", "local", "internal", "svc", "lan", "home.arpa"})
+PRIVATE_SUFFIXES: Final = frozenset({"localhost", "local", "internal", "svc", "lan", "home.arpa"})
 """No public name ends so: this machine, the local network, clouds' own names, Services of Kubernetes."""
 
 
-def is_own(host: str | None, names: Collection[str] = ()) -> bool:
+def is_allowed(host: str | None, names: Collection[str] = ()) -> bool:
     """Whether a request with this `Host` is to be answered.
 
     `host`: as it came, with or without a port; None or empty if there is none, which no browser does.
@@ -31,21 +31,21 @@ def is_own(host: str | None, names: Collection[str] = ()) -> bool:
     name = _without_port(host)
     if _is_address(name):
         return True
-    name = _plain(name)
+    name = _normalize(name)
     if name and "." not in name:
         return True
-    ends = PRIVATE_ENDS.union(filter(None, map(_plain, names)))
-    return any(name == end or name.endswith(f".{end}") for end in ends)
+    suffixes = PRIVATE_SUFFIXES.union(filter(None, map(_normalize, names)))
+    return any(name == suffix or name.endswith(f".{suffix}") for suffix in suffixes)
 
 
-def refusal(host: str) -> str:
+def rejection_message(host: str) -> str:
     """What is wrong with a `Host` that is refused."""
     return f"Host {_without_port(host)[:255]!r} is not an allowed name for this server"
 
 
-def allowed(names: Collection[str], option: str) -> str:
+def describe_allowed(names: Collection[str], option: str) -> str:
     """What may stand there instead. `option`: the one that allows further names."""
-    known = sorted(filter(None, map(_plain, names)))
+    known = sorted(filter(None, map(_normalize, names)))
     return ", ".join(
         ["an IP address, localhost, a cluster-internal name", *known, f"or a name allowed with {option}"]
     )
@@ -58,7 +58,7 @@ def _without_port(host: str) -> str:
     return name if colon and ":" not in name and (port.isdecimal() or not port) else host
 
 
-def _plain(name: str) -> str:
+def _normalize(name: str) -> str:
     return name.strip().lower().removesuffix(".")
 
 

@@ -2,7 +2,7 @@ import pytest
 
 from dwcp_runtime.process import host_header
 
-OWN = ("novacron-consensus-headless", "novacron", "server1.example.com")
+ALLOWED_NAMES = ("novacron-consensus-headless", "novacron", "server1.example.com")
 
 
 @pytest.mark.parametrize(
@@ -28,8 +28,8 @@ OWN = ("novacron-consensus-headless", "novacron", "server1.example.com")
         "Server1.Example.com.:9101",
     ],
 )
-def test_addresses_private_names_and_own_names_are_answered(host):
-    assert host_header.is_own(host, OWN)
+def test_addresses_private_names_and_configured_names_are_allowed(host):
+    assert host_header.is_allowed(host, ALLOWED_NAMES)
 
 
 @pytest.mark.parametrize(
@@ -51,20 +51,20 @@ def test_addresses_private_names_and_own_names_are_answered(host):
         "evil.example:port",
     ],
 )
-def test_a_name_that_a_stranger_can_own_is_refused(host):
-    assert not host_header.is_own(host, OWN)
+def test_unconfigured_public_name_is_rejected(host):
+    assert not host_header.is_allowed(host, ALLOWED_NAMES)
 
 
-def test_an_empty_name_allows_nothing():
-    assert not host_header.is_own("evil.example", ("", ".", " "))
+def test_empty_configured_name_allows_nothing():
+    assert not host_header.is_allowed("evil.example", ("", ".", " "))
 
 
-def test_the_refusal_says_what_was_asked_for_and_what_is_allowed():
+def test_rejection_names_the_host_and_the_allowed_values():
     assert (
-        host_header.refusal("evil.example:9090")
+        host_header.rejection_message("evil.example:9090")
         == "Host 'evil.example' is not an allowed name for this server"
     )
-    assert host_header.allowed(("b.example", "a.example"), "--allow-host") == (
+    assert host_header.describe_allowed(("b.example", "a.example"), "--allow-host") == (
         "an IP address, localhost, a cluster-internal name, a.example, b.example, "
         "or a name allowed with --allow-host"
     )

@@ -22,11 +22,11 @@ class HttpError(Exception):
         *,
         retry_after: int | None = None,
         headers: Mapping[str, str] | None = None,
-        **more: Any,
+        **extra_fields: Any,
     ) -> None:
         super().__init__(error)
         self.status = status
-        self.fields = {"error": error, "allowed": allowed, **more}
+        self.fields = {"error": error, "allowed": allowed, **extra_fields}
         self.headers = dict(headers or {})
         if retry_after is not None:
             self.headers["Retry-After"] = str(retry_after)
@@ -37,21 +37,25 @@ not_found: Final = partial(HttpError, HTTPStatus.NOT_FOUND)
 conflict: Final = partial(HttpError, HTTPStatus.CONFLICT)
 
 
-def too_large(most: int) -> HttpError:
-    return HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "the body is too large", f"at most {most} bytes")
+def too_large(max_bytes: int) -> HttpError:
+    return HttpError(
+        HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "the body is too large", f"at most {max_bytes} bytes"
+    )
 
 
-def of_aiohttp(error: web.HTTPException, request: web.Request, *, most_bytes: int, manual: str) -> HttpError:
+def from_aiohttp(
+    error: web.HTTPException, request: web.Request, *, max_bytes: int, documentation: str
+) -> HttpError:
     """What aiohttp refuses by itself. `most_bytes`: of a body; `manual`: where more is said."""
     if isinstance(error, web.HTTPRequestEntityTooLarge):
-        return too_large(most_bytes)
+        return too_large(max_bytes)
     if isinstance(error, web.HTTPMethodNotAllowed):
         allowed = ", ".join(sorted(error.allowed_methods))
-        words = f"method {error.method[:20]} is not allowed for this path"
-        return HttpError(HTTPStatus.METHOD_NOT_ALLOWED, words, allowed, headers={"Allow": allowed})
+        message = f"method {error.method[:20]} is not allowed for this path"
+        return HttpError(HTTPStatus.METHOD_NOT_ALLOWED, message, allowed, headers={"Allow": allowed})
     if isinstance(error, web.HTTPNotFound):
         paths = {
             route.resource.canonical for route in request.app.router.routes() if route.resource is not None
         }
         return not_found("no such path", ", ".join(sorted(paths)))
-    return HttpError(HTTPStatus(error.status), error.reason, f"see {manual}")
+    return HttpError(HTTPStatus(error.status), error.reason, f"see {documentation}")

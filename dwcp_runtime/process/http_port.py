@@ -19,55 +19,55 @@ from typing import Any, Final, Self
 
 from aiohttp import web
 
-from dwcp_runtime.process.pending_connections import ConnectionRoom, accepted
+from dwcp_runtime.process.pending_connections import PendingConnectionLimiter, accept_forever
 
-HANDSHAKE: Final = b"\x16"
+TLS_HANDSHAKE_BYTE: Final = b"\x16"
 """What TLS begins with. No HTTP request does."""
 
-HANDSHAKE_SECONDS: Final = 10.0
+HANDSHAKE_TIMEOUT_SECONDS: Final = 10.0
 """How long a client may take to show its certificate."""
 
-PATIENCE_SECONDS: Final = 2.0
+EVICTION_GRACE_SECONDS: Final = 2.0
 """How long each connection may stay, whoever else comes from the same place."""
 
-MOST_CONNECTIONS: Final = 2000
+MAX_CONNECTIONS: Final = 2000
 """Of clients. An idle one with TLS takes some ten kB."""
 
-MOST_STRANGERS: Final = 256
+MAX_UNAUTHENTICATED: Final = 256
 """Of those without a certificate, where clients have one. Probes, and whoever asks how things are."""
 
 LINGER_SECONDS: Final = 1.0
 """How long the rest of a body is read that was answered early: else the client might not see the answer."""
 
 
-def most_connections() -> int:
+def connection_limit() -> int:
     """Where the process may have few descriptors, its connections leave half of them to all else."""
-    return min(MOST_CONNECTIONS, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
+    return min(MAX_CONNECTIONS, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
 
 
 @dataclass(eq=False)
-class _Visit:
+class _Connection:
     """One connection."""
 
     source: str
-    entering: asyncio.Task[None] | None = None
+    setup_task: asyncio.Task[None] | None = None
     handler: web.RequestHandler | None = None
     """Who serves it, once it has said something."""
 
     @property
-    def over(self) -> bool:
-        if self.entering is None or not self.entering.done():
+    def is_closed(self) -> bool:
+        if self.setup_task is None or not self.setup_task.done():
             return False
         return self.handler is None or self.handler.transport is None
 
     def end(self) -> None:
         if self.handler is not None and self.handler.transport is not None:
             self.handler.transport.abort()
-        elif self.entering is not None:
-            self.entering.cancel()
+        elif self.setup_task is not None:
+            self.setup_task.cancel()
 
 
-class Doorway:
+class HttpListener:
     """Takes the connections of a port. Each goes on with a handler of `serving`.
 
     `contexts` gives the TLS context for the next connection, which is to demand a certificate; without it
@@ -78,27 +78,31 @@ class Doorway:
     def __init__(
         self,
         contexts: Callable[[], ssl.SSLContext] | None,
-        serving: Callable[[], web.RequestHandler],
+        handler_factory: Callable[[], web.RequestHandler],
         *,
         wait_seconds: float,
-        strangers: int | None = None,
+        max_unauthenticated: int | None = None,
     ) -> None:
         self._contexts = contexts
-        self._serving = serving
+        self._handler_factory = handler_factory
         self._wait_seconds = wait_seconds
-        most = most_connections()
-        self._strangers = ConnectionRoom[_Visit](most=min(strangers or most, most), patience=PATIENCE_SECONDS)
-        self._known = ConnectionRoom[_Visit](most=most, patience=PATIENCE_SECONDS)
+        limit = connection_limit()
+        self._unauthenticated = PendingConnectionLimiter[_Connection](
+            limit=min(max_unauthenticated or limit, limit), grace_seconds=EVICTION_GRACE_SECONDS
+        )
+        self._authenticated = PendingConnectionLimiter[_Connection](
+            limit=limit, grace_seconds=EVICTION_GRACE_SECONDS
+        )
         self._tasks: set[asyncio.Task[None]] = set()
 
     def open(self, bound: asyncio.Server) -> None:
         """Listen in place of a server that has its addresses, and serves nobody yet."""
-        for each in bound.sockets:
+        for bound_socket in bound.sockets:
             # The event loop keeps the descriptor itself for the server.
-            listening = socket.socket(fileno=os.dup(each.fileno()))
+            listening = socket.socket(fileno=os.dup(bound_socket.fileno()))
             listening.setblocking(False)
             listening.listen(1024)
-            self._begin(self._take(listening))
+            self._spawn(self._accept_loop(listening))
 
     async def close(self) -> None:
         """Take no more connections, and end those that have not told yet what they are."""
@@ -106,78 +110,81 @@ class Doorway:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def let_in(self, handler: web.RequestHandler) -> None:
+    def mark_authenticated(self, handler: web.RequestHandler) -> None:
         """Its client has shown otherwise than by a certificate who it is."""
-        visit = next((each for each in self._strangers.all() if each.handler is handler), None)
-        if visit is not None:
-            self._make_known(visit)
+        connection = next((each for each in self._unauthenticated.all() if each.handler is handler), None)
+        if connection is not None:
+            self._promote(connection)
 
-    def _make_known(self, visit: _Visit) -> None:
-        self._strangers.leave(visit)
-        if not _let_in(self._known, visit):
-            visit.end()
+    def _promote(self, connection: _Connection) -> None:
+        self._unauthenticated.release(connection)
+        if not _admit(self._authenticated, connection):
+            connection.end()
 
-    def _begin(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def _take(self, listening: socket.socket) -> None:
+    async def _accept_loop(self, listening: socket.socket) -> None:
         with listening:
-            async for taken, where in accepted(listening):
-                visit = _Visit(where)
-                if _let_in(self._strangers, visit):
-                    visit.entering = self._begin(self._enter(taken, visit))
+            async for sock, source in accept_forever(listening):
+                connection = _Connection(source)
+                if _admit(self._unauthenticated, connection):
+                    connection.setup_task = self._spawn(self._set_up(sock, connection))
                 else:
-                    taken.close()
+                    sock.close()
 
-    async def _enter(self, taken: socket.socket, visit: _Visit) -> None:
+    async def _set_up(self, sock: socket.socket, connection: _Connection) -> None:
         loop = asyncio.get_running_loop()
         try:
-            taken.setblocking(False)
+            sock.setblocking(False)
             async with asyncio.timeout(self._wait_seconds):
-                first = await _first_byte(taken)
-            if first == HANDSHAKE and self._contexts is not None:
-                _, visit.handler = await loop.connect_accepted_socket(
-                    self._serving, taken, ssl=self._contexts(), ssl_handshake_timeout=HANDSHAKE_SECONDS
+                first = await _peek_first_byte(sock)
+            if first == TLS_HANDSHAKE_BYTE and self._contexts is not None:
+                _, connection.handler = await loop.connect_accepted_socket(
+                    self._handler_factory,
+                    sock,
+                    ssl=self._contexts(),
+                    ssl_handshake_timeout=HANDSHAKE_TIMEOUT_SECONDS,
                 )
-                self._make_known(visit)
+                self._promote(connection)
             else:
-                _, visit.handler = await loop.connect_accepted_socket(self._serving, taken)
+                _, connection.handler = await loop.connect_accepted_socket(self._handler_factory, sock)
         except (OSError, TimeoutError):
             # Also ssl.SSLError: no certificate, or none that is trusted here.
-            taken.close()
+            sock.close()
         except asyncio.CancelledError:
-            taken.close()
+            sock.close()
             raise
 
 
-def _let_in(there: ConnectionRoom[_Visit], visit: _Visit) -> bool:
+def _admit(limiter: PendingConnectionLimiter[_Connection], connection: _Connection) -> bool:
     """Whether there is room for this one. Another one may have to go for it."""
-    if there.full:
-        for each in there.all():
-            if each.over:
-                there.leave(each)
-    gone = there.take_in(visit, visit.source, time.monotonic())
-    if gone is not None and gone is not visit:
-        gone.end()
-    return gone is not visit
+    if limiter.full:
+        for existing in limiter.all():
+            if existing.is_closed:
+                limiter.release(existing)
+    evicted = limiter.admit(connection, connection.source, time.monotonic())
+    if evicted is not None and evicted is not connection:
+        evicted.end()
+    return evicted is not connection
 
 
-async def _first_byte(taken: socket.socket) -> bytes:
+async def _peek_first_byte(sock: socket.socket) -> bytes:
     """It stays unread. Empty where the client has closed."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
-    loop.add_reader(taken.fileno(), ready.set)
+    loop.add_reader(sock.fileno(), ready.set)
     try:
         await ready.wait()
     finally:
-        loop.remove_reader(taken.fileno())
-    return taken.recv(1, socket.MSG_PEEK)
+        loop.remove_reader(sock.fileno())
+    return sock.recv(1, socket.MSG_PEEK)
 
 
-KEEP_SECONDS: Final = 75.0
+IDLE_TIMEOUT_SECONDS: Final = 75.0
 """How long a connection may be idle."""
 
 
@@ -186,7 +193,7 @@ class HttpPort:
     """Close it."""
 
     number: int
-    _doorway: Doorway
+    _listener: HttpListener
     _server: asyncio.Server
     _runner: web.AppRunner
 
@@ -199,39 +206,44 @@ class HttpPort:
         *,
         close_seconds: float,
         contexts: Callable[[], ssl.SSLContext] | None = None,
-        strangers: int | None = MOST_STRANGERS,
+        max_unauthenticated: int | None = MAX_UNAUTHENTICATED,
     ) -> Self:
         """Listen on `host` (None: every address); port 0 is any free one. `close_seconds`: how long requests
-        may still take at the end. The others as `Doorway` has them. OSError if the port can't be had."""
+        may still take at the end. The others as `HttpListener` has them. OSError if the port can't be had."""
         runner = web.AppRunner(
             application,
             access_log=None,
             shutdown_timeout=close_seconds,
-            keepalive_timeout=KEEP_SECONDS,
+            keepalive_timeout=IDLE_TIMEOUT_SECONDS,
             lingering_time=LINGER_SECONDS,
         )
         await runner.setup()
-        serving = runner.server
-        assert serving is not None
+        handler_factory = runner.server
+        assert handler_factory is not None
         try:
             # It only has the addresses: the doorway takes their connections.
             server = await asyncio.get_running_loop().create_server(
-                serving, host, port, backlog=1024, start_serving=False
+                handler_factory, host, port, backlog=1024, start_serving=False
             )
         except OSError:
             await runner.cleanup()
             raise
-        doorway = Doorway(contexts, serving, wait_seconds=KEEP_SECONDS, strangers=strangers)
-        doorway.open(server)
+        listener = HttpListener(
+            contexts,
+            handler_factory,
+            wait_seconds=IDLE_TIMEOUT_SECONDS,
+            max_unauthenticated=max_unauthenticated,
+        )
+        listener.open(server)
         number = int(server.sockets[0].getsockname()[1])
-        return cls(number=number, _doorway=doorway, _server=server, _runner=runner)
+        return cls(number=number, _listener=listener, _server=server, _runner=runner)
 
-    def let_in(self, request: web.Request) -> None:
+    def mark_authenticated(self, request: web.Request) -> None:
         """Keep room for whoever asks this, as for one with a certificate: it has shown who it is."""
-        self._doorway.let_in(request.protocol)
+        self._listener.mark_authenticated(request.protocol)
 
     async def close(self) -> None:
         """Answer what is under way, and close the port."""
-        await self._doorway.close()
+        await self._listener.close()
         self._server.close()
         await self._runner.cleanup()

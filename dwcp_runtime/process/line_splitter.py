@@ -5,21 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 
-class Lines:
+class LineSplitter:
     """Each byte is copied once, however many pieces a line has."""
 
     def __init__(self) -> None:
-        self._begun: list[bytes] = []
+        self._pending: list[bytes] = []
 
-    def of(self, piece: bytes) -> Iterator[bytes]:
+    def feed(self, chunk: bytes) -> Iterator[bytes]:
         """The lines that end in `piece`, without their line feeds. Take all of them before the next piece."""
-        *ends, rest = piece.split(b"\n")
-        for end in ends:
-            self._begun.append(end)
-            yield self.rest()
+        *line_ends, rest = chunk.split(b"\n")
+        for line_end in line_ends:
+            self._pending.append(line_end)
+            yield self.flush()
         if rest:
-            self._begun.append(rest)
+            self._pending.append(rest)
 
-    def rest(self) -> bytes:
-        begun, self._begun = self._begun, []
-        return b"".join(begun)
+    def flush(self) -> bytes:
+        pending, self._pending = self._pending, []
+        return b"".join(pending)

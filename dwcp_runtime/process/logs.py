@@ -17,12 +17,12 @@ from typing import Any, Final, TextIO
 from charts_py.contract.program import terminal
 
 ROOT: Final = "dwcp"
-HIDDEN: Final = "***"
+REDACTED: Final = "***"
 
 _SECRET = re.compile(r"token|secret|password|private|authorization|credential", re.IGNORECASE)
 
 _FIELDS: Final = "dwcp_fields"
-_MOST_CHARACTERS: Final = 4096
+_MAX_VALUE_LENGTH: Final = 4096
 """Of a value; a longer one is cut. Traces are logged whole."""
 
 
@@ -31,16 +31,16 @@ def logger(name: str) -> logging.Logger:
     return logging.getLogger(f"{ROOT}.{name}")
 
 
-def event(to: logging.Logger, name: str, /, *, level: int = logging.INFO, **fields: Any) -> None:
+def event(log: logging.Logger, name: str, /, *, level: int = logging.INFO, **fields: Any) -> None:
     """Log that something happened. Fields are plain values; those named like a secret are hidden."""
-    if to.isEnabledFor(level):
-        to.log(level, name, extra={_FIELDS: fields})
+    if log.isEnabledFor(level):
+        log.log(level, name, extra={_FIELDS: fields})
 
 
-def fault(to: logging.Logger, name: str, error: BaseException, /, **fields: Any) -> None:
+def fault(log: logging.Logger, name: str, error: BaseException, /, **fields: Any) -> None:
     """Log a fault of the program's own, with where it came from."""
     trace = "".join(traceback.format_exception(error))
-    event(to, name, level=logging.ERROR, error=f"{type(error).__name__}: {error}", trace=trace, **fields)
+    event(log, name, level=logging.ERROR, error=f"{type(error).__name__}: {error}", trace=trace, **fields)
 
 
 def configure(
@@ -53,7 +53,7 @@ def configure(
     stream = stream or sys.stderr
     if as_json is None:
         as_json = not stream.isatty()
-    handler = _Quiet(stream)
+    handler = _BestEffortHandler(stream)
     handler.setFormatter(JsonFormatter() if as_json else PlainFormatter())
     root = logging.getLogger(ROOT)
     root.handlers = [handler]
@@ -70,7 +70,7 @@ class JsonFormatter(logging.Formatter):
 
     def format(self, record: logging.LogRecord) -> str:
         head = {
-            "ts": _stamp(record),
+            "ts": _timestamp(record),
             "level": record.levelname.lower(),
             "logger": record.name,
             "event": record.getMessage(),
@@ -86,20 +86,24 @@ class PlainFormatter(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
         fields = _fields(record)
         trace = fields.pop("trace", None)
-        parts = [_stamp(record)[11:19], f"{record.levelname.lower():7}", terminal.line(record.getMessage())]
-        parts += [f"{key}={_word(value)}" for key, value in fields.items()]
+        parts = [
+            _timestamp(record)[11:19],
+            f"{record.levelname.lower():7}",
+            terminal.escape_line(record.getMessage()),
+        ]
+        parts += [f"{key}={_format_value(value)}" for key, value in fields.items()]
         text = " ".join(parts)
-        return f"{text}\n{terminal.text(trace.rstrip())}" if isinstance(trace, str) else text
+        return f"{text}\n{terminal.escape_text(trace.rstrip())}" if isinstance(trace, str) else text
 
 
-class _Quiet(logging.StreamHandler[TextIO]):
+class _BestEffortHandler(logging.StreamHandler[TextIO]):
     """A log that cannot be written must not end what is being logged."""
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - the name is logging's
         pass
 
 
-def _stamp(record: logging.LogRecord) -> str:
+def _timestamp(record: logging.LogRecord) -> str:
     moment = datetime.fromtimestamp(record.created, UTC)
     return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
@@ -108,25 +112,25 @@ def _fields(record: logging.LogRecord) -> dict[str, Any]:
     fields = dict(getattr(record, _FIELDS, {}))
     if record.exc_info and record.exc_info[1] is not None:
         fields["trace"] = "".join(traceback.format_exception(record.exc_info[1]))
-    return {key: _safe(key, value) for key, value in fields.items()}
+    return {key: _sanitize(key, value) for key, value in fields.items()}
 
 
-def _safe(key: str, value: Any) -> Any:
+def _sanitize(key: str, value: Any) -> Any:
     if _SECRET.search(key):
-        return HIDDEN
+        return REDACTED
     if isinstance(value, dict):
-        return {str(inner): _safe(str(inner), entry) for inner, entry in value.items()}
+        return {str(inner): _sanitize(str(inner), entry) for inner, entry in value.items()}
     if isinstance(value, list | tuple | set | frozenset):
-        return [_safe(key, entry) for entry in value]
+        return [_sanitize(key, entry) for entry in value]
     if isinstance(value, bytes | bytearray | memoryview):
         return f"{len(value)} bytes"
     if value is None or isinstance(value, bool | int | float):
         return value
     text = str(value)
-    return text if len(text) <= _MOST_CHARACTERS or key == "trace" else text[: _MOST_CHARACTERS - 3] + "..."
+    return text if len(text) <= _MAX_VALUE_LENGTH or key == "trace" else text[: _MAX_VALUE_LENGTH - 3] + "..."
 
 
-def _word(value: Any) -> str:
+def _format_value(value: Any) -> str:
     text = value if isinstance(value, str) else json.dumps(value, default=str)
     if isinstance(value, str) and (not text or any(c in text for c in ' "=') or not text.isprintable()):
         return json.dumps(text, ensure_ascii=not text.isprintable())

@@ -12,25 +12,29 @@ from dwcp_runtime.process import cgroups
 _NO_LIMIT: Final = 1 << 60
 """Version 1 writes a number near 2^63 where there is no limit, and version 2 a word."""
 
-_KILLS: Final = re.compile(r"^oom_kill (\d+)$", re.MULTILINE)
+_OOM_KILLS: Final = re.compile(r"^oom_kill (\d+)$", re.MULTILINE)
 
 
-def limit(own: Path = cgroups.OWN, groups: Path = cgroups.GROUPS) -> int | None:
+def limit(
+    membership_file: Path = cgroups.PROC_SELF_CGROUP, cgroup_root: Path = cgroups.CGROUP_ROOT
+) -> int | None:
     """The lowest limit in bytes of the own group and those around it; None without any."""
-    found = []
-    for folder in cgroups.folders("memory", own, groups):
+    limits = []
+    for directory in cgroups.directories("memory", membership_file, cgroup_root):
         for name in ("memory.max", "memory.limit_in_bytes"):
             with suppress(OSError, ValueError):
-                found.append(int((folder / name).read_text()))
-    least = min(found, default=_NO_LIMIT)
-    return least if least < _NO_LIMIT else None
+                limits.append(int((directory / name).read_text()))
+    lowest = min(limits, default=_NO_LIMIT)
+    return lowest if lowest < _NO_LIMIT else None
 
 
-def kills(own: Path = cgroups.OWN, groups: Path = cgroups.GROUPS) -> int | None:
+def oom_kills(
+    membership_file: Path = cgroups.PROC_SELF_CGROUP, cgroup_root: Path = cgroups.CGROUP_ROOT
+) -> int | None:
     """How many processes of the own group the kernel has ended for lack of memory; None if it doesn't say."""
-    for folder in cgroups.folders("memory", own, groups):
+    for directory in cgroups.directories("memory", membership_file, cgroup_root):
         for name in ("memory.events", "memory.oom_control"):
             with suppress(OSError):
-                if count := _KILLS.search((folder / name).read_text()):
+                if count := _OOM_KILLS.search((directory / name).read_text()):
                     return int(count[1])
     return None

@@ -19,41 +19,41 @@ Samples = Iterable[tuple[tuple[str, ...], float]]
 """The values of a metric's labels, in their order, and the figure."""
 
 
-Figures = Mapping[contract.Metric, Samples]
+MetricSamples = Mapping[contract.Metric, Samples]
 """What is known now. A metric that is left out has no sample."""
 
 
 class AppCollector(Collector):
     """All metrics that the contract has for an app, but for histograms, which collect themselves."""
 
-    def __init__(self, app: str, figures: Callable[[], Figures]) -> None:
-        self._ours = [each for each in contract.METRICS if each.app == app and each.kind != "histogram"]
-        self._figures = figures
+    def __init__(self, app: str, get_samples: Callable[[], MetricSamples]) -> None:
+        self._metrics = [each for each in contract.METRICS if each.app == app and each.kind != "histogram"]
+        self._get_samples = get_samples
 
     def describe(self) -> Iterable[Metric]:
         """Names alone, so that registering does not collect."""
-        return [family(each, []) for each in self._ours]
+        return [metric_family(each, []) for each in self._metrics]
 
     def collect(self) -> Iterable[Metric]:
-        figures = self._figures()
-        return [family(each, figures.get(each, [])) for each in self._ours]
+        samples = self._get_samples()
+        return [metric_family(each, samples.get(each, [])) for each in self._metrics]
 
 
-def family(metric: contract.Metric, samples: Samples) -> Metric:
+def metric_family(metric: contract.Metric, samples: Samples) -> Metric:
     kind = CounterMetricFamily if metric.kind == "counter" else GaugeMetricFamily
-    made = kind(metric.name, metric.help, labels=metric.labels)
+    result = kind(metric.name, metric.help, labels=metric.labels)
     for labels, value in samples:
-        made.add_metric(labels, value)
-    return made
+        result.add_metric(labels, value)
+    return result
 
 
 def registry(*collectors: Collector) -> CollectorRegistry:
     """A registry with these collectors alone. Libraries add metrics of their own to the global one."""
-    made = CollectorRegistry(auto_describe=False)
-    for each in collectors:
-        made.register(each)
-    return made
+    result = CollectorRegistry(auto_describe=False)
+    for collector in collectors:
+        result.register(collector)
+    return result
 
 
-def exposition(of: CollectorRegistry) -> bytes:
-    return generate_latest(of)
+def exposition(collector_registry: CollectorRegistry) -> bytes:
+    return generate_latest(collector_registry)

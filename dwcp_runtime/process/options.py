@@ -29,13 +29,13 @@ _ADDRESS: Final = re.compile(r"(?:\[([^]]*:[^]]*)\]|([^][:]*))(?::([0-9]{1,5}))?
 def parse_address(text: str, *, port: int | None = None) -> Address:
     """`host:port` or `[v6]:port`; no host, or `*`, is every address. `port`: where the text has none. Raises
     UserError."""
-    found = _ADDRESS.fullmatch(text)
-    number = (found[3] or port) if found else None
-    if found is None or number is None or int(number) > 65535:
+    match = _ADDRESS.fullmatch(text)
+    number = (match[3] or port) if match else None
+    if match is None or number is None or int(number) > 65535:
         raise UserError(
             f"{text!r} is not a valid address; expected HOST:PORT or [IPv6]:PORT with a port from 0 to 65535"
         )
-    host = found[1] or found[2]
+    host = match[1] or match[2]
     return Address(host="" if host == "*" else host, port=int(number))
 
 
@@ -67,7 +67,7 @@ def check_insecure(host: str, *, address: str, danger: str, forced: bool) -> Non
         )
 
 
-def plain_host() -> str:
+def default_plain_http_host() -> str:
     """Where a port without certificates listens if nobody names an address, as people write it."""
     return os.environ.get(commands.PLAIN_HOST_VARIABLE) or "127.0.0.1"
 

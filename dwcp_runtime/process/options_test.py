@@ -15,7 +15,7 @@ from dwcp_runtime.process.options import Address, check_insecure, parse_address,
         ("[::1]", Address(host="::1", port=99)),
     ],
 )
-def test_addresses_are_read_as_people_write_them(text, address):
+def test_valid_addresses_parse_and_round_trip(text, address):
     assert parse_address(text, port=99) == parse_address(str(address)) == address
 
 
@@ -35,18 +35,18 @@ def test_addresses_are_read_as_people_write_them(text, address):
         "a:" + "9" * 9999,
     ],
 )
-def test_what_is_no_address_is_refused_with_what_is(text):
+def test_invalid_address_is_rejected_with_expected_format(text):
     with pytest.raises(UserError, match="expected HOST:PORT"):
         parse_address(text, port=99)
 
 
 @pytest.mark.parametrize("text", ["8888", "", "*:9090", "a:0", "a..b:1", f"{'a' * 64}:1"])
-def test_nobody_is_asked_at_an_address_that_is_nobodys(text):
+def test_peer_address_requires_valid_host_and_port(text):
     with pytest.raises(UserError, match=r"not a valid (peer )?address"):
         peer_address(text)
 
 
-def test_without_tls_only_the_machine_itself_connects_unless_forced():
+def test_insecure_is_allowed_only_on_loopback_unless_forced():
     for host in ("127.0.0.1", "::1", "localhost", "127.9.9.9"):
         check_insecure(host, address="", danger="", forced=False)
     for host in ("", "0.0.0.0", "::", "10.0.0.1", "example.com"):

@@ -12,13 +12,13 @@ from typing import Final, Generic, TypeVar
 IPV6_SOURCE_BITS: Final = 64
 """Of an IPv6 address, those that name a source (RFC 6177)."""
 
-AGAIN_SECONDS: Final = 0.1
+ACCEPT_RETRY_SECONDS: Final = 0.1
 """Until connections are taken again, when the process had no descriptor left for one."""
 
-Who = TypeVar("Who", bound=Hashable)
+ConnectionT = TypeVar("Who", bound=Hashable)
 
 
-def source(host: str) -> str:
+def source_key(host: str) -> str:
     """What an address counts as: an IPv4 address itself, an IPv6 one as its network."""
     address = ipaddress.ip_address(host.partition("%")[0])
     if isinstance(address, ipaddress.IPv4Address):
@@ -28,26 +28,26 @@ def source(host: str) -> str:
     return str(ipaddress.ip_network((address, IPV6_SOURCE_BITS), strict=False))
 
 
-async def accepted(
-    listening: socket.socket, *, failed: Callable[[OSError], None] = lambda error: None
+async def accept_forever(
+    listening: socket.socket, *, on_error: Callable[[OSError], None] = lambda error: None
 ) -> AsyncIterator[tuple[socket.socket, str]]:
     """The connections that come, each with its source, for ever. `failed` hears why one could not be
     taken."""
     loop = asyncio.get_running_loop()
     while True:
         try:
-            taken, address = await loop.sock_accept(listening)
+            sock, address = await loop.sock_accept(listening)
         except OSError as error:
-            failed(error)
-            await asyncio.sleep(AGAIN_SECONDS)
+            on_error(error)
+            await asyncio.sleep(ACCEPT_RETRY_SECONDS)
             continue
-        yield taken, source(address[0])
+        yield sock, source_key(address[0])
         # To accept what is there doesn't wait: a flood of connections would keep the others from their turn,
         # and a task that is ended before its first turn would leave its socket open.
         await asyncio.sleep(0)
 
 
-class ConnectionRoom(Generic[Who]):
+class PendingConnectionLimiter(Generic[ConnectionT]):
     """At most `most` of them. While there is room, a source may have all of it.
 
     Without room, somebody has to go for each one that comes: the oldest of the source that has most, so that
@@ -56,49 +56,49 @@ class ConnectionRoom(Generic[Who]):
     shows one address for all, this alone keeps idle connections from locking the others out.
     """
 
-    def __init__(self, *, most: int, patience: float) -> None:
-        self._most = most
-        self._patience = patience
-        self._since: dict[str, OrderedDict[Who, float]] = {}
-        self._sources: dict[Who, str] = {}
+    def __init__(self, *, limit: int, grace_seconds: float) -> None:
+        self._limit = limit
+        self._grace_seconds = grace_seconds
+        self._admitted_at: dict[str, OrderedDict[ConnectionT, float]] = {}
+        self._sources: dict[ConnectionT, str] = {}
 
     def __len__(self) -> int:
         return len(self._sources)
 
     @property
     def full(self) -> bool:
-        return len(self) >= self._most
+        return len(self) >= self._limit
 
-    def all(self) -> tuple[Who, ...]:
+    def all(self) -> tuple[ConnectionT, ...]:
         return tuple(self._sources)
 
-    def take_in(self, who: Who, source: str, now: float) -> Who | None:
+    def admit(self, connection: ConnectionT, source: str, now: float) -> ConnectionT | None:
         """Take `who` in, and say who has to go for it: nobody, another one, or `who` itself.
 
         `now` is in seconds of any clock that never goes back.
         """
-        gone = self._to_go(source, now) if self.full else None
-        if self.full and gone is None:
-            return who
-        if gone is not None:
-            self.leave(gone)
-        self._since.setdefault(source, OrderedDict())[who] = now
-        self._sources[who] = source
-        return gone
+        evicted = self._choose_eviction(source, now) if self.full else None
+        if self.full and evicted is None:
+            return connection
+        if evicted is not None:
+            self.release(evicted)
+        self._admitted_at.setdefault(source, OrderedDict())[connection] = now
+        self._sources[connection] = source
+        return evicted
 
-    def leave(self, who: Who) -> None:
+    def release(self, connection: ConnectionT) -> None:
         """It has said who it is, or has gone. Repeatable."""
-        source = self._sources.pop(who, None)
+        source = self._sources.pop(connection, None)
         if source is not None:
-            del self._since[source][who]
-            if not self._since[source]:
-                del self._since[source]
+            del self._admitted_at[source][connection]
+            if not self._admitted_at[source]:
+                del self._admitted_at[source]
 
-    def _to_go(self, source: str, now: float) -> Who | None:
-        greedy = max(self._since.values(), key=len)
-        own = self._since.get(source) or OrderedDict[Who, float]()
+    def _choose_eviction(self, source: str, now: float) -> ConnectionT | None:
+        busiest = max(self._admitted_at.values(), key=len)
+        same_source = self._admitted_at.get(source) or OrderedDict[ConnectionT, float]()
         # With one place more or less they would only take turns.
-        if not own or len(greedy) > len(own) + 1:
-            return next(iter(greedy))
-        oldest, since = next(iter(own.items()))
-        return oldest if now - since >= self._patience else None
+        if not same_source or len(busiest) > len(same_source) + 1:
+            return next(iter(busiest))
+        oldest, admitted_at = next(iter(same_source.items()))
+        return oldest if now - admitted_at >= self._grace_seconds else None

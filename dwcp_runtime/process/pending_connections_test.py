@@ -1,10 +1,10 @@
 import pytest
 
-from dwcp_runtime.process.pending_connections import ConnectionRoom, source
+from dwcp_runtime.process.pending_connections import PendingConnectionLimiter, source_key
 
 
 @pytest.mark.parametrize(
-    ("host", "counts_as"),
+    ("host", "expected"),
     [
         ("192.0.2.7", "192.0.2.7"),
         ("::ffff:192.0.2.7", "192.0.2.7"),
@@ -12,47 +12,47 @@ from dwcp_runtime.process.pending_connections import ConnectionRoom, source
         ("fe80::1%eth0", "fe80::/64"),
     ],
 )
-def test_an_ipv4_address_is_a_source_and_of_ipv6_a_network_is(host, counts_as):
-    assert source(host) == counts_as
+def test_source_key_is_ipv4_address_or_ipv6_network(host, expected):
+    assert source_key(host) == expected
 
 
-def filled(most, **counts):
-    strangers = ConnectionRoom(most=most, patience=2.0)
+def limiter_with(limit, **counts):
+    limiter = PendingConnectionLimiter(limit=limit, grace_seconds=2.0)
     for name, count in counts.items():
         for number in range(count):
-            assert strangers.take_in((name, number), name, now=0.0) is None
-    return strangers
+            assert limiter.admit((name, number), name, now=0.0) is None
+    return limiter
 
 
-def test_the_oldest_of_the_source_that_has_most_goes_for_one_of_another_source():
-    strangers = filled(4, b=1, a=3)
-    assert strangers.take_in("new", "c", now=0.1) == ("a", 0)
-    assert len(strangers) == 4
+def test_new_source_evicts_oldest_connection_of_busiest_source():
+    limiter = limiter_with(4, b=1, a=3)
+    assert limiter.admit("new", "c", now=0.1) == ("a", 0)
+    assert len(limiter) == 4
 
 
-@pytest.mark.parametrize(("most", "there"), [(4, {"a": 2, "b": 2}), (5, {"b": 3, "a": 2})])
-def test_a_source_that_has_most_gets_no_more_and_two_do_not_take_turns(most, there):
-    strangers = filled(most, **there)
-    assert strangers.take_in("new", "a", now=0.1) == "new"
-    assert len(strangers) == most
+@pytest.mark.parametrize(("limit", "counts"), [(4, {"a": 2, "b": 2}), (5, {"b": 3, "a": 2})])
+def test_source_within_one_slot_of_the_busiest_is_rejected_when_full(limit, counts):
+    limiter = limiter_with(limit, **counts)
+    assert limiter.admit("new", "a", now=0.1) == "new"
+    assert len(limiter) == limit
 
 
-def test_a_new_source_gets_in_also_where_each_has_one():
-    strangers = filled(3, a=1, b=1, c=1)
-    assert strangers.take_in("new", "d", now=0.1) == ("a", 0)
+def test_new_source_is_admitted_when_every_source_has_one_slot():
+    limiter = limiter_with(3, a=1, b=1, c=1)
+    assert limiter.admit("new", "d", now=0.1) == ("a", 0)
 
 
-def test_behind_one_address_for_all_who_has_had_its_time_goes_for_a_newcomer():
-    strangers = filled(3, a=3)
-    assert strangers.take_in("soon", "a", now=1.9) == "soon"
-    assert strangers.take_in("later", "a", now=2.0) == ("a", 0)
+def test_connection_from_same_source_is_evicted_only_after_grace_period():
+    limiter = limiter_with(3, a=3)
+    assert limiter.admit("soon", "a", now=1.9) == "soon"
+    assert limiter.admit("later", "a", now=2.0) == ("a", 0)
 
 
-def test_who_has_said_who_it_is_leaves_its_place_to_another():
-    strangers = filled(2, a=2)
-    strangers.leave(("a", 0))
-    strangers.leave(("a", 0))
-    assert strangers.take_in("new", "a", now=0.0) is None
-    strangers.leave(("a", 1))
-    strangers.leave("new")
-    assert len(strangers) == 0
+def test_authenticated_connection_frees_its_pending_slot():
+    limiter = limiter_with(2, a=2)
+    limiter.release(("a", 0))
+    limiter.release(("a", 0))
+    assert limiter.admit("new", "a", now=0.0) is None
+    limiter.release(("a", 1))
+    limiter.release("new")
+    assert len(limiter) == 0

@@ -15,7 +15,7 @@ from dwcp_runtime.process import cgroups
 
 def available() -> int:
     """At least 1."""
-    return max(1, min([len(os.sched_getaffinity(0)), *quotas(cgroups.OWN, cgroups.GROUPS)]))
+    return max(1, min([len(os.sched_getaffinity(0)), *quotas(cgroups.PROC_SELF_CGROUP, cgroups.CGROUP_ROOT)]))
 
 
 @lru_cache(maxsize=1)
@@ -24,21 +24,25 @@ def usable() -> int:
     return min(PROCESSORS, available())
 
 
-def quotas(own_groups: Path, groups: Path) -> Iterator[int]:
+def quotas(membership_file: Path, cgroup_root: Path) -> Iterator[int]:
     """The limits of the process's control groups, in whole processors: one for each group that has a limit,
     those around the own one included."""
-    for folder in cgroups.folders("cpu", own_groups, groups):
-        yield from _quota(folder)
+    for directory in cgroups.directories("cpu", membership_file, cgroup_root):
+        yield from _quota(directory)
 
 
-def _quota(folder: Path) -> Iterator[int]:
+def _quota(directory: Path) -> Iterator[int]:
     with suppress(OSError, ValueError):
         # Version 2 has both numbers in one file, version 1 has two files.
-        given = (folder / "cpu.max").read_text() if (folder / "cpu.max").exists() else _first_version(folder)
-        quota, period = re.split(r"\s+", given.strip())
+        text = (
+            (directory / "cpu.max").read_text()
+            if (directory / "cpu.max").exists()
+            else _read_v1_quota(directory)
+        )
+        quota, period = re.split(r"\s+", text.strip())
         if quota not in ("max", "-1"):
             yield max(1, -(-int(quota) // int(period)))
 
 
-def _first_version(folder: Path) -> str:
-    return " ".join((folder / f"cpu.cfs_{name}_us").read_text().strip() for name in ("quota", "period"))
+def _read_v1_quota(directory: Path) -> str:
+    return " ".join((directory / f"cpu.cfs_{name}_us").read_text().strip() for name in ("quota", "period"))

@@ -22,20 +22,20 @@ from opentelemetry.trace import NonRecordingSpan, Span, SpanContext, Status, Sta
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
 from charts_py.contract import names
-from dwcp_runtime.process.traces import ENDPOINT, PARENT, Attributes
+from dwcp_runtime.process.traces import ENDPOINT_VARIABLE, PARENT_HEADER, Attributes
 
-SEND_SECONDS: Final = 2
-CLOSE_SECONDS: Final = 3.0
+EXPORT_TIMEOUT_SECONDS: Final = 2
+SHUTDOWN_TIMEOUT_SECONDS: Final = 3.0
 _PROPAGATOR: Final = TraceContextTextMapPropagator()
 
 
-class Spans:
+class SpanRecorder:
     def __init__(self, service: str) -> None:
-        own = {SERVICE_INSTANCE_ID: socket.gethostname()}
+        resource_attributes = {SERVICE_INSTANCE_ID: socket.gethostname()}
         if not os.environ.get("OTEL_SERVICE_NAME"):
-            own[SERVICE_NAME] = service
-        self._provider = TracerProvider(resource=Resource.create(own), shutdown_on_exit=False)
-        exporter = OTLPSpanExporter(timeout=SEND_SECONDS, session=_session())
+            resource_attributes[SERVICE_NAME] = service
+        self._provider = TracerProvider(resource=Resource.create(resource_attributes), shutdown_on_exit=False)
+        exporter = OTLPSpanExporter(timeout=EXPORT_TIMEOUT_SECONDS, session=_session())
         self._provider.add_span_processor(BatchSpanProcessor(exporter))
         self._tracer = self._provider.get_tracer(names.PRODUCT)
 
@@ -43,65 +43,71 @@ class Spans:
         """Send what is left. A collector that is away holds nobody up: the thread ends with the process."""
         closing = threading.Thread(target=self._provider.shutdown, daemon=True)
         closing.start()
-        closing.join(CLOSE_SECONDS)
+        closing.join(SHUTDOWN_TIMEOUT_SECONDS)
 
     @contextmanager
     def span(self, name: str, attributes: Attributes, parent: str | None) -> Iterator[None]:
-        around = None if parent is None else _PROPAGATOR.extract({PARENT: parent}, context=Context())
+        parent_context = (
+            None if parent is None else _PROPAGATOR.extract({PARENT_HEADER: parent}, context=Context())
+        )
         # The text of an exception is enough here: where it came from is in the log.
         with self._tracer.start_as_current_span(
-            name, context=around, attributes=_known(attributes), record_exception=False
+            name, context=parent_context, attributes=_without_none(attributes), record_exception=False
         ):
             yield
 
     def outcome(self, attributes: Attributes, failed: str | None) -> None:
-        _say(trace.get_current_span(), attributes, failed)
+        _annotate(trace.get_current_span(), attributes, failed)
 
     def record(
         self, name: str, attributes: Attributes, seconds: float, parent: bytes | None, failed: str | None
     ) -> None:
         now = time.time_ns()
-        around = None if parent is None else _remote(parent)
-        made = self._tracer.start_span(name, context=around, start_time=now - int(seconds * 1e9))
-        _say(made, attributes, failed)
-        made.end(now)
+        parent_context = None if parent is None else _remote_context(parent)
+        span = self._tracer.start_span(name, context=parent_context, start_time=now - int(seconds * 1e9))
+        _annotate(span, attributes, failed)
+        span.end(now)
 
     def headers(self) -> dict[str, str]:
-        found: dict[str, str] = {}
-        _PROPAGATOR.inject(found)
-        return found
+        headers: dict[str, str] = {}
+        _PROPAGATOR.inject(headers)
+        return headers
 
     def context(self) -> bytes | None:
-        now = trace.get_current_span().get_span_context()
-        if not now.is_valid or not now.trace_flags.sampled:
+        span_context = trace.get_current_span().get_span_context()
+        if not span_context.is_valid or not span_context.trace_flags.sampled:
             return None
-        return now.trace_id.to_bytes(16, "big") + now.span_id.to_bytes(8, "big") + bytes([now.trace_flags])
+        return (
+            span_context.trace_id.to_bytes(16, "big")
+            + span_context.span_id.to_bytes(8, "big")
+            + bytes([span_context.trace_flags])
+        )
 
 
 def _session() -> requests.Session:
     """A proxy leads out of the cluster, and not to the region's own Jaeger."""
-    found = requests.Session()
-    host = urlsplit(os.environ.get(ENDPOINT, "")).hostname or ""
-    found.trust_env = not host.endswith((".svc", ".svc.cluster.local"))
-    return found
+    session = requests.Session()
+    host = urlsplit(os.environ.get(ENDPOINT_VARIABLE, "")).hostname or ""
+    session.trust_env = not host.endswith((".svc", ".svc.cluster.local"))
+    return session
 
 
-def _remote(place: bytes) -> Context:
+def _remote_context(encoded: bytes) -> Context:
     """A context in which a span belongs to that one of another process."""
-    found = SpanContext(
-        trace_id=int.from_bytes(place[:16], "big"),
-        span_id=int.from_bytes(place[16:24], "big"),
+    span_context = SpanContext(
+        trace_id=int.from_bytes(encoded[:16], "big"),
+        span_id=int.from_bytes(encoded[16:24], "big"),
         is_remote=True,
-        trace_flags=TraceFlags(place[24]),
+        trace_flags=TraceFlags(encoded[24]),
     )
-    return trace.set_span_in_context(NonRecordingSpan(found), Context())
+    return trace.set_span_in_context(NonRecordingSpan(span_context), Context())
 
 
-def _say(span: Span, attributes: Attributes, failed: str | None) -> None:
-    span.set_attributes(_known(attributes))
+def _annotate(span: Span, attributes: Attributes, failed: str | None) -> None:
+    span.set_attributes(_without_none(attributes))
     if failed is not None:
         span.set_status(Status(StatusCode.ERROR, failed))
 
 
-def _known(attributes: Attributes) -> dict[str, str | int | float]:
+def _without_none(attributes: Attributes) -> dict[str, str | int | float]:
     return {name: value for name, value in attributes.items() if value is not None}

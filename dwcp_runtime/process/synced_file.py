@@ -8,17 +8,17 @@ from pathlib import Path
 
 def write_synced(path: Path, content: bytes) -> None:
     """Put a file in place, whole or not at all, and have it on the disk when this returns."""
-    new = path.with_name(f".{path.name}.new")
-    with new.open("wb") as file:
+    temporary = path.with_name(f".{path.name}.new")
+    with temporary.open("wb") as file:
         file.write(content)
         file.flush()
         os.fsync(file.fileno())
-    new.replace(path)
-    sync_folder(path.parent)
+    temporary.replace(path)
+    sync_directory(path.parent)
 
 
-def sync_folder(folder: Path) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+def sync_directory(directory: Path) -> None:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
     finally:

@@ -3,50 +3,50 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import trustme
 
-from dwcp_runtime.process.tls_check import certificates, ends_at, why_refused
+from dwcp_runtime.process.tls_check import certificates, expires_at, rejection_reason
 
 NOW = datetime.now(UTC).replace(microsecond=0)
 
 
 @pytest.fixture
-def authority():
+def ca():
     return trustme.CA()
 
 
-def folder_of(folder, authority, days=30):
-    end, begin = NOW + timedelta(days=days), NOW - timedelta(days=60)
-    made = authority.issue_cert("a.example", not_after=end, not_before=begin)
-    (folder / "tls.key").write_bytes(made.private_key_pem.bytes())
-    (folder / "tls.crt").write_bytes(b"".join(pem.bytes() for pem in made.cert_chain_pems))
-    return folder
+def write_certificate(directory, ca, days=30):
+    expiry, not_before = NOW + timedelta(days=days), NOW - timedelta(days=60)
+    certificate = ca.issue_cert("a.example", not_after=expiry, not_before=not_before)
+    (directory / "tls.key").write_bytes(certificate.private_key_pem.bytes())
+    (directory / "tls.crt").write_bytes(b"".join(pem.bytes() for pem in certificate.cert_chain_pems))
+    return directory
 
 
-def test_a_certificate_is_taken_by_those_who_trust_its_authority(tmp_path, authority):
-    folder, other = folder_of(tmp_path, authority), trustme.CA()
-    pem, others = authority.cert_pem.bytes(), other.cert_pem.bytes()
-    assert why_refused(folder, pem) is None
-    assert why_refused(folder, others + b"\nany words\n" + pem) is None
-    assert "unable to get" in why_refused(folder, others)
-    assert certificates(others + b"\nany words\n" + pem) == (others.strip(), pem.strip())
+def test_certificate_is_accepted_only_if_its_ca_is_trusted(tmp_path, ca):
+    directory, other = write_certificate(tmp_path, ca), trustme.CA()
+    pem, other_pem = ca.cert_pem.bytes(), other.cert_pem.bytes()
+    assert rejection_reason(directory, pem) is None
+    assert rejection_reason(directory, other_pem + b"\nany words\n" + pem) is None
+    assert "unable to get" in rejection_reason(directory, other_pem)
+    assert certificates(other_pem + b"\nany words\n" + pem) == (other_pem.strip(), pem.strip())
 
 
-def test_it_is_known_when_a_certificate_ends_also_when_it_has(tmp_path, authority):
-    pem = authority.cert_pem.bytes()
+def test_expiry_is_reported_even_for_expired_certificate(tmp_path, ca):
+    pem = ca.cert_pem.bytes()
     for days in (30, -1):
-        folder = folder_of(tmp_path, authority, days)
-        assert ends_at(folder, pem) == (NOW + timedelta(days=days)).timestamp()
-    assert why_refused(folder, pem) == "certificate has expired"
-    assert ends_at(folder, trustme.CA().cert_pem.bytes()) is None
+        directory = write_certificate(tmp_path, ca, days)
+        assert expires_at(directory, pem) == (NOW + timedelta(days=days)).timestamp()
+    assert rejection_reason(directory, pem) == "certificate has expired"
+    assert expires_at(directory, trustme.CA().cert_pem.bytes()) is None
 
 
-def test_an_authority_that_ends_earlier_counts(tmp_path, authority):
-    below = authority.create_child_ca()
-    folder = folder_of(tmp_path, below, days=400_000)
-    end = ends_at(folder, authority.cert_pem.bytes())
-    assert end < (NOW + timedelta(days=400_000)).timestamp()
+def test_earlier_ca_expiry_overrides_certificate_expiry(tmp_path, ca):
+    intermediate = ca.create_child_ca()
+    directory = write_certificate(tmp_path, intermediate, days=400_000)
+    expiry = expires_at(directory, ca.cert_pem.bytes())
+    assert expiry < (NOW + timedelta(days=400_000)).timestamp()
 
 
-def test_files_that_are_none_are_a_reason_and_no_error(tmp_path, authority):
-    assert why_refused(tmp_path, authority.cert_pem.bytes())
-    assert why_refused(folder_of(tmp_path, authority), b"")
-    assert ends_at(tmp_path, b"") is None
+def test_missing_files_give_a_reason_instead_of_raising(tmp_path, ca):
+    assert rejection_reason(tmp_path, ca.cert_pem.bytes())
+    assert rejection_reason(write_certificate(tmp_path, ca), b"")
+    assert expires_at(tmp_path, b"") is None

@@ -15,7 +15,7 @@ from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.process.file_stamp import Stamp, stamp
 
-CERTIFICATE, KEY, AUTHORITIES = names.TLS_FILES
+CERTIFICATE, KEY, CA_BUNDLE = names.TLS_FILES
 
 
 class TlsFilesError(UserError):
@@ -33,16 +33,16 @@ class TlsContexts:
     server: ssl.SSLContext
 
 
-class TlsFolder:
+class TlsDirectory:
     """The contexts of a folder. Connections that exist keep theirs; new ones get the newest that works."""
 
     def __init__(
-        self, folder: Path, *, warn: Callable[[TlsFilesError], None], authorities: Path | None = None
+        self, directory: Path, *, warn: Callable[[TlsFilesError], None], ca_file: Path | None = None
     ) -> None:
         """Load `folder`; raises TlsFilesError. `warn` gets what is wrong with later files. `authorities`: a
         file that takes the place of `ca.crt` as soon as it is there."""
-        self._folder = folder
-        self._authorities = authorities
+        self._directory = directory
+        self._ca_file = ca_file
         self._warn = warn
         self._stamp: Stamp = ()
         self._contexts = self._load()
@@ -53,7 +53,7 @@ class TlsFolder:
         Files that cannot be used, such as half-written ones, are reported once and leave the previous
         contexts in force; they are tried again when they change again.
         """
-        if self._files() != self._stamp:
+        if self._current_stamp() != self._stamp:
             try:
                 self._contexts = self._load()
             except TlsFilesError as error:
@@ -64,30 +64,30 @@ class TlsFolder:
 
     def _load(self) -> TlsContexts:
         while True:
-            self._stamp = self._files()
+            self._stamp = self._current_stamp()
             try:
-                return load(self._folder, self._authorities)
+                return load(self._directory, self._ca_file)
             except TlsFilesError:
                 # Files that were exchanged meanwhile don't fit each other.
-                if self._files() == self._stamp:
+                if self._current_stamp() == self._stamp:
                     raise
 
-    def _files(self) -> Stamp:
-        files = [self._folder / name for name in (CERTIFICATE, KEY, AUTHORITIES)]
-        return stamp(files if self._authorities is None else [*files, self._authorities])
+    def _current_stamp(self) -> Stamp:
+        files = [self._directory / name for name in (CERTIFICATE, KEY, CA_BUNDLE)]
+        return stamp(files if self._ca_file is None else [*files, self._ca_file])
 
 
-def load(folder: Path, authorities: Path | None = None) -> TlsContexts:
+def load(directory: Path, ca_file: Path | None = None) -> TlsContexts:
     """Contexts from the three files of `folder`, with `authorities` in place of `ca.crt` if it is there.
     Raises TlsFilesError, which names the bad file."""
-    trusted = authorities if authorities is not None and authorities.is_file() else folder / AUTHORITIES
+    trusted = ca_file if ca_file is not None and ca_file.is_file() else directory / CA_BUNDLE
     return TlsContexts(
-        client=_context(ssl.PROTOCOL_TLS_CLIENT, folder, trusted),
-        server=_context(ssl.PROTOCOL_TLS_SERVER, folder, trusted),
+        client=_context(ssl.PROTOCOL_TLS_CLIENT, directory, trusted),
+        server=_context(ssl.PROTOCOL_TLS_SERVER, directory, trusted),
     )
 
 
-def _context(protocol: int, folder: Path, authorities: Path) -> ssl.SSLContext:
+def _context(protocol: int, directory: Path, ca_file: Path) -> ssl.SSLContext:
     context = ssl.SSLContext(protocol)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname = False
@@ -96,25 +96,25 @@ def _context(protocol: int, folder: Path, authorities: Path) -> ssl.SSLContext:
         # Tickets are for resuming a session, which nobody does here. A client would have to read them first.
         context.num_tickets = 0
     try:
-        for name in (CERTIFICATE, KEY, AUTHORITIES):
-            (folder / name).read_bytes()
+        for name in (CERTIFICATE, KEY, CA_BUNDLE):
+            (directory / name).read_bytes()
     except OSError as error:
-        raise _unusable(folder / name, (error.strerror or "unreadable").lower()) from error
+        raise _unusable(directory / name, (error.strerror or "unreadable").lower()) from error
     try:
-        context.load_verify_locations(cafile=authorities)
+        context.load_verify_locations(cafile=ca_file)
     except (ssl.SSLError, OSError) as error:
-        raise _unusable(authorities, "it contains no PEM certificate") from error
+        raise _unusable(ca_file, "it contains no PEM certificate") from error
     try:
         # Without a password OpenSSL would ask for one on the terminal.
-        context.load_cert_chain(folder / CERTIFICATE, folder / KEY, password=_no_password)
+        context.load_cert_chain(directory / CERTIFICATE, directory / KEY, password=_no_password)
     except _EncryptedKeyError as error:
         raise _unusable(
-            folder / KEY, "it is encrypted, and password-protected keys are not supported"
+            directory / KEY, "it is encrypted, and password-protected keys are not supported"
         ) from error
     except (ssl.SSLError, OSError) as error:
         if isinstance(error, ssl.SSLError) and error.reason == "KEY_VALUES_MISMATCH":
-            raise _unusable(folder / KEY, f"it does not match {CERTIFICATE}") from error
-        raise _unusable(folder / CERTIFICATE, f"it or {KEY} is not a complete PEM file") from error
+            raise _unusable(directory / KEY, f"it does not match {CERTIFICATE}") from error
+        raise _unusable(directory / CERTIFICATE, f"it or {KEY} is not a complete PEM file") from error
     return context
 
 
@@ -126,8 +126,8 @@ def _no_password() -> str:
     raise _EncryptedKeyError
 
 
-def _unusable(file: Path, why: str) -> TlsFilesError:
+def _unusable(file: Path, reason: str) -> TlsFilesError:
     return TlsFilesError(
-        f"{file} cannot be used: {why}. The --tls directory must contain {CERTIFICATE}, {KEY} and "
-        f"{AUTHORITIES} in PEM format, like a Secret written by cert-manager"
+        f"{file} cannot be used: {reason}. The --tls directory must contain {CERTIFICATE}, {KEY} and "
+        f"{CA_BUNDLE} in PEM format, like a Secret written by cert-manager"
     )

@@ -4,12 +4,12 @@ import ssl
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from dwcp_runtime.conftest import HERE, THERE
-from dwcp_runtime.process.tls_context import TlsFilesError, TlsFolder, load
+from dwcp_runtime.conftest import LOCAL_NAME, REMOTE_NAME
+from dwcp_runtime.process.tls_context import TlsDirectory, TlsFilesError, load
 
 
-def test_contexts_take_tls_1_3_only_and_demand_certificates(tls_folder):
-    contexts = load(tls_folder(HERE))
+def test_contexts_require_tls_1_3_and_peer_certificates(tls_dir):
+    contexts = load(tls_dir(LOCAL_NAME))
     for context in (contexts.client, contexts.server):
         assert context.minimum_version is ssl.TLSVersion.TLSv1_3
         assert context.verify_mode is ssl.CERT_REQUIRED
@@ -19,26 +19,26 @@ def test_contexts_take_tls_1_3_only_and_demand_certificates(tls_folder):
 
 @pytest.mark.parametrize("name", ["tls.crt", "tls.key", "ca.crt"])
 @pytest.mark.parametrize("content", [None, b"", b"no PEM", b"-----BEGIN CERTIFICATE-----\nAAAA"])
-def test_a_missing_or_broken_file_is_an_error_that_names_it(tls_folder, name, content):
-    folder = tls_folder(HERE)
+def test_missing_or_invalid_file_is_named_in_error(tls_dir, name, content):
+    directory = tls_dir(LOCAL_NAME)
     if content is None:
-        (folder / name).unlink()
+        (directory / name).unlink()
     else:
-        (folder / name).write_bytes(content)
+        (directory / name).write_bytes(content)
     with pytest.raises(TlsFilesError) as caught:
-        load(folder)
+        load(directory)
     assert name in str(caught.value).split(". The --tls directory")[0]
 
 
-def test_the_key_of_another_certificate_is_an_error(tls_folder):
-    folder, other = tls_folder(HERE), tls_folder(THERE)
-    shutil.copy(other / "tls.key", folder / "tls.key")
+def test_key_that_does_not_match_certificate_is_rejected(tls_dir):
+    directory, other = tls_dir(LOCAL_NAME), tls_dir(REMOTE_NAME)
+    shutil.copy(other / "tls.key", directory / "tls.key")
     with pytest.raises(TlsFilesError, match=r"does not match tls\.crt"):
-        load(folder)
+        load(directory)
 
 
-def test_an_encrypted_key_is_an_error_and_asks_nobody(tls_folder):
-    file = tls_folder(HERE) / "tls.key"
+def test_encrypted_key_is_rejected_without_prompting(tls_dir):
+    file = tls_dir(LOCAL_NAME) / "tls.key"
     key = serialization.load_pem_private_key(file.read_bytes(), None)
     form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
     file.write_bytes(key.private_bytes(*form, serialization.BestAvailableEncryption(b"a password")))
@@ -46,28 +46,28 @@ def test_an_encrypted_key_is_an_error_and_asks_nobody(tls_folder):
         load(file.parent)
 
 
-def test_bad_new_files_are_reported_once_and_the_old_contexts_stay_until_good_ones_come(tls_folder):
+def test_invalid_new_files_warn_once_and_keep_old_contexts_until_fixed(tls_dir):
     warnings = []
-    path = tls_folder(HERE)
-    folder = TlsFolder(path, warn=warnings.append)
-    before = folder.contexts()
+    path = tls_dir(LOCAL_NAME)
+    directory = TlsDirectory(path, warn=warnings.append)
+    before = directory.contexts()
     half = (path / "tls.crt").read_bytes()[:200]
     (path / "tls.crt").write_bytes(half)
-    assert folder.contexts() is before
-    assert folder.contexts() is before
+    assert directory.contexts() is before
+    assert directory.contexts() is before
     assert len(warnings) == 1
     assert "tls.crt" in str(warnings[0])
     assert "previous certificates remain" in str(warnings[0])
     (path / "tls.crt").unlink()
-    assert folder.contexts() is before
+    assert directory.contexts() is before
     assert len(warnings) == 2
-    tls_folder(HERE)
-    assert folder.contexts() is not before
+    tls_dir(LOCAL_NAME)
+    assert directory.contexts() is not before
     assert len(warnings) == 2
 
 
-def test_no_message_contains_the_key(tls_folder):
-    path = tls_folder(HERE)
+def test_error_message_never_contains_private_key(tls_dir):
+    path = tls_dir(LOCAL_NAME)
     key = (path / "tls.key").read_text().splitlines()
     (path / "tls.crt").write_bytes((path / "tls.key").read_bytes())
     with pytest.raises(TlsFilesError) as caught:

@@ -20,12 +20,12 @@ from typing import Final
 
 from charts_py.contract import names
 from dwcp_runtime.process import tls_context
-from dwcp_runtime.process.synced_file import sync_folder, write_synced
+from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.process.tls_check import certificates
 from dwcp_runtime.process.tls_context import TlsFilesError
 
-_CURRENT: Final = "..data"
-_VERSION: Final = "..version-"
+_CURRENT_LINK: Final = "..data"
+_VERSION_PREFIX: Final = "..version-"
 
 
 @dataclass(frozen=True)
@@ -41,39 +41,41 @@ class TlsFiles:
         """Of what is no secret."""
         return sha256(self.certificate + b"\0" + self.authorities).hexdigest()
 
-    def shares_authority(self, other: TlsFiles) -> bool:
+    def shares_ca(self, other: TlsFiles) -> bool:
         return not set(certificates(self.authorities)).isdisjoint(certificates(other.authorities))
 
 
-def read(folder: Path, called: Mapping[str, str] | None = None) -> TlsFiles | None:
+def read(directory: Path, file_names: Mapping[str, str] | None = None) -> TlsFiles | None:
     """Those of one version; None where one is missing. called: the name of each of `names.TLS_FILES`, where
     it has another one. OSError for what can't be read."""
-    current = folder / _CURRENT
-    source = current.resolve() if current.is_symlink() else folder
+    current = directory / _CURRENT_LINK
+    source = current.resolve() if current.is_symlink() else directory
     try:
-        return TlsFiles(*((source / (called or {}).get(name, name)).read_bytes() for name in names.TLS_FILES))
+        return TlsFiles(
+            *((source / (file_names or {}).get(name, name)).read_bytes() for name in names.TLS_FILES)
+        )
     except FileNotFoundError:
         return None
 
 
-def write(folder: Path, files: TlsFiles) -> None:
+def write(directory: Path, files: TlsFiles) -> None:
     """Put them in place, on the disk when this returns. Raises TlsFilesError for files that can't be used,
     and OSError; what was there is left then."""
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    with _alone(folder):
-        new = _version(folder, dict(zip(names.TLS_FILES, _contents(files), strict=True)))
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with _locked(directory):
+        new = _write_version(directory, dict(zip(names.TLS_FILES, _contents(files), strict=True)))
         try:
             _check(new)
-            if not (folder / _CURRENT).is_symlink():
-                _take_over(folder)
+            if not (directory / _CURRENT_LINK).is_symlink():
+                _adopt_plain_files(directory)
             for name in names.TLS_FILES:
-                _link(folder / name, f"{_CURRENT}/{name}")
-            _link(folder / _CURRENT, new.name)
+                _replace_with_symlink(directory / name, f"{_CURRENT_LINK}/{name}")
+            _replace_with_symlink(directory / _CURRENT_LINK, new.name)
         except BaseException:
             shutil.rmtree(new, ignore_errors=True)
             raise
-        sync_folder(folder)
-        for old in folder.glob(f"{_VERSION}*"):
+        sync_directory(directory)
+        for old in directory.glob(f"{_VERSION_PREFIX}*"):
             if old != new:
                 shutil.rmtree(old, ignore_errors=True)
 
@@ -90,38 +92,38 @@ def _contents(files: TlsFiles) -> tuple[bytes, bytes, bytes]:
     return files.certificate, files.key, files.authorities
 
 
-def _take_over(folder: Path) -> None:
+def _adopt_plain_files(directory: Path) -> None:
     """Have plain files lie where links to them can take their place one by one without a change."""
-    found = {}
+    contents = {}
     for name in names.TLS_FILES:
         with suppress(FileNotFoundError):
-            found[name] = (folder / name).read_bytes()
-    if found:
-        _link(folder / _CURRENT, _version(folder, found).name)
+            contents[name] = (directory / name).read_bytes()
+    if contents:
+        _replace_with_symlink(directory / _CURRENT_LINK, _write_version(directory, contents).name)
 
 
-def _version(folder: Path, contents: Mapping[str, bytes]) -> Path:
+def _write_version(directory: Path, contents: Mapping[str, bytes]) -> Path:
     """A folder of one version, for those alone who may read the one before. Else it is its owner's."""
-    made = Path(tempfile.mkdtemp(prefix=_VERSION, dir=folder))
+    version_dir = Path(tempfile.mkdtemp(prefix=_VERSION_PREFIX, dir=directory))
     for name, content in contents.items():
-        write_synced(made / name, content)
-        _leave_to(made / name, folder / name, 0o600)
-    _leave_to(made, folder, 0o700)
-    return made
+        write_synced(version_dir / name, content)
+        _copy_permissions(version_dir / name, directory / name, 0o600)
+    _copy_permissions(version_dir, directory, 0o700)
+    return version_dir
 
 
-def _leave_to(new: Path, old: Path, mode: int) -> None:
+def _copy_permissions(new: Path, old: Path, mode: int) -> None:
     try:
-        there = old.stat()
+        old_status = old.stat()
     except FileNotFoundError:
         new.chmod(mode)
         return
-    if (there.st_uid, there.st_gid) != (new.stat().st_uid, new.stat().st_gid):
-        os.chown(new, there.st_uid, there.st_gid)
-    new.chmod(stat.S_IMODE(there.st_mode))
+    if (old_status.st_uid, old_status.st_gid) != (new.stat().st_uid, new.stat().st_gid):
+        os.chown(new, old_status.st_uid, old_status.st_gid)
+    new.chmod(stat.S_IMODE(old_status.st_mode))
 
 
-def _link(path: Path, target: str) -> None:
+def _replace_with_symlink(path: Path, target: str) -> None:
     """Make it a link to `target`, whatever it was."""
     if path.is_symlink() and str(path.readlink()) == target:
         return
@@ -132,9 +134,9 @@ def _link(path: Path, target: str) -> None:
 
 
 @contextmanager
-def _alone(folder: Path) -> Iterator[None]:
+def _locked(directory: Path) -> Iterator[None]:
     """Several programs may renew one folder."""
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)
         yield

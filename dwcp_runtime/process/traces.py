@@ -12,43 +12,43 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from dwcp_runtime.process.spans import Spans
+    from dwcp_runtime.process.spans import SpanRecorder
 
-ENDPOINT: Final = "OTEL_EXPORTER_OTLP_ENDPOINT"
+ENDPOINT_VARIABLE: Final = "OTEL_EXPORTER_OTLP_ENDPOINT"
 """Names the collector: a URL that takes OTLP over HTTP."""
 
-PARENT: Final = "traceparent"
+PARENT_HEADER: Final = "traceparent"
 """The header by which a request takes part in a trace (W3C Trace Context)."""
 
 Attributes = Mapping[str, str | int | float | None]
 """By name. None stands for nothing to say."""
 
 _NO_ATTRIBUTES: Final[Attributes] = {}
-_NOTHING: Final = nullcontext()
+_NO_SPAN: Final = nullcontext()
 _NO_HEADERS: Final[Mapping[str, str]] = {}
-_spans: Spans | None = None
+_recorder: SpanRecorder | None = None
 
 
 def start(service: str) -> None:
     """Make spans from now on, if a collector is named. Call it once, in the process that serves: spans are
     sent by a thread, which no fork takes along."""
-    global _spans
-    if os.environ.get(ENDPOINT) and _spans is None:
-        from dwcp_runtime.process.spans import Spans
+    global _recorder
+    if os.environ.get(ENDPOINT_VARIABLE) and _recorder is None:
+        from dwcp_runtime.process.spans import SpanRecorder
 
-        _spans = Spans(service)
+        _recorder = SpanRecorder(service)
 
 
-def on() -> bool:
-    return _spans is not None
+def is_enabled() -> bool:
+    return _recorder is not None
 
 
 def stop() -> None:
     """Send what is left, for a few seconds at most. Repeatable."""
-    global _spans
-    if _spans is not None:
-        spans, _spans = _spans, None
-        spans.close()
+    global _recorder
+    if _recorder is not None:
+        recorder, _recorder = _recorder, None
+        recorder.close()
 
 
 def span(
@@ -59,13 +59,13 @@ def span(
     parent: the header of a request; without one the span belongs to the one around it, and begins a trace if
     there is none.
     """
-    return _NOTHING if _spans is None else _spans.span(name, attributes, parent)
+    return _NO_SPAN if _recorder is None else _recorder.span(name, attributes, parent)
 
 
 def outcome(attributes: Attributes, *, failed: str | None = None) -> None:
     """What came of the span that is open here. failed: why it did."""
-    if _spans is not None:
-        _spans.outcome(attributes, failed)
+    if _recorder is not None:
+        _recorder.outcome(attributes, failed)
 
 
 def record(
@@ -77,16 +77,16 @@ def record(
     failed: str | None = None,
 ) -> None:
     """A span that ends now and took so long. parent: `context` of another process."""
-    if _spans is not None:
-        _spans.record(name, attributes, seconds, parent, failed)
+    if _recorder is not None:
+        _recorder.record(name, attributes, seconds, parent, failed)
 
 
 def headers() -> Mapping[str, str]:
     """What a request to another process has to say, so that it takes part in the trace."""
-    return _NO_HEADERS if _spans is None else _spans.headers()
+    return _NO_HEADERS if _recorder is None else _recorder.headers()
 
 
 def context() -> bytes | None:
     """The place of the span that is open here: its trace 16 bytes, the span 8, flags 1. None without one, or
     if nobody keeps it."""
-    return None if _spans is None else _spans.context()
+    return None if _recorder is None else _recorder.context()

@@ -12,7 +12,7 @@ from charts_py.contract.processes.agent_memory import UNCOLLECTED_BYTES
 from dwcp_runtime.encoding.page_buffer import page_buffer
 
 
-class Garbage:
+class GarbageTracker:
     """Counts the bytes that may have been left to Python's garbage collector, and calls it when they are
     needed.
 
@@ -21,26 +21,26 @@ class Garbage:
     their bytes: an agent could hold gigabytes of blocks in them before its turn comes."""
 
     def __init__(self) -> None:
-        self._left = 0
+        self._uncollected_bytes = 0
 
-    def leave(self, size: int) -> None:
-        self._left += size
+    def add(self, size: int) -> None:
+        self._uncollected_bytes += size
 
     def expect(self, size: int) -> None:
         """Call before allocating up to `size` bytes that only the collector will free, such as the per-block
         state of a transfer. A large transfer then first frees the state of the finished ones."""
-        self.leave(size)
-        self.make_room()
+        self.add(size)
+        self.collect_if_needed()
 
-    def make_room(self) -> None:
+    def collect_if_needed(self) -> None:
         """Collects only when much was left: it takes 20 ms and more, which is too long for each
         small file."""
-        if self._left > UNCOLLECTED_BYTES:
+        if self._uncollected_bytes > UNCOLLECTED_BYTES:
             gc.collect()
-            self._left = 0
+            self._uncollected_bytes = 0
 
 
-BUFFERS: Final = Garbage()
+GARBAGE_TRACKER: Final = GarbageTracker()
 """Those of all transfers: the collector is one for the whole process."""
 
 
@@ -49,35 +49,35 @@ class BufferPool:
     it."""
 
     def __init__(self, *, count: int, size: int) -> None:
-        BUFFERS.make_room()
+        GARBAGE_TRACKER.collect_if_needed()
         self.size = size
-        self._unmade = count
-        self._made = 0
+        self._unallocated = count
+        self._allocated = 0
         self._free: list[memoryview] = []
         self._waiting: deque[asyncio.Future[memoryview]] = deque()
 
     @property
-    def bound(self) -> int:
-        return (self._unmade + self._made) * self.size
+    def max_bytes(self) -> int:
+        return (self._unallocated + self._allocated) * self.size
 
     def grow(self, count: int) -> None:
         """Allow at least `count` buffers from now on; the pool never shrinks."""
-        for _ in range(count - self._made - self._unmade):
-            self._unmade += 1
+        for _ in range(count - self._allocated - self._unallocated):
+            self._unallocated += 1
             if self._waiting:
-                self.release(self._make())
+                self.release(self._allocate())
 
-    def _make(self) -> memoryview:
-        self._unmade -= 1
-        self._made += 1
+    def _allocate(self) -> memoryview:
+        self._unallocated -= 1
+        self._allocated += 1
         return page_buffer(self.size)
 
     async def acquire(self) -> memoryview:
         """A buffer of `size` bytes with arbitrary content."""
         if self._free:
             return self._free.pop()
-        if self._unmade:
-            return self._make()
+        if self._unallocated:
+            return self._allocate()
         waiter: asyncio.Future[memoryview] = asyncio.get_running_loop().create_future()
         self._waiting.append(waiter)
         try:
@@ -99,5 +99,5 @@ class BufferPool:
     def close(self) -> None:
         """The transfer is over, and with it the use of its buffers. Repeatable."""
         self._free.clear()
-        BUFFERS.leave(self._made * self.size)
-        self._made = 0
+        GARBAGE_TRACKER.add(self._allocated * self.size)
+        self._allocated = 0

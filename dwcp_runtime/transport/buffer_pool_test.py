@@ -11,7 +11,7 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import image
 
 
-async def waiting(pool):
+async def start_waiter(pool):
     """Somebody who waits for a buffer."""
     task = asyncio.create_task(pool.acquire())
     await asyncio.sleep(0)
@@ -19,10 +19,10 @@ async def waiting(pool):
     return task
 
 
-async def test_who_finds_no_buffer_waits_until_one_is_released_in_order_of_coming():
+async def test_waiters_get_released_buffers_in_fifo_order():
     pool = BufferPool(count=1, size=8)
     buffer = await pool.acquire()
-    first, second = await waiting(pool), await waiting(pool)
+    first, second = await start_waiter(pool), await start_waiter(pool)
     pool.release(buffer)
     assert await first is buffer
     assert not second.done()
@@ -30,24 +30,24 @@ async def test_who_finds_no_buffer_waits_until_one_is_released_in_order_of_comin
     assert await second is buffer
 
 
-async def test_a_waiter_that_gives_up_loses_no_buffer():
+async def test_cancelled_waiter_does_not_leak_a_buffer():
     pool = BufferPool(count=1, size=8)
     buffer = await pool.acquire()
-    waiter = await waiting(pool)
+    waiter = await start_waiter(pool)
     pool.release(buffer)
     waiter.cancel()
     await asyncio.gather(waiter, return_exceptions=True)
     assert await asyncio.wait_for(pool.acquire(), 1) is buffer
 
 
-async def test_growing_serves_those_who_wait_and_never_shrinks():
+async def test_grow_wakes_waiters_and_never_shrinks_the_pool():
     pool = BufferPool(count=1, size=8)
     await pool.acquire()
-    waiter = await waiting(pool)
+    waiter = await start_waiter(pool)
     pool.grow(2)
     await asyncio.wait_for(waiter, 1)
     pool.grow(1)
-    assert pool.bound == 16
+    assert pool.max_bytes == 16
 
 
 class Buffer(bytearray):
@@ -59,28 +59,28 @@ class Buffer(bytearray):
 @pytest.fixture
 def buffers(monkeypatch):
     """The buffers in memory, which Python's own turns of collecting don't free."""
-    living = weakref.WeakSet()
-    make = BufferPool._make
+    live = weakref.WeakSet()
+    allocate = BufferPool._allocate
 
-    def made(pool):
-        buffer = Buffer(make(pool))
-        living.add(buffer)
+    def tracked_allocate(pool):
+        buffer = Buffer(allocate(pool))
+        live.add(buffer)
         return memoryview(buffer)
 
-    monkeypatch.setattr(BufferPool, "_make", made)
+    monkeypatch.setattr(BufferPool, "_allocate", tracked_allocate)
     gc.collect()
     gc.disable()
-    yield living
+    yield live
     gc.enable()
 
 
 @pytest.mark.long(seconds=12)
-async def test_only_the_last_transfer_that_ended_has_buffers_left_in_memory(
+async def test_buffers_of_finished_transfers_are_freed_when_the_next_one_starts(
     ends, tmp_path, monkeypatch, buffers
 ):
     monkeypatch.setattr(buffer_pool, "UNCOLLECTED_BYTES", 0)
-    sent = 24
-    for number in range(sent):
+    transfers = 24
+    for number in range(transfers):
         source = image(tmp_path / f"{number}.img", 20 * MIN_BLOCK, seed=number)
         assert (await ends.send(source)).state is State.DONE
-        assert len(buffers) < sent // 2
+        assert len(buffers) < transfers // 2

@@ -1,6 +1,6 @@
 """A bundle: files, folders and links with their attributes, as one run of bytes. Pure.
 
-It is sent as any file is, and the receiver unpacks it. It begins with `Head` and the number of entries. Each
+It is sent as any file is, and the receiver unpacks it. It begins with `BundleFlags` and the number of entries. Each
 entry is `_ENTRY`: content, mode, size, modified, user, group, device, and the lengths of the texts that
 follow: name, link, names of user and group. With EXTENDED comes a length and the packed
 `extended_attributes`. The content comes last, if it is HERE.
@@ -21,9 +21,9 @@ from typing import Final, NamedTuple
 from blake3 import blake3
 
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.limits import MAX_BUNDLED, file_time
+from dwcp_runtime.transport.wire.limits import MAX_BUNDLED, clamp_file_time
 
-_HEAD: Final = struct.Struct(">BI")
+_HEADER: Final = struct.Struct(">BI")
 _ENTRY: Final = struct.Struct(">BIQqIIIIHHBB")
 
 _EXTENDED: Final = struct.Struct(">I")
@@ -41,35 +41,41 @@ LARGE_BYTES: Final = 8 << 20
 what the receiver has."""
 
 
-class Head(IntFlag):
+class BundleFlags(IntFlag):
     """What a bundle says of all its entries. A receiver without TREES knows the first bit only."""
 
     ARCHIVE = 1
     """All attributes count, else the permissions of new files."""
-    DRY = 2
+    DRY_RUN = 2
     """Nothing is to be changed: what would be changed is told."""
-    TELLS = 4
+    REPORT_CHANGES = 4
     """What is changed is to be told."""
     EXTENDED = 8
     PREALLOCATE = 16
     """All of each file gets room on the disk, zeros too."""
 
 
-NO_HEAD: Final = Head(0)
-_ALL: Final = int(Head.ARCHIVE | Head.DRY | Head.TELLS | Head.EXTENDED | Head.PREALLOCATE)
+NO_FLAGS: Final = BundleFlags(0)
+_ALL_FLAGS: Final = int(
+    BundleFlags.ARCHIVE
+    | BundleFlags.DRY_RUN
+    | BundleFlags.REPORT_CHANGES
+    | BundleFlags.EXTENDED
+    | BundleFlags.PREALLOCATE
+)
 
 
-class Content(IntEnum):
+class ContentMode(IntEnum):
     """What a bundle says of the content of a file."""
 
-    ASKED = 0
+    QUERY = 0
     """It isn't here. The receiver says whether it has it."""
-    HERE = 1
+    INLINE = 1
     """It follows the entry. Of a folder: it takes the place of a link."""
-    THERE = 2
+    PRESENT = 2
     """The receiver has it, and only the attributes are set. Of a folder: all in it is there if the digest in
     `link` is that of what it has, see `folder_digest`."""
-    SOON = 3
+    ANNOUNCED = 3
     """Of a folder: questions about it will follow. Earlier senders say so; it needs no answer."""
     MEMBERS = 4
     """Of a folder: which of the members whose digests are in `link` aren't there as they are here?"""
@@ -77,7 +83,7 @@ class Content(IntEnum):
     """The file is another name of the one that `link` names, if that is there with these attributes."""
 
 
-_CONTENTS: Final = tuple(Content)
+_CONTENT_MODES: Final = tuple(ContentMode)
 
 
 class Entry(NamedTuple):
@@ -97,35 +103,35 @@ class Entry(NamedTuple):
     device: tuple[int, int] = (0, 0)
     link: bytes = b""
     """Where a symbolic link leads. Of a file: the name that it was sent under, if OPEN can't say its own."""
-    content: Content = Content.ASKED
+    content: ContentMode = ContentMode.QUERY
     extended: bytes = b""
 
     @property
     def replaces(self) -> bool:
         """Whether it takes the place of another kind: a folder that of a file or link, all else that of an
         empty folder. An older sender means any folder by that."""
-        return self.mode & (_REPLACES if self.is_folder else _REPLACES | _REPLACES_EMPTY) != 0
+        return self.mode & (_REPLACES if self.is_directory else _REPLACES | _REPLACES_EMPTY) != 0
 
     @property
     def keeps_links(self) -> bool:
         """Whether it is a folder that neither follows nor replaces a link that has its name."""
-        return self.is_folder and self.mode & _REPLACES_EMPTY != 0
+        return self.is_directory and self.mode & _REPLACES_EMPTY != 0
 
-    def plain(self) -> Entry:
+    def without_tree_features(self) -> Entry:
         """The same for a receiver without TREES."""
         return self._replace(mode=self.mode & ~(_REPLACES | _REPLACES_EMPTY), extended=b"")
 
-    def replacing(self, *, may: bool = True) -> Entry:
+    def replacing(self, *, allowed: bool = True) -> Entry:
         """The same with the right to replace, or for a folder without it and that to follow links."""
-        if self.is_folder:
-            return self._replace(mode=self.mode | (_REPLACES if may else _REPLACES_EMPTY))
+        if self.is_directory:
+            return self._replace(mode=self.mode | (_REPLACES if allowed else _REPLACES_EMPTY))
         # Here and below not by `_replace`, which is slow: there may be millions of files.
-        return Entry(self.name, self.mode | _REPLACES_EMPTY, *self[2:]) if may else self
+        return Entry(self.name, self.mode | _REPLACES_EMPTY, *self[2:]) if allowed else self
 
-    def with_status(self, status: os.stat_result, content: Content) -> Entry:
+    def with_status(self, status: os.stat_result, content: ContentMode) -> Entry:
         """The same with what may have changed since the file was listed."""
         mode = status.st_mode | self.mode & (_REPLACES | _REPLACES_EMPTY)
-        modified = file_time(status.st_mtime_ns)
+        modified = clamp_file_time(status.st_mtime_ns)
         return Entry(self.name, mode, status.st_size, modified, *self[4:10], content, self.extended)
 
     @property
@@ -133,74 +139,76 @@ class Entry(NamedTuple):
         return stat.S_ISREG(self.mode)
 
     @property
-    def is_folder(self) -> bool:
+    def is_directory(self) -> bool:
         return stat.S_ISDIR(self.mode)
 
 
-def unsayable(name: bytes) -> bytes:
+def substitute_name(name: bytes) -> bytes:
     """Under which name a file is sent by itself whose own one OPEN can't say."""
     return f"{blake3(name).hexdigest(length=8)}.unnamed".encode()
 
 
-def begin(head: Head, *, entries: int) -> bytes:
-    return _HEAD.pack(head, entries)
+def pack_header(flags: BundleFlags, *, entries: int) -> bytes:
+    return _HEADER.pack(flags, entries)
 
 
-def pack(entry: Entry, head: Head) -> bytes:
+def pack(entry: Entry, flags: BundleFlags) -> bytes:
     name, mode, size, modified, user, group, user_name, group_name, device, link, content, extended = entry
     lengths = len(name), len(link), len(user_name), len(group_name)
     fixed = _ENTRY.pack(content, mode, size, modified, user, group, *device, *lengths)
-    extended = _EXTENDED.pack(len(extended)) + extended if Head.EXTENDED in head else b""
+    extended = _EXTENDED.pack(len(extended)) + extended if BundleFlags.EXTENDED in flags else b""
     return b"".join((fixed, name, link, user_name, group_name, extended))
 
 
-def read(data: memoryview) -> tuple[Head, Iterator[tuple[Entry, memoryview]]]:
+def read(data: memoryview) -> tuple[BundleFlags, Iterator[tuple[Entry, memoryview]]]:
     """The entries come with their content. DwcpError `malformed`, also while they are read."""
-    if len(data) < _HEAD.size:
+    if len(data) < _HEADER.size:
         raise _malformed("the header is missing")
-    bits, count = _HEAD.unpack_from(data)
-    if bits > _ALL or count > MAX_BUNDLED:
+    bits, count = _HEADER.unpack_from(data)
+    if bits > _ALL_FLAGS or count > MAX_BUNDLED:
         raise _malformed(
-            f"the header has flags {bits} and {count} entries, but the maximums are {_ALL} and {MAX_BUNDLED}"
+            f"the header has flags {bits} and {count} entries, but the maximums are {_ALL_FLAGS} and {MAX_BUNDLED}"
         )
-    head = Head(bits)
-    return head, _entries(data, count, is_extended=Head.EXTENDED in head)
+    flags = BundleFlags(bits)
+    return flags, _entries(data, count, is_extended=BundleFlags.EXTENDED in flags)
 
 
 def _entries(data: memoryview, count: int, *, is_extended: bool) -> Iterator[tuple[Entry, memoryview]]:
-    at = _HEAD.size
+    offset = _HEADER.size
     for index in range(count):
         try:
-            content, mode, size, modified, user, group, major, minor, *lengths = _ENTRY.unpack_from(data, at)
-            kind = _CONTENTS[content]
+            content, mode, size, modified, user, group, major, minor, *lengths = _ENTRY.unpack_from(
+                data, offset
+            )
+            kind = _CONTENT_MODES[content]
         except (struct.error, IndexError):
             raise _malformed(f"entry {index} is invalid") from None
         # There may be millions of them: all texts are copied at once.
-        name = lengths[0]
-        link = name + lengths[1]
-        user_name = link + lengths[2]
-        group_name = user_name + lengths[3]
-        at += _ENTRY.size
-        texts = bytes(data[at : at + group_name])
-        at += group_name
+        name_end = lengths[0]
+        link_end = name_end + lengths[1]
+        user_name_end = link_end + lengths[2]
+        group_name_end = user_name_end + lengths[3]
+        offset += _ENTRY.size
+        texts = bytes(data[offset : offset + group_name_end])
+        offset += group_name_end
         extended = b""
         if is_extended:
-            if at + _EXTENDED.size > len(data):
+            if offset + _EXTENDED.size > len(data):
                 raise _malformed(f"entry {index} is truncated")
-            (length,) = _EXTENDED.unpack_from(data, at)
-            at += _EXTENDED.size + length
-            extended = bytes(data[at - length : at])
-        here = size if kind is Content.HERE else 0
-        if at + here > len(data):
+            (length,) = _EXTENDED.unpack_from(data, offset)
+            offset += _EXTENDED.size + length
+            extended = bytes(data[offset - length : offset])
+        inline_size = size if kind is ContentMode.INLINE else 0
+        if offset + inline_size > len(data):
             raise _malformed(f"entry {index} is truncated")
-        owners = (user, group, texts[link:user_name], texts[user_name:])
-        device, leads = (major, minor), texts[name:link]
+        owners = (user, group, texts[link_end:user_name_end], texts[user_name_end:])
+        device, link_target = (major, minor), texts[name_end:link_end]
         yield (
-            Entry(texts[:name], mode, size, modified, *owners, device, leads, kind, extended),
-            data[at : at + here],
+            Entry(texts[:name_end], mode, size, modified, *owners, device, link_target, kind, extended),
+            data[offset : offset + inline_size],
         )
-        at += here
-    if at != len(data):
+        offset += inline_size
+    if offset != len(data):
         raise _malformed("there is unexpected data after the last entry")
 
 

@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
-from dwcp_runtime.encoding.conftest import halted
+from dwcp_runtime.encoding.conftest import block_calls
 from dwcp_runtime.transport.connection.channel import PlainChannel
 from dwcp_runtime.transport.connection.socket_options import SO_MAX_PACING_RATE
 
-__all__ = ["ends", "halted", "pacing", "plain_pair", "tcp_pair"]
+__all__ = ["ends", "block_calls", "pacing", "plain_pair", "tcp_pair"]
 
 
 @pytest.fixture
@@ -29,11 +29,11 @@ def ends(tmp_path: Path) -> AbstractAsyncContextManager[Any]:
         async with receiving(tmp_path / "there") as ends:
             dialled, dial = [], ends.dial
 
-            async def noted(*plan: Any) -> Any:
+            async def recording_dial(*plan: Any) -> Any:
                 dialled.append(await dial(*plan))
                 return dialled[-1]
 
-            ends.dial = noted
+            ends.dial = recording_dial
             yield ends
             for channel in dialled:
                 channel.close()
@@ -42,11 +42,11 @@ def ends(tmp_path: Path) -> AbstractAsyncContextManager[Any]:
 
 
 @pytest.fixture
-def deaf_port() -> Iterator[int]:
+def refusing_port() -> Iterator[int]:
     """A port of this machine that refuses connections, and that nobody else gets meanwhile."""
-    with socket.socket() as deaf:
-        deaf.bind(("127.0.0.1", 0))
-        yield deaf.getsockname()[1]
+    with socket.socket() as unlistening:
+        unlistening.bind(("127.0.0.1", 0))
+        yield unlistening.getsockname()[1]
 
 
 def tcp_pair() -> tuple[socket.socket, socket.socket]:

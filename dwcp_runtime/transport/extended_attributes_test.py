@@ -3,32 +3,35 @@ import struct
 import pytest
 
 from dwcp_runtime.transport import owners
-from dwcp_runtime.transport.extended_attributes import _with_names, _with_numbers
+from dwcp_runtime.transport.extended_attributes import _acl_from_wire, _acl_to_wire
 
 
-def kept(*entries):
+def kernel_acl(*entries):
     """As the kernel has it, of kind, rights and whose."""
     return struct.pack("<I", 2) + b"".join(struct.pack("<HHI", *entry) for entry in entries)
 
 
-NOBODY = 2**32 - 1
-OWNER, MASK, REST = (1, 6, NOBODY), (16, 4, NOBODY), (32, 0, NOBODY)
+NO_ID = 2**32 - 1
+OWNER, MASK, OTHER = (1, 6, NO_ID), (16, 4, NO_ID), (32, 0, NO_ID)
 
 
 @pytest.fixture
 def names(monkeypatch):
     """Users by number, as they are called on the sender's machine, and their numbers on this one."""
-    sent, here = {(1000, True): b"ada", (1000, False): b"staff"}, {(b"ada", True): 3, (b"staff", False): 9}
-    monkeypatch.setattr(owners, "name_of", lambda number, is_user: sent.get((number, is_user), b""))
-    monkeypatch.setattr(owners, "number_of", lambda number, name, is_user: here.get((name, is_user), number))
+    sender_names, local_ids = (
+        {(1000, True): b"ada", (1000, False): b"staff"},
+        {(b"ada", True): 3, (b"staff", False): 9},
+    )
+    monkeypatch.setattr(owners, "name_of", lambda number, is_user: sender_names.get((number, is_user), b""))
+    monkeypatch.setattr(owners, "id_of", lambda number, name, is_user: local_ids.get((name, is_user), number))
 
 
-def test_who_is_in_a_list_goes_by_name_and_by_number_where_there_is_none(names):
-    sent = _with_names(kept(OWNER, (2, 4, 7), (2, 4, 1000), (8, 5, 1000), MASK, REST))
-    assert _with_numbers(sent) == kept(OWNER, (2, 4, 3), (2, 4, 7), (8, 5, 9), MASK, REST)
+def test_acl_entries_are_mapped_by_name_and_fall_back_to_the_id(names):
+    sent = _acl_to_wire(kernel_acl(OWNER, (2, 4, 7), (2, 4, 1000), (8, 5, 1000), MASK, OTHER))
+    assert _acl_from_wire(sent) == kernel_acl(OWNER, (2, 4, 3), (2, 4, 7), (8, 5, 9), MASK, OTHER)
 
 
 @pytest.mark.parametrize("length", [4, 10])
-def test_a_list_that_ends_too_early_is_refused(names, length):
+def test_truncated_acl_is_rejected(names, length):
     with pytest.raises(ValueError, match="truncated"):
-        _with_numbers(_with_names(kept((2, 4, 1000)))[:length])
+        _acl_from_wire(_acl_to_wire(kernel_acl((2, 4, 1000)))[:length])

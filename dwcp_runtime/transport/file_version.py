@@ -18,9 +18,9 @@ OLDER: Final = "older"
 TAG: Final = re.compile(r"[0-9a-f]+-[0-9a-f]+-[0-9a-f]+")
 
 
-def tag(found: os.stat_result) -> str:
+def tag(status: os.stat_result) -> str:
     """Stands for what a file has in it: another one as soon as it is written to or replaced."""
-    return f"{found.st_ino:x}-{found.st_size:x}-{found.st_mtime_ns:x}"
+    return f"{status.st_ino:x}-{status.st_size:x}-{status.st_mtime_ns:x}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,8 +31,8 @@ class Version:
     tag: str
 
     @classmethod
-    def of(cls, name: str, found: os.stat_result) -> Self:
-        return cls(name=name, modified=found.st_mtime, tag=tag(found))
+    def from_stat(cls, name: str, status: os.stat_result) -> Self:
+        return cls(name=name, modified=status.st_mtime, tag=tag(status))
 
     @classmethod
     def read(cls, fields: Any) -> Self:
@@ -52,21 +52,21 @@ class Origin:
     replaces: str = OLDER
     """One of the words above, or the tag of the only file that it may take the place of."""
 
-    def words(self) -> str:
+    def to_json(self) -> str:
         return json.dumps({**asdict(self.version), "replaces": self.replaces})
 
     @classmethod
-    def read(cls, words: str) -> Self:
-        fields = json.loads(words)
+    def read(cls, text: str) -> Self:
+        fields = json.loads(text)
         version, replaces = Version.read(fields), fields.get("replaces")
-        if not is_guard(replaces):
+        if not is_valid_precondition(replaces):
             raise ValueError(
                 f"replaces is {replaces!r:.80}, expected {NOTHING}, {ANYTHING}, {OLDER} or a tag"
             )
         return cls(version=version, replaces=replaces)
 
 
-def is_guard(replaces: object) -> bool:
+def is_valid_precondition(replaces: object) -> bool:
     return isinstance(replaces, str) and (
         replaces in (NOTHING, ANYTHING, OLDER) or TAG.fullmatch(replaces) is not None
     )

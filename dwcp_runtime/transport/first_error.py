@@ -9,7 +9,9 @@ def first_error(group: BaseExceptionGroup[BaseException]) -> DwcpError:
     """The DwcpError that says most: one that cannot be retried before one that can, then the peer's before
     ours. `closed` comes last: when a task fails and closes the connection, the other tasks see only that."""
     errors = [as_dwcp_error(error) for error in group.exceptions]
-    return min(errors, key=lambda one: (one.code is ErrorCode.CLOSED, one.retryable, not one.from_peer))
+    return min(
+        errors, key=lambda error: (error.code is ErrorCode.CLOSED, error.retryable, not error.from_peer)
+    )
 
 
 def as_dwcp_error(error: BaseException) -> DwcpError:

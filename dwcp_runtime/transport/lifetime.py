@@ -35,13 +35,13 @@ class Lifetime:
         finally:
             self._end = self._loop.time()
 
-    def fields(self, last: DwcpError | None = None) -> dict[str, Any]:
+    def progress_fields(self, last_error: DwcpError | None = None) -> dict[str, Any]:
         """Those of `Progress`. `last` is why it has to connect again, if it does."""
-        error = self.error or (last if self.state is State.CONNECTING else None)
+        error = self.error or (last_error if self.state is State.CONNECTING else None)
         return {
             "state": self.state,
             "elapsed": self.elapsed,
-            "error": error.told if error else None,
+            "error": error.display_message if error else None,
             "code": error.code.label if error else None,
         }
 

@@ -10,24 +10,26 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Final
 
-_KNOWN_SECONDS: Final = 60
+_CACHE_SECONDS: Final = 60
 """How long an answer is good for: each may be a question to a directory service."""
 
 
 def name_of(number: int, *, is_user: bool) -> bytes:
     """What a user or a group is called here; empty where the number has no name."""
-    return _name(number, is_user, int(time.monotonic()) // _KNOWN_SECONDS)
+    return _cached_name(number, is_user, int(time.monotonic()) // _CACHE_SECONDS)
 
 
-def number_of(number: int, name: bytes, *, is_user: bool) -> int:
+def id_of(number: int, name: bytes, *, is_user: bool) -> int:
     """Who has that name here, and where nobody has it, who has that number. Root is root everywhere."""
     return (
-        _number(number, name, is_user, int(time.monotonic()) // _KNOWN_SECONDS) if number and name else number
+        _cached_id(number, name, is_user, int(time.monotonic()) // _CACHE_SECONDS)
+        if number and name
+        else number
     )
 
 
 @lru_cache(maxsize=4096)
-def _name(number: int, is_user: bool, now: int) -> bytes:
+def _cached_name(number: int, is_user: bool, cache_period: int) -> bytes:
     try:
         return os.fsencode(pwd.getpwuid(number).pw_name if is_user else grp.getgrgid(number).gr_name)
     except KeyError:
@@ -35,7 +37,7 @@ def _name(number: int, is_user: bool, now: int) -> bytes:
 
 
 @lru_cache(maxsize=4096)
-def _number(number: int, name: bytes, is_user: bool, now: int) -> int:
+def _cached_id(number: int, name: bytes, is_user: bool, cache_period: int) -> int:
     with suppress(KeyError, ValueError):
         text = os.fsdecode(name)
         return pwd.getpwnam(text).pw_uid if is_user else grp.getgrnam(text).gr_gid

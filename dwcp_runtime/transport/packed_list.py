@@ -10,7 +10,7 @@ from typing import Final, Generic, TypeVar
 
 T = TypeVar("T", bound=tuple[str | bytes | int, ...])
 
-_TOGETHER: Final = 512
+_ITEMS_PER_CHUNK: Final = 512
 
 
 class PackedList(Generic[T]):
@@ -24,7 +24,7 @@ class PackedList(Generic[T]):
     def extend(self, items: Iterable[T]) -> None:
         for item in items:
             self._last.append(item)
-            if len(self._last) == _TOGETHER:
+            if len(self._last) == _ITEMS_PER_CHUNK:
                 self._packed.append(zlib.compress(marshal.dumps(self._last), level=1))
                 self._last = []
 

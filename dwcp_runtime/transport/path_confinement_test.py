@@ -4,21 +4,21 @@ import subprocess
 import pytest
 
 from dwcp_runtime.transport import path_confinement
-from dwcp_runtime.transport.path_confinement import RefusedError
+from dwcp_runtime.transport.path_confinement import PathRefusedError
 
 
 @pytest.fixture
-def folder(tmp_path):
-    folder = tmp_path.resolve() / "served"
+def root(tmp_path):
+    directory = tmp_path.resolve() / "served"
     for name in (".dwcp", "recovery-points/web", "photos/in"):
-        (folder / name).mkdir(parents=True)
-        (folder / name / "file").write_bytes(b"x")
+        (directory / name).mkdir(parents=True)
+        (directory / name / "file").write_bytes(b"x")
     (tmp_path / "secret").write_bytes(b"x")
-    return folder
+    return directory
 
 
 @pytest.mark.parametrize(
-    ("link", "leads", "name"),
+    ("link", "target", "name"),
     [
         ("lk", "recovery-points", "lk"),
         ("lk", "recovery-points", "lk/web/file"),
@@ -29,48 +29,48 @@ def folder(tmp_path):
         ("lk", "..", "lk/secret"),
     ],
 )
-def test_no_link_leads_to_what_is_the_receivers_or_lies_outside(folder, link, leads, name):
-    (folder / link).symlink_to(leads)
-    with pytest.raises(RefusedError):
-        path_confinement.lead(folder, name.split("/"))
+def test_symlink_to_reserved_or_outside_path_is_refused(root, link, target, name):
+    (root / link).symlink_to(target)
+    with pytest.raises(PathRefusedError):
+        path_confinement.resolve_within(root, name.split("/"))
 
 
-def test_links_that_stay_in_the_folder_are_followed(folder):
-    (folder / "lk").symlink_to("photos/in")
-    assert path_confinement.lead(folder, ["lk", "file"]) == ("photos", "in", "file")
-    (folder / "lk-2").symlink_to(".")
-    assert path_confinement.lead(folder, ["lk-2"]) == ()
+def test_symlinks_within_the_root_are_followed(root):
+    (root / "lk").symlink_to("photos/in")
+    assert path_confinement.resolve_within(root, ["lk", "file"]) == ("photos", "in", "file")
+    (root / "lk-2").symlink_to(".")
+    assert path_confinement.resolve_within(root, ["lk-2"]) == ()
 
 
-def test_another_spelling_of_the_same_folder_is_that_folder(folder, monkeypatch):
-    assert not path_confinement.is_own(folder, ("Recovery-Points",))
+def test_case_variant_of_reserved_directory_is_reserved_on_case_insensitive_fs(root, monkeypatch):
+    assert not path_confinement.is_reserved(root, ("Recovery-Points",))
     # As a file system does it that takes both cases for one.
     stat = os.stat
-    monkeypatch.setattr(os, "stat", lambda path, **more: stat(str(path).lower(), **more))
-    lower = folder.parent / "served"
-    assert path_confinement.is_own(lower, ("Recovery-Points", "web"))
-    (folder / "recovery-points").rename(folder / "gone")
+    monkeypatch.setattr(os, "stat", lambda path, **options: stat(str(path).lower(), **options))
+    lower = root.parent / "served"
+    assert path_confinement.is_reserved(lower, ("Recovery-Points", "web"))
+    (root / "recovery-points").rename(root / "gone")
     for name in ("Recovery-Points", "recovery-point\N{LATIN SMALL LETTER LONG S}", "re\u200dcovery-points"):
-        assert path_confinement.is_own(lower, (name,))
-    assert not path_confinement.is_own(lower, ("Photos",))
+        assert path_confinement.is_reserved(lower, (name,))
+    assert not path_confinement.is_reserved(lower, ("Photos",))
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs the right to mount")
-def test_a_mount_of_the_same_folder_is_that_folder(folder):
-    command = ["mount", "--bind", folder / "recovery-points", folder / "photos/in"]
+def test_bind_mount_of_reserved_directory_is_reserved(root):
+    command = ["mount", "--bind", root / "recovery-points", root / "photos/in"]
     if subprocess.run(command, capture_output=True, check=False).returncode:
         pytest.skip("nothing can be mounted here")
     try:
-        assert path_confinement.is_own(folder, ("photos", "in", "web"))
+        assert path_confinement.is_reserved(root, ("photos", "in", "web"))
     finally:
-        subprocess.run(["umount", folder / "photos/in"], check=True)
+        subprocess.run(["umount", root / "photos/in"], check=True)
 
 
-def test_a_file_is_judged_by_where_it_lies_when_it_is_open(folder):
-    path = folder / "photos/in/file"
+def test_check_open_refuses_a_file_swapped_for_a_symlink(root):
+    path = root / "photos/in/file"
     with path.open("rb") as file:
-        path_confinement.check_open(folder, file.fileno(), str(path))
+        path_confinement.check_open(root, file.fileno(), str(path))
     path.unlink()
-    path.symlink_to(folder / "recovery-points/web/file")
-    with path.open("rb") as file, pytest.raises(RefusedError):
-        path_confinement.check_open(folder, file.fileno(), str(path))
+    path.symlink_to(root / "recovery-points/web/file")
+    with path.open("rb") as file, pytest.raises(PathRefusedError):
+        path_confinement.check_open(root, file.fileno(), str(path))

@@ -35,7 +35,7 @@ class State(StrEnum):
     CANCELLED = "cancelled"
 
 
-FINAL: Final = frozenset({State.DONE, State.FAILED, State.CANCELLED})
+FINAL_STATES: Final = frozenset({State.DONE, State.FAILED, State.CANCELLED})
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -131,7 +131,7 @@ class BlockTally:
     def wire(self) -> int:
         return self._wire.total()
 
-    def fields(self) -> dict[str, Any]:
+    def progress_fields(self) -> dict[str, Any]:
         """Those of `Progress`."""
         return {
             "blocks": dict(self._blocks),

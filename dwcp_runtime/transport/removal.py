@@ -19,16 +19,16 @@ from typing import NamedTuple, Protocol
 from blake3 import blake3
 
 
-class Leaves(Protocol):
+class Excluder(Protocol):
     """See `Filters`."""
 
-    def excludes(self, name: str, *, is_folder: bool) -> bool: ...
+    def excludes(self, name: str, *, is_directory: bool) -> bool: ...
 
 
-class Sent(NamedTuple):
+class SentDirectory(NamedTuple):
     """A folder that is sent."""
 
-    below: str
+    filter_prefix: str
     """What its members' names have before them for patterns."""
     members: dict[str, bool]
     """Those that are sent, each with whether it is a folder."""
@@ -43,7 +43,7 @@ class Tree(NamedTuple):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Plan:
+class RemovalPlan:
     """What `--delete` removes."""
 
     names: list[str] = field(default_factory=list)
@@ -58,120 +58,124 @@ class Plan:
     reason: str = ""
     """Why nothing goes, although something is to."""
 
-    def add(self, other: Plan) -> None:
+    def add(self, other: RemovalPlan) -> None:
         self.names.extend(other.names)
         self.before.extend(other.before)
         self.after.extend(other.after)
         self.refused.update(other.refused)
 
-    def limited(self, most: int) -> Plan:
+    def limited(self, max_count: int) -> RemovalPlan:
         """The same, or nothing at all where more than that would go."""
-        if len(self.names) <= most:
+        if len(self.names) <= max_count:
             return self
-        return Plan(
+        return RemovalPlan(
             refused=self.refused
             | dict.fromkeys((tree.name for tree in self.before), "the existing entry was kept; see --delete"),
             reason=f"{len(self.names)} files and directories would be removed, but --max-delete allows "
-            f"{most}; nothing was removed",
+            f"{max_count}; nothing was removed",
         )
 
 
-Members = Mapping[str, Mapping[str, int]]
+RemoteMembers = Mapping[str, Mapping[str, int]]
 """What a receiver has: for each folder what is in it by its whole name, with kind and permissions."""
 
 
-def members(listed: Iterable[Sequence[object]]) -> dict[str, dict[str, int]]:
+def group_by_directory(listed: Iterable[Sequence[object]]) -> dict[str, dict[str, int]]:
     """Of entries as a receiver lists them. The first with a name counts: of what is listed by itself, links
     were followed."""
-    found: dict[str, dict[str, int]] = {}
+    by_directory: dict[str, dict[str, int]] = {}
     for name, mode, *_ in listed:
-        found.setdefault(str(name).rpartition("/")[0], {}).setdefault(str(name), int(str(mode)))
-    return found
+        by_directory.setdefault(str(name).rpartition("/")[0], {}).setdefault(str(name), int(str(mode)))
+    return by_directory
 
 
 def candidates(
-    sent: Mapping[str, Sent], there: Members, elsewhere: set[str], *, follows: bool
+    sent: Mapping[str, SentDirectory], remote: RemoteMembers, shadowed: set[str], *, follows_symlinks: bool
 ) -> Iterator[tuple[str, int, str, bool]]:
     """What may have to go: name, mode, name for patterns, and whether something else comes in its place.
     A receiver `follows` links unless an archive is sent; what they lead to is not the sender's to remove.
     Names of folders for which there is such a link, or anything else, are added to `elsewhere`."""
     for name in sorted(sent):
-        if name in elsewhere or name.rpartition("/")[0] in elsewhere:
-            elsewhere.add(name)
+        if name in shadowed or name.rpartition("/")[0] in shadowed:
+            shadowed.add(name)
             continue
-        folder = sent[name]
-        for each, mode in there.get(name, {}).items():
-            own = each.rpartition("/")[2]
-            becomes_folder = folder.members.get(own)
-            if becomes_folder is None:
-                yield each, mode, folder.below + own, False
-            elif becomes_folder != stat.S_ISDIR(mode):
-                if becomes_folder:
-                    elsewhere.add(each)
-                if not (follows and stat.S_ISLNK(mode)):
-                    yield each, mode, folder.below + own, True
+        directory = sent[name]
+        for member, mode in remote.get(name, {}).items():
+            basename = member.rpartition("/")[2]
+            becomes_directory = directory.members.get(basename)
+            if becomes_directory is None:
+                yield member, mode, directory.filter_prefix + basename, False
+            elif becomes_directory != stat.S_ISDIR(mode):
+                if becomes_directory:
+                    shadowed.add(member)
+                if not (follows_symlinks and stat.S_ISLNK(mode)):
+                    yield member, mode, directory.filter_prefix + basename, True
 
 
 def plan(
-    sent: Mapping[str, Sent],
-    there: Members,
-    patterns: Leaves,
+    sent: Mapping[str, SentDirectory],
+    remote: RemoteMembers,
+    patterns: Excluder,
     *,
-    elsewhere: set[str],
-    follows: bool = False,
-    is_here: Callable[[str], bool] = lambda name: False,
-) -> Plan:
+    shadowed: set[str],
+    follows_symlinks: bool = False,
+    exists_locally: Callable[[str], bool] = lambda name: False,
+) -> RemovalPlan:
     """What goes where the folders in `sent` are mirrored. `there` has also all that is in the candidates.
     What `is_here` all the same stays: it couldn't be looked at, or comes from elsewhere."""
-    found = Plan()
-    for name, mode, path, is_replaced in candidates(sent, there, elsewhere, follows=follows):
-        if not is_replaced and is_here(name):
+    result = RemovalPlan()
+    for name, mode, path, is_replaced in candidates(
+        sent, remote, shadowed, follows_symlinks=follows_symlinks
+    ):
+        if not is_replaced and exists_locally(name):
             continue
-        going = _Going(there, patterns)
-        going.add(name, mode, path)
-        if is_replaced and going.stays:
-            kept = going.stays[0]
-            where = "it" if kept == name else kept
-            found.refused[name] = f"the existing entry cannot be replaced, because a pattern excludes {where}"
+        collector = _RemovalCollector(remote, patterns)
+        collector.add(name, mode, path)
+        if is_replaced and collector.excluded:
+            excluded_name = collector.excluded[0]
+            subject = "it" if excluded_name == name else excluded_name
+            result.refused[name] = (
+                f"the existing entry cannot be replaced, because a pattern excludes {subject}"
+            )
             continue
-        (found.before if is_replaced else found.after).extend(going.trees())
-        found.names.extend(going.names)
-    return found
+        (result.before if is_replaced else result.after).extend(collector.trees())
+        result.names.extend(collector.names)
+    return result
 
 
-class _Going:
-    def __init__(self, there: Members, patterns: Leaves) -> None:
+class _RemovalCollector:
+    def __init__(self, remote: RemoteMembers, patterns: Excluder) -> None:
         self.names: list[str] = []
-        self.stays: list[str] = []
-        self._there = there
+        self.excluded: list[str] = []
+        self._remote = remote
         self._patterns = patterns
-        self._whole: list[tuple[bool, int, int]] = []
+        self._complete_trees: list[tuple[bool, int, int]] = []
         """What goes with all in it: whether it is a folder, and where in `names` that begins and ends."""
 
     def add(self, name: str, mode: int, path: str) -> None:
-        is_folder = stat.S_ISDIR(mode)
-        if self._patterns.excludes(path, is_folder=is_folder):
-            self.stays.append(name)
+        is_directory = stat.S_ISDIR(mode)
+        if self._patterns.excludes(path, is_directory=is_directory):
+            self.excluded.append(name)
             return
-        first, trees, stays = len(self.names), len(self._whole), len(self.stays)
-        if is_folder:
-            for each, its_mode in self._there.get(name, {}).items():
-                self.add(each, its_mode, f"{path}/{each.rpartition('/')[2]}")
-            if len(self.stays) > stays:
+        first, trees, excluded_count = len(self.names), len(self._complete_trees), len(self.excluded)
+        if is_directory:
+            for member, member_mode in self._remote.get(name, {}).items():
+                self.add(member, member_mode, f"{path}/{member.rpartition('/')[2]}")
+            if len(self.excluded) > excluded_count:
                 return
         self.names.append(name)
-        self._whole[trees:] = [(is_folder, first, len(self.names))]
+        self._complete_trees[trees:] = [(is_directory, first, len(self.names))]
 
     def trees(self) -> Iterator[Tree]:
-        for is_folder, first, end in self._whole:
+        for is_directory, first, end in self._complete_trees:
             *inside, name = self.names[first:end]
-            yield Tree(name, digest(each[len(name) + 1 :] for each in inside) if is_folder else None)
+            yield Tree(name, digest(each[len(name) + 1 :] for each in inside) if is_directory else None)
 
 
-def is_below(name: bytes, tops: Container[bytes]) -> bool:
+def is_below(name: bytes, roots: Container[bytes]) -> bool:
     """Whether it is one of the `tops`, or lies in one."""
     while name:
-        if name in tops:
+        if name in roots:
             return True
         name = name.rpartition(b"/")[0]
     return False
@@ -182,12 +186,14 @@ def digest(names: Iterable[str]) -> str:
     return blake3(b"\0".join(sorted(map(os.fsencode, names)))).hexdigest(length=8)
 
 
-def refusal(there: int, comes: int, *, may_replace: bool, inside: Sequence[str] = ()) -> str | None:
+def replacement_refusal(
+    existing_mode: int, incoming_mode: int, *, may_replace: bool, inside: Sequence[str] = ()
+) -> str | None:
     """Why what is `there` doesn't give way to what `comes`, where one of them is a folder; both are modes.
     `inside` is what a folder has in it."""
-    if not stat.S_ISDIR(there):
+    if not stat.S_ISDIR(existing_mode):
         return None if may_replace else "the name exists and is not a directory"
-    if not may_replace or stat.S_ISDIR(comes):
+    if not may_replace or stat.S_ISDIR(incoming_mode):
         return "a directory with that name exists"
     if not inside:
         return None

@@ -14,32 +14,38 @@ from dwcp_runtime.transport.progress import Progress, State
 
 
 def phase(name: str, transfer: bytes) -> AbstractContextManager[None]:
-    return traces.span(name, {names.TRANSFER_ATTRIBUTE: transfer.hex()} if traces.on() else {})
+    return traces.span(name, {names.TRANSFER_ATTRIBUTE: transfer.hex()} if traces.is_enabled() else {})
 
 
-def sent(last: Progress) -> None:
-    if traces.on():
-        traces.outcome(_of(last), failed=_failure(last))
+def record_sent(progress: Progress) -> None:
+    if traces.is_enabled():
+        traces.outcome(_attributes(progress), failed=_failure(progress))
 
 
-def received(last: Progress, sender: bytes | None) -> None:
+def record_received(progress: Progress, parent: bytes | None) -> None:
     """An incoming transfer that has ended. sender: its place in the trace, if it told that."""
-    if traces.on():
-        traces.record("receive", _of(last), seconds=last.elapsed, parent=sender, failed=_failure(last))
+    if traces.is_enabled():
+        traces.record(
+            "receive",
+            _attributes(progress),
+            seconds=progress.elapsed,
+            parent=parent,
+            failed=_failure(progress),
+        )
 
 
-def _of(last: Progress) -> traces.Attributes:
+def _attributes(progress: Progress) -> traces.Attributes:
     return {
-        names.TRANSFER_ATTRIBUTE: last.transfer,
-        "novacron.transfer.name": last.name,
-        "novacron.transfer.peer": last.peer,
-        "novacron.transfer.state": last.state.value,
-        "novacron.transfer.code": last.code,
-        "novacron.transfer.size": last.size,
-        "novacron.transfer.resumed": last.resumed,
-        "novacron.transfer.wire": last.wire,
+        names.TRANSFER_ATTRIBUTE: progress.transfer,
+        "novacron.transfer.name": progress.name,
+        "novacron.transfer.peer": progress.peer,
+        "novacron.transfer.state": progress.state.value,
+        "novacron.transfer.code": progress.code,
+        "novacron.transfer.size": progress.size,
+        "novacron.transfer.resumed": progress.resumed,
+        "novacron.transfer.wire": progress.wire,
     }
 
 
-def _failure(last: Progress) -> str | None:
-    return (last.error or last.code or "failed") if last.state is State.FAILED else None
+def _failure(progress: Progress) -> str | None:
+    return (progress.error or progress.code or "failed") if progress.state is State.FAILED else None

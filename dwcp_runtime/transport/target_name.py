@@ -7,13 +7,13 @@ from typing import Final
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import MAX_BLOCKS, MAX_NAME
 
-RECEIVER_FOLDER: Final = ".dwcp"
+RECEIVER_DIR: Final = ".dwcp"
 """The receiver's own folder below the one it serves: stages, journals, inventory."""
 
-POINTS: Final = "recovery-points"
-"""The folder of the copies of machines, which only a `Keeper` puts there."""
+RECOVERY_POINTS_DIR: Final = "recovery-points"
+"""The folder of the copies of machines, which only a `PointHandler` puts there."""
 
-INVENTORY: Final = f"{RECEIVER_FOLDER}/inventory"
+INVENTORY_DIR: Final = f"{RECEIVER_DIR}/inventory"
 """Where it keeps the indexes of its images."""
 
 MAX_COMPONENT_BYTES: Final = 255
@@ -25,17 +25,17 @@ _ALLOWED: Final = (
 )
 
 
-def only_for_points(name: str) -> str:
-    """Why a name is refused that nobody but a `Keeper` may use."""
+def reserved_for_points_message(name: str) -> str:
+    """Why a name is refused that nobody but a `PointHandler` may use."""
     return (
-        f"{name!r} is in {POINTS}/, which is reserved for VM recovery points sent by `dwcp protect`; use "
+        f"{name!r} is in {RECOVERY_POINTS_DIR}/, which is reserved for VM recovery points sent by `dwcp protect`; use "
         "another name"
     )
 
 
 def no_space_advice(name: str) -> str:
     """What to do when there is no space for the file `name`."""
-    if name.startswith(f"{POINTS}/"):
+    if name.startswith(f"{RECOVERY_POINTS_DIR}/"):
         return "Lower `--keep`, delete recovery points or enlarge the replica store's volume"
     return "Free some space and send it again"
 
@@ -56,9 +56,9 @@ def components(name: str, *, stored: bool = False) -> tuple[str, ...]:
         raise DwcpError(
             ErrorCode.BAD_NAME, f"the name is too long ({len(name.encode())} bytes); expected {_ALLOWED}"
         )
-    if parts[0] == RECEIVER_FOLDER:
+    if parts[0] == RECEIVER_DIR:
         raise DwcpError(
-            ErrorCode.BAD_NAME, f"{name!r} is in {RECEIVER_FOLDER}/, which is reserved for the receiver"
+            ErrorCode.BAD_NAME, f"{name!r} is in {RECEIVER_DIR}/, which is reserved for the receiver"
         )
     return parts
 

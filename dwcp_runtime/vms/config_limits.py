@@ -19,7 +19,7 @@ MAX_DEPTH: Final = 64
 _MAX_BACKING_FILES: Final = 200
 """libvirt refuses longer chains."""
 
-_MAX_URI: Final = 256
+_MAX_URI_LENGTH: Final = 256
 """A parser repeats a namespace URI in the name of every element that uses it."""
 
 _JSON_TOKEN: Final = re.compile(r'"(?:[^"\\]++|\\.)*+"?|[\[\]{}]', re.DOTALL)
@@ -49,7 +49,7 @@ def load_json(text: str) -> Any:
     return json.loads(json.dumps(json.loads(text), ensure_ascii=False).encode(errors="replace"))
 
 
-def number(text: str) -> int:
+def parse_number(text: str) -> int:
     """Parse a non-negative integer from a VM configuration. Raises DefinitionError."""
     if not _NUMBER.fullmatch(text.strip()):
         raise DefinitionError(f"the VM configuration has {text[:80]!r} where a number is expected")
@@ -78,8 +78,10 @@ def _check_xml(text: str) -> None:
         # A chain ends with an empty element.
         if depth - min(backing_files, _MAX_BACKING_FILES + 1) > MAX_DEPTH:
             _refuse_depth()
-        if any(key.startswith("xmlns") and len(uri) > _MAX_URI for key, uri in attributes.items()):
-            raise DefinitionError(f"the VM configuration has an XML namespace of over {_MAX_URI} characters")
+        if any(key.startswith("xmlns") and len(uri) > _MAX_URI_LENGTH for key, uri in attributes.items()):
+            raise DefinitionError(
+                f"the VM configuration has an XML namespace of over {_MAX_URI_LENGTH} characters"
+            )
 
     def leave(name: str) -> None:
         nonlocal depth, backing_files

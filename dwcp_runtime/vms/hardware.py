@@ -13,13 +13,13 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Final
 
-_WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
+_IDENTIFIER: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 _MAC: Final = re.compile(r"[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2}){5}")
 
-LENDS_PROCESSORS: Final = frozenset({"kvm", "qemu-kvm"})
+KVM_PROGRAMS: Final = frozenset({"kvm", "qemu-kvm"})
 """Distributions call it so where it uses KVM without being told."""
 
-VARIABLES: Final = "nvram.fd"
+NVRAM_FILE: Final = "nvram.fd"
 """Has the variables of a machine's UEFI, from its first start on."""
 
 PASSWORD_FILE: Final = "display-password"
@@ -35,29 +35,29 @@ NIC_MODELS: Final = frozenset(
 """The models that a VM keeps under QEMU and libvirt."""
 
 MAX_NICS: Final = 256
-_MAX_PROCESSORS: Final = 8192
-_MAX_MEBIBYTES: Final = 1 << 28
-_MAX_MESSAGE: Final = 300
+_MAX_VCPUS: Final = 8192
+_MAX_MEMORY_MIB: Final = 1 << 28
+_MAX_MESSAGE_LENGTH: Final = 300
 
-_SYSTEM: Final = "qemu-system-"
-_OUTSIDE_OF_PATH: Final = "/usr/libexec/qemu-kvm"
+_QEMU_PREFIX: Final = "qemu-system-"
+_RED_HAT_QEMU: Final = "/usr/libexec/qemu-kvm"
 """The only one that Red Hat's distributions have."""
 
-_FILE: Final = re.compile(r"[A-Za-z0-9_][^/:,=]{0,99}")
-_COPY_S_OWN: Final = (".qcow2", ".part", ".raw", ".xml", ".json", ".txt")
-_FIRMWARE: Final = re.compile(r"/usr/share/(?:[\w+-]+/+){1,3}[\w+-][\w.+-]*\.(?:fd|bin|rom)")
+_SAFE_FILE_NAME: Final = re.compile(r"[A-Za-z0-9_][^/:,=]{0,99}")
+_RESERVED_SUFFIXES: Final = (".qcow2", ".part", ".raw", ".xml", ".json", ".txt")
+_FIRMWARE_PATH: Final = re.compile(r"/usr/share/(?:[\w+-]+/+){1,3}[\w+-][\w.+-]*\.(?:fd|bin|rom)")
 
 
 class DefinitionError(ValueError):
     """The definition of a machine can't be read; the message says why."""
 
     def __init__(self, message: str) -> None:
-        super().__init__(shortened(message))
+        super().__init__(shorten(message))
 
 
-def shortened(text: str) -> str:
+def shorten(text: str) -> str:
     """Cut text that quotes a VM configuration to a length that suits a message."""
-    return text if len(text) <= _MAX_MESSAGE else f"{text[: _MAX_MESSAGE - 3]}..."
+    return text if len(text) <= _MAX_MESSAGE_LENGTH else f"{text[: _MAX_MESSAGE_LENGTH - 3]}..."
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -84,42 +84,44 @@ class Nic:
     boot_index: int | None = None
 
     def __post_init__(self) -> None:
-        if not _WORD.fullmatch(self.model) or (self.mac is not None and not _MAC.fullmatch(self.mac)):
+        if not _IDENTIFIER.fullmatch(self.model) or (self.mac is not None and not _MAC.fullmatch(self.mac)):
             raise DefinitionError(
                 "the VM configuration has an invalid model or MAC address for the network interface "
                 f"{self.model!r}"
             )
 
-    def model_among(self, known: Collection[str]) -> str:
+    def closest_model(self, supported: Collection[str]) -> str:
         """The model, or the nearest that a hypervisor knows. All of them know the two."""
-        if self.model in known:
+        if self.model in supported:
             return self.model
         return "virtio" if self.model.startswith("virtio") else "e1000"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Boot:
+class KernelBoot:
     """A kernel that the host gives to the machine."""
 
     kernel: str
-    first_files: str | None
-    words: str
+    initrd: str | None
+    cmdline: str
 
     @property
     def files(self) -> list[str]:
-        return [each for each in (self.kernel, self.first_files) if each]
+        return [each for each in (self.kernel, self.initrd) if each]
 
-    def below(self, folder: str) -> Boot:
+    def relocated(self, prefix: str) -> KernelBoot:
         """The same with files that lie in the folder of the copy, where a person puts them."""
-        first = None if self.first_files is None else folder + file_here(self.first_files, "initrd")
-        return Boot(kernel=folder + file_here(self.kernel, "kernel"), first_files=first, words=self.words)
+        initrd = None if self.initrd is None else prefix + local_file_name(self.initrd, "initrd")
+        return KernelBoot(
+            kernel=prefix + local_file_name(self.kernel, "kernel"), initrd=initrd, cmdline=self.cmdline
+        )
 
 
 @dataclass(frozen=True, kw_only=True)
 class Hardware:
-    mebibytes: int
-    processors: int
-    processor: str | None
+    memory_mib: int
+    vcpus: int
+    cpu_model: str | None
     """The model; None: nobody chose one."""
     architecture: str = "x86_64"
     chipset: str = "q35"
@@ -131,32 +133,34 @@ class Hardware:
     disks: tuple[HardDisk, ...]
     """In the order in which the guest finds them."""
     nics: tuple[Nic, ...] = ()
-    boot: Boot | None = None
+    boot: KernelBoot | None = None
     """None: the firmware boots it."""
 
     def __post_init__(self) -> None:
-        if self.architecture not in ARCHITECTURES or not _WORD.fullmatch(self.chipset):
-            words = f"architecture {self.architecture!r} and machine type {self.chipset!r}"
-            raise DefinitionError(f"the VM configuration has {words}, which QEMU does not support")
-        for what, count, least, most in (
-            ("MiB of memory", self.mebibytes, 1, _MAX_MEBIBYTES),
-            ("CPUs", self.processors, 1, _MAX_PROCESSORS),
+        if self.architecture not in ARCHITECTURES or not _IDENTIFIER.fullmatch(self.chipset):
+            description = f"architecture {self.architecture!r} and machine type {self.chipset!r}"
+            raise DefinitionError(f"the VM configuration has {description}, which QEMU does not support")
+        for unit, count, minimum, maximum in (
+            ("MiB of memory", self.memory_mib, 1, _MAX_MEMORY_MIB),
+            ("CPUs", self.vcpus, 1, _MAX_VCPUS),
             ("network interfaces", len(self.nics), 0, MAX_NICS),
         ):
-            if not least <= count <= most:
-                raise DefinitionError(f"the VM configuration has {count} {what}; expected {least} to {most}")
+            if not minimum <= count <= maximum:
+                raise DefinitionError(
+                    f"the VM configuration has {count} {unit}; expected {minimum} to {maximum}"
+                )
 
 
 @dataclass(frozen=True, kw_only=True)
-class Wishes:
+class StartOverrides:
     """What is to be otherwise than at the old place. None: as it was, where the hypervisor is the same."""
 
     network: str | None = None
     storage: str | None = None
     """A class or a pool, where disks go to one."""
-    processor: str | None = None
-    folder: str | None = None
-    at_once: bool = False
+    cpu_model: str | None = None
+    directory: str | None = None
+    instant_recovery: bool = False
     """Whether it is to run before its disks are there."""
 
 
@@ -176,11 +180,11 @@ class Difference:
         return f"{self.what}: {self.was} on the source, {self.now} on the target"
 
 
-def words(text: str) -> frozenset[str]:
+def name_set(text: str) -> frozenset[str]:
     return frozenset(text.split())
 
 
-ARCHITECTURES: Final = words(
+ARCHITECTURES: Final = name_set(
     "aarch64 alpha arm avr cris hppa i386 loongarch64 m68k microblaze microblazeel mips mips64 mips64el "
     "mipsel nios2 or1k ppc ppc64 riscv32 riscv64 rx s390x sh4 sh4eb sparc sparc64 tricore x86_64 xtensa "
     "xtensaeb"
@@ -188,27 +192,31 @@ ARCHITECTURES: Final = words(
 """Those of QEMU's programs."""
 
 
-def qemu_program(word: str) -> str | None:
+def qemu_program(path: str) -> str | None:
     """The program of QEMU that this is; None for any other one."""
-    name = PurePosixPath(word).name
-    if word == _OUTSIDE_OF_PATH:
-        return word
-    system = name.startswith(_SYSTEM) and name.removeprefix(_SYSTEM) in ARCHITECTURES
-    return name if system or name in LENDS_PROCESSORS else None
+    name = PurePosixPath(path).name
+    if path == _RED_HAT_QEMU:
+        return path
+    is_system_emulator = name.startswith(_QEMU_PREFIX) and name.removeprefix(_QEMU_PREFIX) in ARCHITECTURES
+    return name if is_system_emulator or name in KVM_PROGRAMS else None
 
 
 def architecture(program: str) -> str:
-    return program.removeprefix(_SYSTEM) if program.startswith(_SYSTEM) else "x86_64"
+    return program.removeprefix(_QEMU_PREFIX) if program.startswith(_QEMU_PREFIX) else "x86_64"
 
 
-def file_here(path: str, otherwise: str) -> str:
+def local_file_name(path: str, fallback: str) -> str:
     """What a file of the old host is called in the folder of the copy. `otherwise` takes the place of a name
     that means something else there."""
     name = PurePosixPath(path).name
-    usable = _FILE.fullmatch(name) and name.isprintable() and not name.lower().endswith(_COPY_S_OWN)
-    return name if usable else otherwise
+    usable = (
+        _SAFE_FILE_NAME.fullmatch(name)
+        and name.isprintable()
+        and not name.lower().endswith(_RESERVED_SUFFIXES)
+    )
+    return name if usable else fallback
 
 
 def is_firmware(path: str) -> bool:
     """Whether packages put firmware there, which is the same for everybody and no secret."""
-    return _FIRMWARE.fullmatch(path) is not None
+    return _FIRMWARE_PATH.fullmatch(path) is not None

@@ -9,20 +9,20 @@ from itertools import pairwise
 from typing import Any, Final
 
 from dwcp_runtime.vms.config_limits import load_json
-from dwcp_runtime.vms.hardware import DefinitionError, words
+from dwcp_runtime.vms.hardware import DefinitionError, name_set
 
-_MAX_KEY: Final = 256
+_MAX_KEY_LENGTH: Final = 256
 _KEY: Final = re.compile(r"[A-Za-z0-9_.-]+")
 _UNAMBIGUOUS: Final = re.compile(r"[^=,{][^=,]*")
 """QEMU takes any other first value for a key or for JSON, unless its key is written out."""
 
-_TAKES_ANY: Final = frozenset({"append", "name", "uuid"})
+_FREE_VALUE_OPTIONS: Final = frozenset({"append", "name", "uuid"})
 """Options whose value may begin with a `-`."""
 
-ENABLED: Final = words("on yes true y")
+ENABLED: Final = name_set("on yes true y")
 """The spellings of a true boolean."""
 
-ALONE: Final = words(
+FLAG_OPTIONS: Final = name_set(
     "enable-kvm full-screen no-acpi no-fd-bootchk no-hpet no-reboot no-shutdown no-user-config nodefaults "
     "nodefconfig nographic snapshot usb win2k-hack"
 )
@@ -37,42 +37,46 @@ class Option:
     value: str | None = None
 
     @property
-    def words(self) -> list[str]:
+    def argv(self) -> list[str]:
         return [*([f"-{self.name}"] if self.name else []), *([] if self.value is None else [self.value])]
 
-    def parts(self, first: str = "") -> dict[str, str]:
-        return parts(self.value or "", first)
+    def properties(self, first: str = "") -> dict[str, str]:
+        return parse_properties(self.value or "", first)
 
 
-def read(definition: str) -> tuple[str, list[Option]]:
+def parse_command_line(definition: str) -> tuple[str, list[Option]]:
     try:
-        words = load_json(definition)
+        argv = load_json(definition)
     except ValueError:
-        words = None
-    is_argv = isinstance(words, list) and all(isinstance(word, str) and "\0" not in word for word in words)
-    if not is_argv or not words:
+        argv = None
+    is_argv = isinstance(argv, list) and all(
+        isinstance(argument, str) and "\0" not in argument for argument in argv
+    )
+    if not is_argv or not argv:
         raise DefinitionError("the VM configuration is not a valid QEMU command line")
-    program = "qemu-system-x86_64" if words[0].startswith("-") else words.pop(0)
-    return program, list(_options(words))
+    program = "qemu-system-x86_64" if argv[0].startswith("-") else argv.pop(0)
+    return program, list(_parse_options(argv))
 
 
-def _options(words: Sequence[str]) -> Iterator[Option]:
+def _parse_options(argv: Sequence[str]) -> Iterator[Option]:
     at = 0
-    while at < len(words):
-        word = words[at]
+    while at < len(argv):
+        argument = argv[at]
         at += 1
-        if not word.startswith("-"):
-            yield Option("", word)
+        if not argument.startswith("-"):
+            yield Option("", argument)
             continue
-        name = word.lstrip("-")
+        name = argument.lstrip("-")
         has_value = (
-            at < len(words) and name not in ALONE and (not words[at].startswith("-") or name in _TAKES_ANY)
+            at < len(argv)
+            and name not in FLAG_OPTIONS
+            and (not argv[at].startswith("-") or name in _FREE_VALUE_OPTIONS)
         )
-        yield Option(name, words[at] if has_value else None)
+        yield Option(name, argv[at] if has_value else None)
         at += has_value
 
 
-def parts(value: str, first: str = "") -> dict[str, str]:
+def parse_properties(value: str, first: str = "") -> dict[str, str]:
     """Return the keys and values in one word. `first` is the key of the first value if it has none.
 
     JSON is converted to QEMU's equivalent dotted keys, so every value is a string. Raises DefinitionError.
@@ -84,24 +88,24 @@ def parts(value: str, first: str = "") -> dict[str, str]:
             raise DefinitionError(
                 f"the VM configuration has an invalid QEMU option value: {value[:80]!r}"
             ) from None
-    found: dict[str, str] = {}
+    properties: dict[str, str] = {}
     # Two commas are one that belongs to the text.
     for number, part in enumerate(value.replace(",,", "\0").split(",")):
-        key, equals, given = part.replace("\0", ",").partition("=")
+        key, equals, text = part.replace("\0", ",").partition("=")
         if not equals and number == 0 and first:
-            key, given = first, key
-        found[key] = given if equals or number == 0 else "on"
-    return found
+            key, text = first, key
+        properties[key] = text if equals or number == 0 else "on"
+    return properties
 
 
 def _flattened(value: Any, key: str) -> Iterator[tuple[str, str]]:
-    if len(key) > _MAX_KEY:
+    if len(key) > _MAX_KEY_LENGTH:
         raise ValueError(key)
     if isinstance(value, (dict, list)):
         for name, inner in value.items() if isinstance(value, dict) else enumerate(value):
             yield from _flattened(inner, f"{key}.{name}" if key else str(name))
     elif value is not None:
-        yield key, plain(value)
+        yield key, format_value(value)
 
 
 def is_key(key: str) -> bool:
@@ -109,52 +113,52 @@ def is_key(key: str) -> bool:
     return _KEY.fullmatch(key) is not None
 
 
-def joined(found: Mapping[str, Any], first: str = "") -> str:
+def format_properties(properties: Mapping[str, Any], first: str = "") -> str:
     """Return one word in which QEMU finds exactly these keys and values. Raises DefinitionError."""
-    written: list[str] = []
-    for key, given in found.items():
+    items: list[str] = []
+    for key, value in properties.items():
         if not is_key(key):
             raise DefinitionError(f"the VM configuration has an invalid QEMU option key: {key[:80]!r}")
-        text = plain(given).replace(",", ",,")
-        is_implied = key == first and not written and _UNAMBIGUOUS.fullmatch(text)
-        written.append(text if is_implied else f"{key}={text}")
-    return ",".join(written)
+        text = format_value(value).replace(",", ",,")
+        is_implied = key == first and not items and _UNAMBIGUOUS.fullmatch(text)
+        items.append(text if is_implied else f"{key}={text}")
+    return ",".join(items)
 
 
-def plain(value: Any) -> str:
+def format_value(value: Any) -> str:
     return ("off", "on")[value] if isinstance(value, bool) else str(value)
 
 
-def without(words: Sequence[str]) -> list[str]:
+def strip_passwords(argv: Sequence[str]) -> list[str]:
     """The same command line without them."""
-    found = list(words)
-    for at, option in enumerate(found[:-1]):
+    stripped = list(argv)
+    for at, option in enumerate(stripped[:-1]):
         name = option.lstrip("-") if option.startswith("-") else ""
         if name == "spice":
-            found[at + 1] = _without(found[at + 1], "", "password")
-        elif name == "object" and parts(found[at + 1], "qom-type").get("qom-type") == "secret":
-            found[at + 1] = _without(found[at + 1], "qom-type", "data")
-    return found
+            stripped[at + 1] = _without_key(stripped[at + 1], "", "password")
+        elif name == "object" and parse_properties(stripped[at + 1], "qom-type").get("qom-type") == "secret":
+            stripped[at + 1] = _without_key(stripped[at + 1], "qom-type", "data")
+    return stripped
 
 
-def _without(value: str, first: str, key: str) -> str:
+def _without_key(value: str, first: str, key: str) -> str:
     """Untouched where it has no such key."""
-    found = parts(value, first)
-    if found.pop(key, None) is None:
+    properties = parse_properties(value, first)
+    if properties.pop(key, None) is None:
         return value
-    return joined({name: found[name] for name in found if is_key(name)}, first)
+    return format_properties({name: properties[name] for name in properties if is_key(name)}, first)
 
 
-def guards_display(words: Sequence[str]) -> bool:
+def has_display_password(argv: Sequence[str]) -> bool:
     """Whether a display asks for a password, which may also have come by the monitor."""
-    return any(_asks(option, value) for option, value in pairwise(words))
+    return any(_requires_password(option, value) for option, value in pairwise(argv))
 
 
-def _asks(option: str, value: str) -> bool:
+def _requires_password(option: str, value: str) -> bool:
     match option:
         case "-vnc" | "--vnc":
-            found = parts(value, "vnc")
-            return found.get("password") == "on" or "password-secret" in found
+            properties = parse_properties(value, "vnc")
+            return properties.get("password") == "on" or "password-secret" in properties
         case "-spice" | "--spice":
-            return parts(value).get("disable-ticketing", "off") == "off"
+            return parse_properties(value).get("disable-ticketing", "off") == "off"
     return False

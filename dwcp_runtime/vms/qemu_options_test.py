@@ -1,23 +1,23 @@
 import pytest
 
-from dwcp_runtime.vms.qemu_options import guards_display, without
+from dwcp_runtime.vms.qemu_options import has_display_password, strip_passwords
 
 
-def test_no_copy_has_the_passwords_of_a_command_line():
-    words = [
+def test_passwords_and_inline_secrets_are_stripped_from_the_command_line():
+    argv = [
         *("qemu-system-x86_64", "-name", "password=mine", "-spice", "port=1,password=old,addr=::1"),
         *("-object", "secret,id=a,data=old", "-object", '{"qom-type":"secret","id":"b","data":"old"}'),
         *("--object", "secret,id=c,file=/old/file", "-append", "{data=1"),
     ]
-    found = without(words)
-    assert [word for word in found if "old" in word] == ["secret,id=c,file=/old/file"]
-    assert found[:5] == ["qemu-system-x86_64", "-name", "password=mine", "-spice", "port=1,addr=::1"]
-    assert found[6:9] == ["secret,id=a", "-object", "secret,id=b"]
-    assert found[9:] == words[9:]
+    stripped = strip_passwords(argv)
+    assert [argument for argument in stripped if "old" in argument] == ["secret,id=c,file=/old/file"]
+    assert stripped[:5] == ["qemu-system-x86_64", "-name", "password=mine", "-spice", "port=1,addr=::1"]
+    assert stripped[6:9] == ["secret,id=a", "-object", "secret,id=b"]
+    assert stripped[9:] == argv[9:]
 
 
 @pytest.mark.parametrize(
-    ("option", "value", "asks"),
+    ("option", "value", "expected"),
     [
         ("-vnc", ":1", False),
         ("-vnc", ":1,password=on", True),
@@ -28,5 +28,5 @@ def test_no_copy_has_the_passwords_of_a_command_line():
         ("-append", "{x", False),
     ],
 )
-def test_a_display_asks_for_a_password_also_where_the_monitor_has_set_it(option, value, asks):
-    assert guards_display(["qemu-system-x86_64", option, value]) == asks
+def test_console_password_is_detected_even_if_it_was_set_through_the_monitor(option, value, expected):
+    assert has_display_password(["qemu-system-x86_64", option, value]) == expected

@@ -12,7 +12,7 @@ from typing import Any
 import aiohttp
 
 from bench import report_file
-from bench.system_info import load
+from bench.system_info import load_average
 from tests import sample
 from tests.acp import (
     disk_scenario,
@@ -23,12 +23,12 @@ from tests.acp import (
     serving_scenario,
     timing_scenario,
 )
-from tests.acp.testbed import MOST, NEIGHBOURS, Site
-from tests.acp.trial import Measured
+from tests.acp.testbed import MAX_MEMBERS, NEIGHBOR_POSITIONS, Testbed
+from tests.acp.trial import TrialResult
 from tests.harness.processes import Supervisor
-from tests.harness.report import NotRunError, Report
-from tests.harness.runner import whole_run
-from tests.harness.toolchain import CHECKOUT, MissingToolError, look
+from tests.harness.report import Report, StepSkippedError
+from tests.harness.runner import run_suite
+from tests.harness.toolchain import CHECKOUT, MissingToolError, find_toolchain
 
 SCENARIOS: dict[str, Any] = {
     **loss_scenario.SCENARIOS,
@@ -38,7 +38,7 @@ SCENARIOS: dict[str, Any] = {
     **loss_scenario.STORM,
     **timing_scenario.SCENARIOS,
 }
-LONGER = {
+LONG_SCENARIO_SECONDS = {
     "paused for 30 s": 40,
     "clock jumps": 30,
     "full disk": 40,
@@ -50,12 +50,14 @@ LONGER = {
 }
 """Words of a scenario's name, and the seconds that it takes on two cores; the others take some 20."""
 
-LEFT_OUT = dict.fromkeys((*loss_scenario.STORM, *timing_scenario.SCENARIOS), "left out: it takes minutes")
+SKIPPED_IF_SHORT = dict.fromkeys(
+    (*loss_scenario.STORM, *timing_scenario.SCENARIOS), "left out: it takes minutes"
+)
 """What `--short` leaves out, and why."""
 
 
-def seconds(name: str) -> float:
-    return next((seconds for words, seconds in LONGER.items() if words in name), 20)
+def expected_seconds(name: str) -> float:
+    return next((seconds for substring, seconds in LONG_SCENARIO_SECONDS.items() if substring in name), 20)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -83,55 +85,61 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if options.list or not chosen:
         print("\n".join(SCENARIOS))
         return 0 if options.list else 2
-    left_out = LEFT_OUT if options.short else {}
+    skipped = SKIPPED_IF_SHORT if options.short else {}
     if options.within:
-        print(sample.told(options.within), flush=True)
-        drawn = sample.draw({name: seconds(name) for name in chosen}, options.within, sample.seed())
+        print(sample.describe(options.within), flush=True)
+        selected = sample.draw(
+            {name: expected_seconds(name) for name in chosen}, options.within, sample.seed()
+        )
         options.seed = options.seed or sample.seed()
-        left_out = dict.fromkeys(set(chosen) - set(drawn), "left out: not drawn")
+        skipped = dict.fromkeys(set(chosen) - set(selected), "left out: not drawn")
     try:
-        machine = look("consensus")
+        host = find_toolchain("consensus")
     except MissingToolError as error:
         print(f"error: {error}", file=sys.stderr)
         return 2
-    if reason := network.why_not():
-        left_out = dict.fromkeys(chosen, reason)
-    measured: list[Measured] = []
-    about = results_page.about(machine.versions["etcd"], load())
+    if reason := network.unsupported_reason():
+        skipped = dict.fromkeys(chosen, reason)
+    measured: list[TrialResult] = []
+    run_description = results_page.describe_run(host.versions["etcd"], load_average())
 
     def run(supervisor: Supervisor, report: Report) -> None:
         for name in chosen:
-            if name in left_out:
-                report.step(name, partial(_not_run, left_out[name]))
-        if drawn := [name for name in chosen if name not in left_out]:
-            measured.extend(_run(supervisor, report, drawn, options.seed or 1))
+            if name in skipped:
+                report.step(name, partial(_skip, skipped[name]))
+        if selected := [name for name in chosen if name not in skipped]:
+            measured.extend(_run(supervisor, report, selected, options.seed or 1))
             print(results_page.table(measured), flush=True)
 
-    code = whole_run(run, machine.versions, keep=options.keep)
+    code = run_suite(run, host.versions, keep=options.keep)
     if options.write and measured and not code:
-        report_file.write(results_page.PAGE, results_page.page(measured, about))
+        report_file.write(results_page.PAGE, results_page.render(measured, run_description))
     return code
 
 
-def _run(supervisor: Supervisor, report: Report, names: Sequence[str], seed: int) -> Sequence[Measured]:
-    async def make() -> Site:
+def _run(supervisor: Supervisor, report: Report, names: Sequence[str], seed: int) -> Sequence[TrialResult]:
+    async def create_testbed() -> Testbed:
         session = aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0))
-        return Site(network=net, supervisor=supervisor, session=session, seed=seed)
+        return Testbed(network=net, supervisor=supervisor, session=session, seed=seed)
 
-    with network.Network(MOST, beside=NEIGHBOURS) as net, net.at_hub(), asyncio.Runner() as runner:
-        site = runner.run(make())
+    with (
+        network.Network(MAX_MEMBERS, neighbors=NEIGHBOR_POSITIONS) as net,
+        net.client_namespace(),
+        asyncio.Runner() as runner,
+    ):
+        testbed = runner.run(create_testbed())
         try:
             for name in names:
-                report.step(name, lambda name=name: runner.run(SCENARIOS[name](site)))
+                report.step(name, lambda name=name: runner.run(SCENARIOS[name](testbed)))
         finally:
-            runner.run(site.clear())
-            runner.run(site.etcd.close())
-            runner.run(site.session.close())
-        return site.measured
+            runner.run(testbed.clear())
+            runner.run(testbed.etcd.close())
+            runner.run(testbed.session.close())
+        return testbed.measured
 
 
-def _not_run(reason: str) -> None:
-    raise NotRunError(reason)
+def _skip(reason: str) -> None:
+    raise StepSkippedError(reason)
 
 
 if __name__ == "__main__":

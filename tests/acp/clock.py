@@ -17,22 +17,22 @@ from pathlib import Path
 def step(pid: int, seconds: int) -> None:
     """Set the wall clock of a running process apart from the machine's by so many seconds. Only on x86-64."""
     function = ctypes.CDLL("linux-vdso.so.1")["__vdso_clock_gettime"]
-    own = ctypes.cast(function, ctypes.c_void_p).value or 0
+    local_address = ctypes.cast(function, ctypes.c_void_p).value or 0
     # It is the same code in each process, at another place.
-    begin = _vdso(pid) + own - _vdso(os.getpid())
-    code = _code(seconds)
+    address = _vdso_address(pid) + local_address - _vdso_address(os.getpid())
+    code = _patch_code(seconds)
     with Path(f"/proc/{pid}/mem").open("r+b", buffering=0) as memory:
         written = False
         while not written:
             os.kill(pid, signal.SIGSTOP)
-            if not _inside(pid, range(begin, begin + 4096)):
-                memory.seek(begin)
+            if not _is_executing_in(pid, range(address, address + 4096)):
+                memory.seek(address)
                 written = memory.write(code) == len(code)
             os.kill(pid, signal.SIGCONT)
             time.sleep(0.01)
 
 
-def _code(seconds: int) -> bytes:
+def _patch_code(seconds: int) -> bytes:
     """clock_gettime(edi, rsi) by system call, then seconds added if edi is CLOCK_REALTIME."""
     return b"".join(
         (
@@ -47,16 +47,16 @@ def _code(seconds: int) -> bytes:
     )
 
 
-def _vdso(pid: int) -> int:
+def _vdso_address(pid: int) -> int:
     lines = Path(f"/proc/{pid}/maps").read_text().splitlines()
     return next(int(line.partition("-")[0], 16) for line in lines if line.endswith("[vdso]"))
 
 
-def _inside(pid: int, where: range) -> bool:
+def _is_executing_in(pid: int, addresses: range) -> bool:
     """Whether any thread of the stopped process stands in these addresses."""
     for thread in Path(f"/proc/{pid}/task").iterdir():
-        last = (thread / "syscall").read_text().split()
+        fields = (thread / "syscall").read_text().split()
         # "running" means that the signal has not arrived yet.
-        if len(last) < 2 or int(last[-1], 16) in where:
+        if len(fields) < 2 or int(fields[-1], 16) in addresses:
             return True
     return False

@@ -17,15 +17,15 @@ from charts_py.contract import names
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from tests.acp.history import now
 from tests.acp.network import Network
-from tests.acp.store import Etcd
+from tests.acp.store import EtcdStore
 from tests.harness.processes import Process, Supervisor
 from tests.harness.toolchain import BINARIES, CHECKOUT
 
-LAG_ENTRIES = 100
+MAX_LAG_ENTRIES = 100
 """How far a member may be behind while clients write, to be called healthy."""
-LOOK_S = 0.05
+POLL_INTERVAL_SECONDS = 0.05
 """Between two questions of every member whether it leads."""
-PATIENCE_S = 0.5
+STATUS_TIMEOUT_SECONDS = 0.5
 
 
 class NotHealthyError(Exception):
@@ -33,7 +33,7 @@ class NotHealthyError(Exception):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Seen:
+class LeaderObservation:
     """A member that said of itself that it leads, and since when nothing else was seen."""
 
     member: int
@@ -42,24 +42,24 @@ class Seen:
 
 
 @dataclass(kw_only=True)
-class Group:
+class Cluster:
     """`first` is where its member 0 is on the network. `processes` are those that were started last, by
     member; `pods` those that there should be; `losses` are when a leader was lost, `leaders` who led."""
 
     network: Network
     supervisor: Supervisor
-    folder: Path
-    etcd: Etcd
+    directory: Path
+    etcd: EtcdStore
     first: int = 0
     processes: dict[int, Process] = field(default_factory=dict)
     pods: set[int] = field(default_factory=set)
     starts: int = 0
-    losses: list[int] = field(default_factory=list)
-    leaders: list[Seen] = field(default_factory=list)
+    leader_losses: list[int] = field(default_factory=list)
+    leaders: list[LeaderObservation] = field(default_factory=list)
 
     def data(self, member: int) -> Path:
         """The member's volume. It outlives the member's processes."""
-        path = self.folder / f"volume-{member}"
+        path = self.directory / f"volume-{member}"
         path.mkdir(parents=True, exist_ok=True)
         return path
 
@@ -72,38 +72,38 @@ class Group:
 
     def start(self, *members: int) -> None:
         """Start the processes of these members; they are pods from now on."""
-        peers = f"{names.CONSENSUS}-{{i}}={self.network.pattern(self.first)}"
+        peers = f"{names.CONSENSUS}-{{i}}={self.network.peer_pattern(self.first)}"
         for member in members:
             self.starts += 1
             command = [
-                *self.network.within(self.first + member),
+                *self.network.exec_prefix(self.first + member),
                 *("env", f"PYTHONPATH={CHECKOUT}", sys.executable, "-m", "dwcp_runtime.cli.runtime"),
                 *("consensus", "--name", f"{names.CONSENSUS}-{member}", "--peers", peers),
-                *("--data", self.data(member), "--founding-grant", self.folder / "grant"),
+                *("--data", self.data(member), "--founding-grant", self.directory / "grant"),
                 *("--tools", BINARIES, "--insecure", "--force-insecure"),
             ]
             # Each start has a log of its own.
-            name = f"{self.folder.name}-{self.starts:03}-member-{member}"
+            name = f"{self.directory.name}-{self.starts:03}-member-{member}"
             self.processes[member] = self.supervisor.start(name, command)
             self.pods.add(member)
 
-    def signal(self, number: int, *members: int) -> None:
+    def signal(self, signum: int, *members: int) -> None:
         for member in members:
-            self.network.signal(self.first + member, number)
+            self.network.signal(self.first + member, signum)
 
     def kill(self, *members: int) -> None:
         """kill -9 to every process of these members, as when their machines lose power."""
-        self.losing(*members)
+        self.record_loss(*members)
         for member in members:
             self.signal(signal.SIGKILL, member)
             self.processes[member].handle.wait()
 
-    def losing(self, *members: int) -> None:
+    def record_loss(self, *members: int) -> None:
         """Say that these members are about to be lost: if one leads, another must soon."""
         if self.leaders and self.leader in members:
-            self.losses.append(now())
+            self.leader_losses.append(now())
 
-    def end(self) -> None:
+    def kill_all(self) -> None:
         self.signal(signal.SIGCONT, *self.processes)
         self.kill(*self.processes)
         self.pods.clear()
@@ -115,7 +115,7 @@ class Group:
         self.kill(member)
         self.pods.discard(member)
 
-    def lose_disk(self, member: int) -> None:
+    def wipe_disk(self, member: int) -> None:
         """Remove all that the member has on its volume."""
         for path in self.data(member).iterdir():
             if path.is_dir():
@@ -123,14 +123,16 @@ class Group:
             else:
                 path.unlink()
 
-    def said(self, member: int) -> str:
+    def log_text(self, member: int) -> str:
         """All that the member's agents have logged, first start first."""
-        logs = sorted((self.supervisor.folder / "logs").glob(f"{self.folder.name}-*-member-{member}.log"))
+        logs = sorted(
+            (self.supervisor.directory / "logs").glob(f"{self.directory.name}-*-member-{member}.log")
+        )
         return "".join(path.read_text(errors="replace") for path in logs)
 
     def events(self, member: int) -> Iterator[dict[str, Any]]:
         """The same as values."""
-        for line in self.said(member).splitlines():
+        for line in self.log_text(member).splitlines():
             if line.startswith("{") and line.endswith("}"):
                 yield json.loads(line)
 
@@ -138,70 +140,78 @@ class Group:
     def leader(self) -> int:
         """The member that was seen leading in the highest term."""
         assert self.leaders, "nobody was ever seen leading"
-        return max(self.leaders, key=lambda seen: seen.term).member
+        return max(self.leaders, key=lambda observation: observation.term).member
 
     def followers(self) -> list[int]:
         return [member for member in sorted(self.pods, reverse=True) if member != self.leader]
 
-    def new_leader_s(self, since: int) -> float | None:
+    def failover_seconds(self, since: int) -> float | None:
         """The longest time, of all losses of a leader since then, until one of a higher term led; None
         without any."""
-        found = []
-        for lost in (each for each in self.losses if each >= since):
-            before = max((seen.term for seen in self.leaders if seen.at < lost), default=0)
-            later = [seen.at for seen in self.leaders if seen.at >= lost and seen.term > before]
-            found += [(at - lost) / 1e9 for at in sorted(later)[:1]]
-        return max(found, default=None)
+        durations = []
+        for lost in (each for each in self.leader_losses if each >= since):
+            before = max(
+                (observation.term for observation in self.leaders if observation.at < lost), default=0
+            )
+            later = [
+                observation.at
+                for observation in self.leaders
+                if observation.at >= lost and observation.term > before
+            ]
+            durations += [(at - lost) / 1e9 for at in sorted(later)[:1]]
+        return max(durations, default=None)
 
-    async def watch(self) -> None:
+    async def track_leaders(self) -> None:
         """Ask every member all the time whether it leads, until cancelled."""
         pending: dict[int, asyncio.Task[None]] = {}
         while True:
             for member in self.pods:
                 if member not in pending or pending[member].done():
-                    pending[member] = asyncio.create_task(self._look(member))
-            await asyncio.sleep(LOOK_S)
+                    pending[member] = asyncio.create_task(self._poll_leader(member))
+            await asyncio.sleep(POLL_INTERVAL_SECONDS)
 
-    async def _look(self, member: int) -> None:
+    async def _poll_leader(self, member: int) -> None:
         try:
-            said = await self.etcd.at(self.address(member)).status(timeout=PATIENCE_S)
+            status = await self.etcd.client_for(self.address(member)).status(timeout=STATUS_TIMEOUT_SECONDS)
         except EtcdError:
             return
-        if said.leader == said.member_id and all(seen.term != said.term for seen in self.leaders):
-            self.leaders.append(Seen(member=member, term=said.term, at=now()))
+        if status.leader == status.member_id and all(
+            observation.term != status.term for observation in self.leaders
+        ):
+            self.leaders.append(LeaderObservation(member=member, term=status.term, at=now()))
 
-    async def healthy(self, voters: int, *, seconds: float = 60) -> float:
+    async def wait_until_healthy(self, voters: int, *, seconds: float = 60) -> float:
         """Wait until the group is odd and whole; how many seconds that took."""
-        begin = time.monotonic()
-        while (wrong := await self.wrong(voters)) is not None:
-            if time.monotonic() - begin > seconds:
-                raise NotHealthyError(f"after {seconds:.0f} s: {wrong}")
+        started_at = time.monotonic()
+        while (problem := await self.health_problem(voters)) is not None:
+            if time.monotonic() - started_at > seconds:
+                raise NotHealthyError(f"after {seconds:.0f} s: {problem}")
             await asyncio.sleep(0.1)
-        return time.monotonic() - begin
+        return time.monotonic() - started_at
 
-    async def wrong(self, voters: int) -> str | None:
+    async def health_problem(self, voters: int) -> str | None:
         """What keeps the group from being `voters` healthy members, as etcd itself says; None if nothing."""
-        found, members = {}, ()
+        statuses, members = {}, ()
         for pod in sorted(self.pods):
-            etcd = self.etcd.at(self.address(pod))
+            etcd = self.etcd.client_for(self.address(pod))
             try:
-                found[pod] = await etcd.status(timeout=3)
+                statuses[pod] = await etcd.status(timeout=3)
                 members = members or await etcd.members(timeout=3)
             except EtcdError:
                 continue
         if not members:
             return "no member answers"
-        if errors := {pod: said.errors for pod, said in found.items() if said.errors}:
+        if errors := {pod: status.errors for pod, status in statuses.items() if status.errors}:
             return f"members report {errors}"
-        if learners := [one.name for one in members if one.learner]:
+        if learners := [member.name for member in members if member.learner]:
             return f"learners are left: {learners}"
         if len(members) != voters:
-            return f"{len(members)} voters instead of {voters}: {[one.name for one in members]}"
-        there = {each.member_id for each in found.values()}
-        if missing := [one.name for one in members if one.id not in there]:
+            return f"{len(members)} voters instead of {voters}: {[member.name for member in members]}"
+        responding = {each.member_id for each in statuses.values()}
+        if missing := [member.name for member in members if member.id not in responding]:
             return f"voters don't answer: {missing}"
-        leaders = {each.leader for each in found.values()}
+        leaders = {each.leader for each in statuses.values()}
         if len(leaders) != 1 or 0 in leaders:
             return f"members name different leaders: {leaders}"
-        indexes = [each.raft_index for each in found.values()]
-        return f"members lag: {indexes}" if max(indexes) - min(indexes) > LAG_ENTRIES else None
+        indexes = [each.raft_index for each in statuses.values()]
+        return f"members lag: {indexes}" if max(indexes) - min(indexes) > MAX_LAG_ENTRIES else None

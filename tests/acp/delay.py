@@ -26,10 +26,10 @@ _CHECKSUMS_AND_SEGMENTS = 0x01 | 0x02 | 0x04
 _SOL_PACKET = 263
 _PACKET_VNET_HDR = 15
 _ALL_PROTOCOLS = 0x0003
-_MOST = 70_000
+_MAX_FRAME_BYTES = 70_000
 
 
-class Line:
+class DelayedLink:
     """One port. `due` are frames on their way: when, to which file descriptor, what."""
 
     def __init__(self, port: str) -> None:
@@ -44,17 +44,17 @@ class Line:
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 24)
         self.socket.bind((port, 0))
         self.socket.setblocking(False)
-        for words in (f"link set {port} nomaster", f"link set {name} master hub up"):
-            subprocess.run(["ip", *words.split()], check=True)
+        for args in (f"link set {port} nomaster", f"link set {name} master hub up"):
+            subprocess.run(["ip", *args.split()], check=True)
         self.due: deque[tuple[float, int, bytes]] = deque()
 
     def read(self, source: int, now: float, delay: float) -> None:
         try:
             while True:
                 if source == self.tap:
-                    self.due.append((now + delay, self.socket.fileno(), os.read(self.tap, _MOST)))
+                    self.due.append((now + delay, self.socket.fileno(), os.read(self.tap, _MAX_FRAME_BYTES)))
                     continue
-                frame, address = self.socket.recvfrom(_MOST)
+                frame, address = self.socket.recvfrom(_MAX_FRAME_BYTES)
                 # What this process sent into the port is seen again.
                 if address[2] != socket.PACKET_OUTGOING:
                     self.due.append((now + delay, self.tap, frame))
@@ -72,28 +72,28 @@ class Line:
 
 
 def main() -> None:
-    lines = [Line(port) for port in sys.argv[1:]]
+    links = [DelayedLink(port) for port in sys.argv[1:]]
     delay = 0.0
-    ends = {end: line for line in lines for end in (line.tap, line.socket.fileno())}
+    links_by_fd = {fd: link for link in links for fd in (link.tap, link.socket.fileno())}
     poll = select.epoll()
-    for end in (*ends, sys.stdin.fileno()):
-        poll.register(end, select.EPOLLIN)
+    for fd in (*links_by_fd, sys.stdin.fileno()):
+        poll.register(fd, select.EPOLLIN)
     print("up", flush=True)
     while True:
-        next_due = min((line.due[0][0] for line in lines if line.due), default=None)
+        next_due = min((link.due[0][0] for link in links if link.due), default=None)
         wait = None if next_due is None else max(0.0, next_due - time.monotonic())
-        for end, _ in poll.poll(wait):
-            if end == sys.stdin.fileno():
-                said = sys.stdin.readline()
-                if not said:
+        for fd, _ in poll.poll(wait):
+            if fd == sys.stdin.fileno():
+                text = sys.stdin.readline()
+                if not text:
                     return
-                delay = float(said)
+                delay = float(text)
                 print("set", flush=True)
             else:
-                ends[end].read(end, time.monotonic(), delay)
+                links_by_fd[fd].read(fd, time.monotonic(), delay)
         now = time.monotonic()
-        for line in lines:
-            line.write(now)
+        for link in links:
+            link.write(now)
 
 
 if __name__ == "__main__":

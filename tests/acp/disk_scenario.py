@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from dwcp_runtime.consensus.etcd.errors import EtcdError
-from tests.acp.testbed import Site
+from tests.acp.testbed import Testbed
 
 VOLUME_MEBIBYTES = 400
 """Room for etcd's log, which it reserves in pieces of 64 MiB. The agent takes no snapshot with so little."""
@@ -20,37 +20,35 @@ WRITE_BYTES = 200_000
 """More in all than the rest of a log piece: the member must ask its disk for room."""
 
 
-async def a_full_disk_of_the_leader_stops_nobody_else(site: Site) -> None:
-    group = await site.five()
-    victim = group.leader
-    group.kill(victim)
-    with small(group.data(victim), VOLUME_MEBIBYTES):
-        group.start(victim)
-        await group.healthy(5)
-        await site.lead(group, victim)
+async def leader_disk_fills_up(testbed: Testbed) -> None:
+    cluster = await testbed.healthy_cluster()
+    victim = cluster.leader
+    cluster.kill(victim)
+    with small_volume(cluster.data(victim), VOLUME_MEBIBYTES):
+        cluster.start(victim)
+        await cluster.wait_until_healthy(5)
+        await testbed.make_leader(cluster, victim)
 
         async def fault() -> None:
-            fill(group.data(victim))
-            other = group.address(group.followers()[0])
+            fill_disk(cluster.data(victim))
+            other = cluster.address(cluster.followers()[0])
             for _ in range(WRITES):
                 try:
                     async with asyncio.timeout(3):
-                        await site.store.do(other, "put", "large", "x" * WRITE_BYTES)
+                        await testbed.store.do(other, "put", "large", "x" * WRITE_BYTES)
                 except (EtcdError, TimeoutError):
                     await asyncio.sleep(0.1)
-            assert "no space left" in group.said(victim), "the disk was full and nobody said so"
-            make_room(group.data(victim))
+            assert "no space left" in cluster.log_text(victim), "the disk was full and nobody said so"
+            free_space(cluster.data(victim))
 
-        await site.measure("the leader's disk is full", group, fault)
-        group.kill(victim)
-    group.start(victim)
-    await group.healthy(5)
+        await testbed.measure("the leader's disk is full", cluster, fault)
+        cluster.kill(victim)
+    cluster.start(victim)
+    await cluster.wait_until_healthy(5)
 
 
 SCENARIOS = {
-    "A full disk of the leader stops nobody else, and with room it comes back": (
-        a_full_disk_of_the_leader_stops_nobody_else
-    ),
+    "A full disk of the leader stops nobody else, and with room it comes back": (leader_disk_fills_up),
 }
 
 
@@ -58,27 +56,27 @@ _BALLAST = "ballast"
 
 
 @contextmanager
-def small(folder: Path, mebibytes: int) -> Iterator[None]:
+def small_volume(directory: Path, mebibytes: int) -> Iterator[None]:
     """Make `folder`, with what is in it, a file system of its own; nobody may use it at the ends."""
-    kept = folder.with_name(f"{folder.name}-kept")
-    folder.rename(kept)
-    folder.mkdir()
-    _run("mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "tmpfs", str(folder))
+    backup = directory.with_name(f"{directory.name}-kept")
+    directory.rename(backup)
+    directory.mkdir()
+    _run("mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "tmpfs", str(directory))
     try:
-        shutil.copytree(kept, folder, dirs_exist_ok=True)
-        shutil.rmtree(kept)
+        shutil.copytree(backup, directory, dirs_exist_ok=True)
+        shutil.rmtree(backup)
         yield
-        shutil.copytree(folder, kept)
+        shutil.copytree(directory, backup)
     finally:
-        _run("umount", "-l", str(folder))
-        if kept.exists():
-            folder.rmdir()
-            kept.rename(folder)
+        _run("umount", "-l", str(directory))
+        if backup.exists():
+            directory.rmdir()
+            backup.rename(directory)
 
 
-def fill(folder: Path) -> int:
+def fill_disk(directory: Path) -> int:
     """Leave no room at all; how many bytes that took."""
-    with (folder / _BALLAST).open("wb", buffering=0) as ballast:
+    with (directory / _BALLAST).open("wb", buffering=0) as ballast:
         for size in (1 << 20, 1 << 12, 1):
             try:
                 while True:
@@ -89,9 +87,9 @@ def fill(folder: Path) -> int:
         return ballast.tell()
 
 
-def make_room(folder: Path) -> None:
-    (folder / _BALLAST).unlink()
+def free_space(directory: Path) -> None:
+    (directory / _BALLAST).unlink()
 
 
-def _run(*words: str) -> None:
-    subprocess.run(words, check=True, capture_output=True)
+def _run(*argv: str) -> None:
+    subprocess.run(argv, check=True, capture_output=True)

@@ -52,7 +52,7 @@ class History:
 
     def acknowledged(self) -> list[int]:
         """When each operation that took place was answered, in order."""
-        return sorted(one.answered for one in self.operations if one.outcome == "ok")
+        return sorted(operation.answered for operation in self.operations if operation.outcome == "ok")
 
     def longest_gap(self, start: int, end: int) -> float:
         """Seconds of the longest time between `start` and `end` in which nobody was answered."""
@@ -68,12 +68,12 @@ class History:
                 file.write(json.dumps(line) + "\n")
 
 
-def violation(path: Path, limit_s: int = 60) -> str:
+def find_violation(path: Path, limit_s: int = 60) -> str:
     """Why the history of this file is not linearizable; empty if it is."""
-    done = subprocess.run(
+    result = subprocess.run(
         [CHECKER, "-limit", f"{limit_s}s", path], capture_output=True, text=True, check=False
     )
-    return (done.stdout + done.stderr).strip() if done.returncode else ""
+    return (result.stdout + result.stderr).strip() if result.returncode else ""
 
 
 def now() -> int:

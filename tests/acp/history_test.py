@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.acp.history import CHECKER, History, Operation, violation
+from tests.acp.history import CHECKER, History, Operation, find_violation
 
 pytestmark = pytest.mark.skipif(not CHECKER.exists(), reason="run `python tools/build.py consensus`")
 
@@ -25,12 +25,12 @@ def unknown(operation):
     return replace(operation, outcome="unknown", revision=0)
 
 
-def verdict(tmp_path, *operations):
+def check_history(tmp_path, *operations):
     History(operations=list(operations)).write(tmp_path / "history")
-    return violation(tmp_path / "history")
+    return find_violation(tmp_path / "history")
 
 
-GOOD = {
+LINEARIZABLE = {
     "reads of what was written": [put(1, 2, "a", 5), get(3, 4, "a", 5)],
     "a read during a write may see either": [put(1, 2, "a", 5), put(3, 9, "b", 6), get(4, 5, "a", 5)],
     "a write of unknown outcome may take effect late": [
@@ -61,7 +61,7 @@ GOOD = {
     ],
 }
 
-BAD = {
+NOT_LINEARIZABLE = {
     "an acknowledged write is lost": [put(1, 2, "a", 5), get(3, 4, None, 0)],
     "a stale read": [put(1, 2, "a", 5), put(3, 4, "b", 6), get(5, 6, "a", 5)],
     "what failed took place": [replace(put(1, 2, "a", 0), outcome="failed"), get(3, 4, "a", 5)],
@@ -86,19 +86,19 @@ BAD = {
 }
 
 
-@pytest.mark.parametrize("name", GOOD)
-def test_a_history_that_one_register_could_have_made_is_accepted(tmp_path, name):
-    assert verdict(tmp_path, *GOOD[name]) == ""
+@pytest.mark.parametrize("name", LINEARIZABLE)
+def test_linearizable_history_is_accepted(tmp_path, name):
+    assert check_history(tmp_path, *LINEARIZABLE[name]) == ""
 
 
-@pytest.mark.parametrize("name", BAD)
-def test_a_history_that_no_register_could_have_made_is_refused_by_key(tmp_path, name):
-    assert verdict(tmp_path, *BAD[name]).startswith('not linearizable: key "k"')
+@pytest.mark.parametrize("name", NOT_LINEARIZABLE)
+def test_non_linearizable_history_is_rejected_with_its_key(tmp_path, name):
+    assert check_history(tmp_path, *NOT_LINEARIZABLE[name]).startswith('not linearizable: key "k"')
 
 
-def test_each_key_is_a_register_of_its_own(tmp_path):
+def test_each_key_is_checked_as_a_separate_register(tmp_path):
     other = replace(get(3, 4, None, 0), key="other")
-    assert verdict(tmp_path, put(1, 2, "a", 5), other) == ""
+    assert check_history(tmp_path, put(1, 2, "a", 5), other) == ""
 
 
 @pytest.mark.parametrize(
@@ -111,13 +111,13 @@ def test_each_key_is_a_register_of_its_own(tmp_path):
         ('{"op": "get", "key": "k", "outcome": "ok", "call": 2, "return": 1}', "before its call"),
     ],
 )
-def test_what_is_no_history_is_refused_by_line(tmp_path, line, reason):
+def test_malformed_history_is_rejected_with_its_line_number(tmp_path, line, reason):
     (tmp_path / "history").write_text(line + "\n")
-    said = violation(tmp_path / "history")
-    assert "line 1" in said
-    assert reason in said
+    output = find_violation(tmp_path / "history")
+    assert "line 1" in output
+    assert reason in output
 
 
-def test_the_longest_gap_counts_both_edges():
+def test_longest_gap_includes_the_start_and_end_of_the_window():
     history = History(operations=[put(1, 3_000_000_000, "a", 5)])
     assert history.longest_gap(1_000_000_000, 8_000_000_000) == 5.0

@@ -10,19 +10,19 @@ from collections.abc import Callable, Sequence
 
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from tests.acp.history import History, Operation, Outcome, now
-from tests.acp.store import Answer, Op, Store
+from tests.acp.store import Op, Store, StoreResult
 
 CLIENTS = 6
 KEYS = 4
-PROBE_S = 0.04
+PROBE_INTERVAL_SECONDS = 0.04
 """Between writes that don't wait for each other: what is unavailable is then not what a client waits for."""
-GENERATION_S = 4.0
+KEY_ROTATION_SECONDS = 4.0
 """How long keys are used before others follow them: a checker's work grows fast with a key's history."""
 READERS = 32
 """Clients that read everything in the end."""
-PATIENCE_S = 3.0
+OPERATION_TIMEOUT_SECONDS = 3.0
 """How long a client waits for an answer before it calls the outcome unknown."""
-PAUSE_S = 0.03
+THINK_TIME_SECONDS = 0.03
 """Between a client's operations, so that the machine is not the bottleneck."""
 
 
@@ -35,17 +35,17 @@ class Load:
         self._store = store
         self._addresses = addresses
         self._seed = seed
-        self._begun = now()
+        self._started_at = now()
         self.history = History()
-        self.kept: dict[str, str] = {}
+        self.acknowledged_writes: dict[str, str] = {}
         """Keys that were written once, acknowledged, with their values."""
-        self.complaints: Counter[str] = Counter()
+        self.error_counts: Counter[str] = Counter()
         """Why operations were not acknowledged, with how often."""
         self._stop = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self) -> None:
-        self._tasks = [asyncio.create_task(self._share(client)) for client in range(CLIENTS)]
+        self._tasks = [asyncio.create_task(self._run_client(client)) for client in range(CLIENTS)]
         self._tasks.append(asyncio.create_task(self._probe()))
 
     async def stop(self) -> None:
@@ -55,19 +55,21 @@ class Load:
 
     async def read_all(self) -> list[str]:
         """Read every key once more, into the history; the keys that no longer hold what was acknowledged."""
-        shared = sorted({one.key for one in self.history.operations} - set(self.kept))
+        shared = sorted(
+            {operation.key for operation in self.history.operations} - set(self.acknowledged_writes)
+        )
         lost: list[str] = []
-        queue = [*shared, *self.kept]
+        queue = [*shared, *self.acknowledged_writes]
 
         async def reader(client: int) -> None:
             address = random.Random(client).choice(self._addresses())
             while queue:
                 key = queue.pop()
-                did = await self._do(client, "get", key, address)
-                if did.outcome != "ok":
+                result = await self._execute(client, "get", key, address)
+                if result.outcome != "ok":
                     lost.append(f"{key}: not readable")
-                elif key in self.kept and did.value != self.kept[key]:
-                    lost.append(f"{key}: {did.value!r} instead of {self.kept[key]!r}")
+                elif key in self.acknowledged_writes and result.value != self.acknowledged_writes[key]:
+                    lost.append(f"{key}: {result.value!r} instead of {self.acknowledged_writes[key]!r}")
 
         await asyncio.gather(*(reader(CLIENTS + 1 + number) for number in range(READERS)))
         return lost
@@ -78,59 +80,59 @@ class Load:
             if self._stop.is_set():
                 break
             addresses = self._addresses()
-            write = asyncio.create_task(self._keep(number, addresses[number % len(addresses)]))
+            write = asyncio.create_task(self._probe_write(number, addresses[number % len(addresses)]))
             writes.add(write)
             write.add_done_callback(writes.discard)
-            await asyncio.sleep(PROBE_S)
+            await asyncio.sleep(PROBE_INTERVAL_SECONDS)
         await asyncio.gather(*writes)
 
-    async def _keep(self, number: int, address: str) -> None:
+    async def _probe_write(self, number: int, address: str) -> None:
         key, value = f"kept-{self._seed}-{number}", f"probe.{number}"
-        did = await self._do(CLIENTS, "put", key, address, value=value)
-        if did.outcome == "ok":
-            self.kept[key] = value
+        result = await self._execute(CLIENTS, "put", key, address, value=value)
+        if result.outcome == "ok":
+            self.acknowledged_writes[key] = value
 
-    async def _share(self, client: int) -> None:
-        chance = random.Random(f"{self._seed}/{client}")
-        address = chance.choice(self._addresses())
-        seen: dict[str, int] = {}
+    async def _run_client(self, client: int) -> None:
+        rng = random.Random(f"{self._seed}/{client}")
+        address = rng.choice(self._addresses())
+        revisions: dict[str, int] = {}
         number = 0
         while not self._stop.is_set():
             number += 1
-            generation = int((now() - self._begun) / 1e9 / GENERATION_S)
-            key = f"shared-{self._seed}-{generation}-{chance.randrange(KEYS)}"
-            op = chance.choices(["get", "put", "cas", "delete"], [8, 5, 5, 1])[0]
+            generation = int((now() - self._started_at) / 1e9 / KEY_ROTATION_SECONDS)
+            key = f"shared-{self._seed}-{generation}-{rng.randrange(KEYS)}"
+            op = rng.choices(["get", "put", "cas", "delete"], [8, 5, 5, 1])[0]
             value = f"{client}.{number}" if op in ("put", "cas") else None
-            did = await self._do(client, op, key, address, value=value, expect=seen.get(key, 0))
-            if did.outcome != "ok":
-                address = chance.choice(self._addresses())
-            elif op == "get" or did.swapped or op == "put":
-                seen[key] = 0 if op == "delete" else did.revision
-            await asyncio.sleep(PAUSE_S)
+            result = await self._execute(client, op, key, address, value=value, expect=revisions.get(key, 0))
+            if result.outcome != "ok":
+                address = rng.choice(self._addresses())
+            elif op == "get" or result.swapped or op == "put":
+                revisions[key] = 0 if op == "delete" else result.revision
+            await asyncio.sleep(THINK_TIME_SECONDS)
 
-    async def _do(
+    async def _execute(
         self, client: int, op: Op, key: str, address: str, *, value: str | None = None, expect: int = 0
     ) -> Operation:
         call = now()
-        answer = Answer(revision=0)
+        response = StoreResult(revision=0)
         outcome: Outcome = "ok"
         try:
-            async with asyncio.timeout(PATIENCE_S):
-                answer = await self._store.do(address, op, key, value or "", expect)
+            async with asyncio.timeout(OPERATION_TIMEOUT_SECONDS):
+                response = await self._store.do(address, op, key, value or "", expect)
         except (EtcdError, TimeoutError) as error:
             outcome = "unknown" if getattr(error, "outcome_unknown", True) else "failed"
-            self.complaints[f"{outcome}: {str(error) or type(error).__name__}"] += 1
-        done = Operation(
+            self.error_counts[f"{outcome}: {str(error) or type(error).__name__}"] += 1
+        operation = Operation(
             client=client,
             op=op,
             key=key,
             call=call,
             answered=now(),
             outcome=outcome,
-            value=answer.value if op == "get" else value,
+            value=response.value if op == "get" else value,
             expect=expect if op == "cas" else 0,
-            revision=answer.revision,
-            swapped=answer.swapped,
+            revision=response.revision,
+            swapped=response.swapped,
         )
-        self.history.add(done)
-        return done
+        self.history.add(operation)
+        return operation

@@ -4,42 +4,42 @@ import asyncio
 
 import pytest
 
-from tests.acp.history import CHECKER, violation
+from tests.acp.history import CHECKER, find_violation
 from tests.acp.load import Load
-from tests.acp.store import Answer
+from tests.acp.store import StoreResult
 
 
-class Memory:
+class MemoryStore:
     """A store that keeps its promises."""
 
     def __init__(self):
-        self.kept = {}
+        self.entries = {}
         self.revision = 0
 
     async def do(self, address, op, key, value, expect):
-        found, revision = self.kept.get(key, (None, 0))
+        current, revision = self.entries.get(key, (None, 0))
         if op == "get":
-            return Answer(revision=revision, value=found)
+            return StoreResult(revision=revision, value=current)
         if (op == "cas" and revision != expect) or (op == "delete" and not revision):
-            return Answer(revision=self.revision)
+            return StoreResult(revision=self.revision)
         self.revision += 1
-        self.kept[key] = (value, self.revision)
+        self.entries[key] = (value, self.revision)
         if op == "delete":
-            del self.kept[key]
-        return Answer(revision=self.revision, swapped=True)
+            del self.entries[key]
+        return StoreResult(revision=self.revision, swapped=True)
 
 
-class Forgetful(Memory):
+class LossyStore(MemoryStore):
     """Acknowledges writes of some keys and forgets them."""
 
     async def do(self, address, op, key, value, expect):
-        answer = await super().do(address, op, key, value, expect)
+        result = await super().do(address, op, key, value, expect)
         if op == "put" and key.endswith("-0"):
-            del self.kept[key]
-        return answer
+            del self.entries[key]
+        return result
 
 
-def verdict(store, tmp_path):
+def run_and_check(store, tmp_path):
     async def run():
         load = Load(store, lambda: ["here"])
         load.start()
@@ -47,7 +47,7 @@ def verdict(store, tmp_path):
         await load.stop()
         lost = await load.read_all()
         load.history.write(tmp_path / "history")
-        return lost, violation(tmp_path / "history")
+        return lost, find_violation(tmp_path / "history")
 
     return asyncio.run(run())
 
@@ -56,13 +56,13 @@ needs_checker = pytest.mark.skipif(not CHECKER.exists(), reason="run `python too
 
 
 @needs_checker
-def test_a_store_that_keeps_its_promises_is_believed(tmp_path):
-    assert verdict(Memory(), tmp_path) == ([], "")
+def test_correct_store_passes(tmp_path):
+    assert run_and_check(MemoryStore(), tmp_path) == ([], "")
 
 
 @needs_checker
-def test_a_write_that_was_acknowledged_and_forgotten_is_found(tmp_path):
-    lost, wrong = verdict(Forgetful(), tmp_path)
+def test_lost_acknowledged_write_is_detected(tmp_path):
+    lost, violation_text = run_and_check(LossyStore(), tmp_path)
     assert lost
     assert "None instead of" in lost[0]
-    assert "not linearizable" in wrong
+    assert "not linearizable" in violation_text

@@ -1,9 +1,9 @@
 import pytest
 
-from tests.acp.__main__ import LONGER, SCENARIOS, seconds
+from tests.acp.__main__ import LONG_SCENARIO_SECONDS, SCENARIOS, expected_seconds
 
 
-@pytest.mark.parametrize("words", LONGER)
-def test_the_time_of_a_longer_scenario_is_that_of_one(words):
-    (name,) = (name for name in SCENARIOS if words in name)
-    assert seconds(name) == LONGER[words]
+@pytest.mark.parametrize("substring", LONG_SCENARIO_SECONDS)
+def test_each_long_duration_matches_exactly_one_scenario(substring):
+    (name,) = (name for name in SCENARIOS if substring in name)
+    assert expected_seconds(name) == LONG_SCENARIO_SECONDS[substring]

@@ -14,30 +14,30 @@ import time
 from typing import Any
 
 from dwcp_runtime.consensus.etcd.errors import EtcdError
-from tests.acp.cluster import Group
+from tests.acp.cluster import Cluster
 
 EPOCH = 7
-READY_S = 60.0
+READY_TIMEOUT_SECONDS = 60.0
 KEY = "neighbour"
 
 
-class DisturbedError(Exception):
+class NeighborChangedError(Exception):
     """A neighbour isn't as it was."""
 
 
-class Neighbour(Group):
-    was: Any = None
+class Neighbor(Cluster):
+    baseline: Any = None
 
-    async def found(self) -> None:
+    async def bootstrap(self) -> None:
         """Begin with a grant of a later epoch, which a disk of that name may use."""
         name = f"disk-of-{self.first}"
         (self.data(0) / "disk.json").write_text(json.dumps({"instance": name}))
         grant = {"holder": name, "epoch": EPOCH, "founded": False, "mark": name}
-        (self.folder / "grant").write_text(json.dumps(grant))
+        (self.directory / "grant").write_text(json.dumps(grant))
         self.start(0)
-        await self._seen()
+        await self._read_state()
         await self.etcd.do(self.address(0), "put", KEY, name)
-        self.was = await self._seen()
+        self.baseline = await self._read_state()
 
     async def restart(self) -> None:
         """As after a power cut."""
@@ -47,19 +47,27 @@ class Neighbour(Group):
 
     async def check(self) -> None:
         """Raises DisturbedError unless it has the members and the key that it had."""
-        if (now := await self._seen()) != self.was:
-            raise DisturbedError(f"the neighbour at {self.address(0)} was {self.was}, and is {now}")
+        if (current := await self._read_state()) != self.baseline:
+            raise NeighborChangedError(
+                f"the neighbour at {self.address(0)} was {self.baseline}, and is {current}"
+            )
 
-    async def _seen(self) -> Any:
+    async def _read_state(self) -> Any:
         """Its group, members and key, once it answers."""
-        end = time.monotonic() + READY_S
+        deadline = time.monotonic() + READY_TIMEOUT_SECONDS
         while True:
             try:
-                listed = await self.etcd.at(self.address(0)).group()
+                member_list = await self.etcd.client_for(self.address(0)).member_list()
                 key = await self.etcd.do(self.address(0), "get", KEY)
-                return listed.header.cluster_id, [(each.id, each.peer_urls) for each in listed.members], key
+                return (
+                    member_list.header.cluster_id,
+                    [(each.id, each.peer_urls) for each in member_list.members],
+                    key,
+                )
             except EtcdError as error:
-                if time.monotonic() > end:
-                    said = self.processes[0].log_end()
-                    raise DisturbedError(f"the neighbour at {self.address(0)}: {error}\n{said}") from error
+                if time.monotonic() > deadline:
+                    log_tail = self.processes[0].log_tail()
+                    raise NeighborChangedError(
+                        f"the neighbour at {self.address(0)}: {error}\n{log_tail}"
+                    ) from error
             await asyncio.sleep(0.1)

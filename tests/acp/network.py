@@ -19,21 +19,21 @@ from pathlib import Path
 _CHECKOUT = Path(__file__).parents[2]
 _CLONE_NEWNET = 0x40000000
 _LIBC = ctypes.CDLL(None, use_errno=True)
-_NOBODY = "02:00:00:00:00:01"
+_UNUSED_MAC = "02:00:00:00:00:01"
 """A hardware address that nobody has: what is sent there is dropped without an answer, as on a cut line."""
-_NOWHERE = "10.99.0.254"
-_CLOSED = 100
+_BLACKHOLE_GATEWAY = "10.99.0.254"
+_BLACKHOLE_TABLE = 100
 _PREFIX = "novacron-acp-"
 
 
-def why_not() -> str | None:
+def unsupported_reason() -> str | None:
     """Why this machine can't have namespaces, or None if it can."""
     if shutil.which("ip") is None:
         return "there is no `ip` here: install iproute2"
     probe = "ip link add hub type bridge && ip link add one type veth peer name two"
-    done = subprocess.run(["unshare", "-n", "sh", "-c", probe], capture_output=True, text=True, check=False)
-    if done.returncode:
-        return f"network namespaces need root, bridges and veth: {done.stderr.strip()}"
+    result = subprocess.run(["unshare", "-n", "sh", "-c", probe], capture_output=True, text=True, check=False)
+    if result.returncode:
+        return f"network namespaces need root, bridges and veth: {result.stderr.strip()}"
     return None
 
 
@@ -41,10 +41,10 @@ class Network:
     """`size` namespaces, member 0 first, and those of the neighbours at the numbers `beside`. Leaving the
     context ends every process in them and removes them."""
 
-    def __init__(self, size: int, *, beside: Iterable[int] = ()) -> None:
+    def __init__(self, size: int, *, neighbors: Iterable[int] = ()) -> None:
         self._tag = f"{_PREFIX}{os.getpid()}"
         self.size = size
-        self.beside = tuple(beside)
+        self.neighbors = tuple(neighbors)
         self.hub = f"{self._tag}-hub"
 
     def namespace(self, member: int) -> str:
@@ -53,12 +53,12 @@ class Network:
     def address(self, member: int) -> str:
         return f"10.99.0.{10 + member}"
 
-    def pattern(self, first: int) -> str:
+    def peer_pattern(self, first: int) -> str:
         """Where the members of a group are whose first one is there, in the form of the agent's `--peers`."""
         return f"10.99.0.{{i+{10 + first}}}"
 
     def __enter__(self) -> Network:
-        _sweep()
+        _remove_stale_namespaces()
         _run("ip", "netns", "add", self.hub)
         hub = [
             "link add hub type bridge",
@@ -67,7 +67,7 @@ class Network:
             "link set lo up",
         ]
         _batch(self.hub, hub)
-        for member in (*range(self.size), *self.beside):
+        for member in (*range(self.size), *self.neighbors):
             name = self.namespace(member)
             _run("ip", "netns", "add", name)
             _batch(
@@ -84,38 +84,38 @@ class Network:
         return self
 
     def __exit__(self, *_: object) -> None:
-        for name in [*map(self.namespace, (*range(self.size), *self.beside)), self.hub]:
+        for name in [*map(self.namespace, (*range(self.size), *self.neighbors)), self.hub]:
             _remove(name)
 
-    def within(self, member: int) -> list[str]:
+    def exec_prefix(self, member: int) -> list[str]:
         """What to put before a command so that it runs as this member."""
         return ["ip", "netns", "exec", self.namespace(member)]
 
     def pids(self, member: int) -> list[int]:
         return _pids(self.namespace(member))
 
-    def signal(self, member: int, number: int) -> None:
+    def signal(self, member: int, signum: int) -> None:
         for pid in self.pids(member):
-            _signal(pid, number)
+            _signal(pid, signum)
 
-    def cut(self, side: Iterable[int], other: Iterable[int], *, both_ways: bool = True) -> None:
+    def partition(self, side: Iterable[int], other: Iterable[int], *, both_ways: bool = True) -> None:
         """Nothing goes from the first side to the other any more, nor back. Clients still reach both."""
-        far = list(other)
-        for here in side:
-            for there in far:
-                for a, b in ((here, there), (there, here))[: 1 + both_ways]:
-                    line = f"neigh replace {self.address(b)} lladdr {_NOBODY} nud permanent dev eth0"
+        targets = list(other)
+        for source in side:
+            for target in targets:
+                for a, b in ((source, target), (target, source))[: 1 + both_ways]:
+                    line = f"neigh replace {self.address(b)} lladdr {_UNUSED_MAC} nud permanent dev eth0"
                     _batch(self.namespace(a), [line])
 
-    def close(self, member: int, port: int) -> None:
+    def block_port(self, member: int, port: int) -> None:
         """What others send to this port of the member vanishes, as behind a firewall. What the member sends
         still arrives, also from that port."""
         address = self.address(member)
         for other in set(range(self.size)) - {member}:
             lines = [
-                f"neigh replace {_NOWHERE} lladdr {_NOBODY} nud permanent dev eth0",
-                f"route replace {address}/32 via {_NOWHERE} dev eth0 onlink table {_CLOSED}",
-                f"rule add to {address} ipproto tcp dport {port} lookup {_CLOSED}",
+                f"neigh replace {_BLACKHOLE_GATEWAY} lladdr {_UNUSED_MAC} nud permanent dev eth0",
+                f"route replace {address}/32 via {_BLACKHOLE_GATEWAY} dev eth0 onlink table {_BLACKHOLE_TABLE}",
+                f"rule add to {address} ipproto tcp dport {port} lookup {_BLACKHOLE_TABLE}",
             ]
             _batch(self.namespace(other), lines)
 
@@ -127,7 +127,7 @@ class Network:
         for member in range(self.size):
             _batch(self.hub, [f"link set m{member} up"])
             _batch(self.namespace(member), ["neigh flush dev eth0 nud permanent"])
-            _run("ip", "-n", self.namespace(member), "rule", "flush", "table", str(_CLOSED))
+            _run("ip", "-n", self.namespace(member), "rule", "flush", "table", str(_BLACKHOLE_TABLE))
 
     @contextmanager
     def delayed(self, members: Iterable[int]) -> Iterator[Callable[[float], None]]:
@@ -143,29 +143,29 @@ class Network:
             assert relay.stdin is not None
             assert relay.stdout is not None
 
-            def hold(seconds: float) -> None:
+            def set_delay(seconds: float) -> None:
                 print(seconds, file=relay.stdin, flush=True)
                 assert relay.stdout.readline() == "set\n"
 
             assert relay.stdout.readline() == "up\n", "the delay line did not start"
             try:
-                yield hold
+                yield set_delay
             finally:
                 relay.kill()
                 _batch(self.hub, [f"link set {port} master hub" for port in ports])
 
     @contextmanager
-    def at_hub(self) -> Iterator[None]:
+    def client_namespace(self) -> Iterator[None]:
         """Sockets that this thread makes inside are clients'."""
-        before = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-        there = os.open(f"/run/netns/{self.hub}", os.O_RDONLY)
+        original_ns = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+        hub_ns = os.open(f"/run/netns/{self.hub}", os.O_RDONLY)
         try:
-            _enter(there)
+            _enter(hub_ns)
             yield
         finally:
-            _enter(before)
-            os.close(there)
-            os.close(before)
+            _enter(original_ns)
+            os.close(hub_ns)
+            os.close(original_ns)
 
 
 def _enter(namespace: int) -> None:
@@ -173,10 +173,10 @@ def _enter(namespace: int) -> None:
         raise OSError(ctypes.get_errno(), "setns")
 
 
-def _sweep() -> None:
+def _remove_stale_namespaces() -> None:
     """Remove what a process left behind that was killed before it could."""
-    listed = subprocess.run(["ip", "-j", "netns", "list"], capture_output=True, text=True, check=False).stdout
-    for name in (one["name"] for one in json.loads(listed or "[]")):
+    output = subprocess.run(["ip", "-j", "netns", "list"], capture_output=True, text=True, check=False).stdout
+    for name in (entry["name"] for entry in json.loads(output or "[]")):
         owner = name.removeprefix(_PREFIX).partition("-")[0]
         if name.startswith(_PREFIX) and owner.isdigit() and not Path(f"/proc/{owner}").exists():
             _remove(name)
@@ -189,13 +189,13 @@ def _remove(name: str) -> None:
 
 
 def _pids(name: str) -> list[int]:
-    done = subprocess.run(["ip", "netns", "pids", name], capture_output=True, text=True, check=False)
-    return [int(pid) for pid in done.stdout.split()]
+    result = subprocess.run(["ip", "netns", "pids", name], capture_output=True, text=True, check=False)
+    return [int(pid) for pid in result.stdout.split()]
 
 
-def _signal(pid: int, number: int) -> None:
+def _signal(pid: int, signum: int) -> None:
     try:
-        os.kill(pid, number)
+        os.kill(pid, signum)
     except ProcessLookupError:
         return
 
@@ -205,5 +205,5 @@ def _batch(namespace: str, lines: list[str]) -> None:
     subprocess.run(command, input="\n".join(lines), text=True, check=True, capture_output=True)
 
 
-def _run(*words: str) -> None:
-    subprocess.run(words, check=True, capture_output=True)
+def _run(*argv: str) -> None:
+    subprocess.run(argv, check=True, capture_output=True)

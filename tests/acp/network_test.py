@@ -8,22 +8,24 @@ import pytest
 
 from tests.acp import network
 
-pytestmark = pytest.mark.skipif(network.why_not() is not None, reason=str(network.why_not()))
+pytestmark = pytest.mark.skipif(
+    network.unsupported_reason() is not None, reason=str(network.unsupported_reason())
+)
 
 SERVE = "import socket,sys; s=socket.create_server(('', 5000)); [s.accept() for _ in iter(int, 1)]"
 
 
-def test_nothing_of_it_is_left_behind():
-    with network.Network(1) as made:
-        process = subprocess.Popen([*made.within(0), sys.executable, "-c", SERVE])
-        end = time.monotonic() + 20
-        while not made.pids(0):
-            assert time.monotonic() < end
+def test_exit_kills_processes_and_removes_namespaces():
+    with network.Network(1) as net:
+        process = subprocess.Popen([*net.exec_prefix(0), sys.executable, "-c", SERVE])
+        deadline = time.monotonic() + 20
+        while not net.pids(0):
+            assert time.monotonic() < deadline
     assert process.wait(10) == -9
-    assert made.hub not in namespaces()
+    assert net.hub not in namespaces()
 
 
-def test_what_a_killed_run_left_behind_is_removed_by_the_next_one():
+def test_namespaces_of_a_killed_run_are_removed_by_the_next_run():
     script = (
         "import os, signal\nfrom tests.acp.network import Network\n"
         "with Network(1) as made: print(made.hub, flush=True); os.kill(os.getpid(), signal.SIGKILL)"
@@ -37,5 +39,5 @@ def test_what_a_killed_run_left_behind_is_removed_by_the_next_one():
 
 
 def namespaces():
-    listed = subprocess.run(["ip", "netns", "list"], capture_output=True, text=True, check=True).stdout
-    return {line.split()[0] for line in listed.splitlines()}
+    output = subprocess.run(["ip", "netns", "list"], capture_output=True, text=True, check=True).stdout
+    return {line.split()[0] for line in output.splitlines()}

@@ -11,7 +11,7 @@ from typing import Final
 
 from bench import system_info
 from bench.table import markdown
-from tests.acp.trial import Measured
+from tests.acp.trial import TrialResult
 
 PAGE: Final = Path(__file__).with_name("results.md")
 
@@ -34,7 +34,7 @@ _NOTES: Final = """\
   1000 ms."""
 
 
-def about(etcd: str, load: float) -> str:
+def describe_run(etcd: str, load: float) -> str:
     """When and where. `load`: the load average at the start."""
     today = datetime.datetime.now(tz=datetime.UTC).date().isoformat()
     return (
@@ -44,20 +44,20 @@ def about(etcd: str, load: float) -> str:
     )
 
 
-def page(measured: Sequence[Measured], about: str) -> str:
-    return "\n\n".join((_INTRODUCTION, about, table(measured), _NOTES)) + "\n"
+def render(measured: Sequence[TrialResult], description: str) -> str:
+    return "\n\n".join((_INTRODUCTION, description, table(measured), _NOTES)) + "\n"
 
 
-def table(measured: Sequence[Measured]) -> str:
+def table(measured: Sequence[TrialResult]) -> str:
     return markdown(_HEAD, [_row(each) for each in measured])
 
 
-def _row(each: Measured) -> list[str]:
+def _row(result: TrialResult) -> list[str]:
     return [
-        each.name,
-        "-" if each.new_leader_s is None else f"{each.new_leader_s:.2f} s",
-        f"{each.unavailable_s:.2f} s",
-        f"{each.healthy_s:.1f} s",
-        str(each.operations),
-        str(each.unknown),
+        result.name,
+        "-" if result.new_leader_s is None else f"{result.new_leader_s:.2f} s",
+        f"{result.unavailable_s:.2f} s",
+        f"{result.healthy_s:.1f} s",
+        str(result.operations),
+        str(result.unknown),
     ]

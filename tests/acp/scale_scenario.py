@@ -7,108 +7,108 @@ import json
 import random
 from pathlib import Path
 
-from tests.acp.cluster import Group
-from tests.acp.testbed import VOTERS, Site
+from tests.acp.cluster import Cluster
+from tests.acp.testbed import VOTERS, Testbed
 
-STEP_S = 120.0
-KILLS_OF_EACH = 2
+RESIZE_TIMEOUT_SECONDS = 120.0
+KILLS_PER_ACTION = 2
 """How often each kind of step is cut short."""
-MEMBERSHIP = ("AddLearner", "Promote", "Remove", "MoveLeader")
-LATEST_KILL_S = 0.03
+MEMBERSHIP_ACTIONS = ("AddLearner", "Promote", "Remove", "MoveLeader")
+MAX_KILL_DELAY_SECONDS = 0.03
 """After an agent has said what it does: it is done by then."""
-DOWN_S = 1.0
+DOWNTIME_SECONDS = 1.0
 """How long who was killed stays away."""
 
 
-async def five_seven_nine_eleven_five(site: Site) -> None:
-    group = await site.five()
+async def grow_to_eleven_and_shrink(testbed: Testbed) -> None:
+    cluster = await testbed.healthy_cluster()
 
     async def fault() -> None:
         for size in (7, 9, 11):
-            await grow(site, group, size)
-        await shrink(site, group, VOTERS)
+            await grow(testbed, cluster, size)
+        await shrink(testbed, cluster, VOTERS)
 
-    await site.measure("5 -> 7 -> 9 -> 11 -> 5 members", group, fault)
+    await testbed.measure("5 -> 7 -> 9 -> 11 -> 5 members", cluster, fault)
 
 
-async def whoever_acts_is_killed(site: Site) -> None:
-    group = await site.five()
+async def kill_during_membership_changes(testbed: Testbed) -> None:
+    cluster = await testbed.healthy_cluster()
     killed: dict[str, int] = {}
 
     async def fault() -> None:
-        over = asyncio.Event()
-        hunter = asyncio.create_task(hunt(group, killed, over))
+        stop = asyncio.Event()
+        killer = asyncio.create_task(kill_acting_members(cluster, killed, stop))
         try:
-            await grow(site, group, 7)
+            await grow(testbed, cluster, 7)
             # One that must go: it hands leadership over first.
-            await site.lead(group, 6)
-            await shrink(site, group, VOTERS)
+            await testbed.make_leader(cluster, 6)
+            await shrink(testbed, cluster, VOTERS)
         finally:
-            over.set()
-            await hunter
+            stop.set()
+            await killer
 
-    await site.measure("each member that changes the group is killed at it", group, fault, within_s=120)
-    missing = set(MEMBERSHIP) - set(killed)
+    await testbed.measure("each member that changes the group is killed at it", cluster, fault, within_s=120)
+    missing = set(MEMBERSHIP_ACTIONS) - set(killed)
     assert not missing, f"these steps were never cut short: {missing}; those that were: {killed}"
 
 
-async def grow(site: Site, group: Group, size: int) -> None:
+async def grow(testbed: Testbed, cluster: Cluster, size: int) -> None:
     """Raise the wanted number of voters, let as many pods appear at once, and wait until all of them vote."""
-    await site.want(group, size)
-    group.start(*(member for member in range(size) if member not in group.pods))
-    await group.healthy(size, seconds=STEP_S)
+    await testbed.set_desired_voters(cluster, size)
+    cluster.start(*(member for member in range(size) if member not in cluster.pods))
+    await cluster.wait_until_healthy(size, seconds=RESIZE_TIMEOUT_SECONDS)
 
 
-async def shrink(site: Site, group: Group, size: int) -> None:
+async def shrink(testbed: Testbed, cluster: Cluster, size: int) -> None:
     """As the operator does: lower the wanted number, and take the pods away when they vote no more."""
-    await site.want(group, size)
-    leaving = sorted((member for member in group.pods if member >= size), reverse=True)
-    await group.healthy(size, seconds=STEP_S)
+    await testbed.set_desired_voters(cluster, size)
+    leaving = sorted((member for member in cluster.pods if member >= size), reverse=True)
+    await cluster.wait_until_healthy(size, seconds=RESIZE_TIMEOUT_SECONDS)
     for member in leaving:
         # Not here, where the load's clients run.
-        await asyncio.to_thread(group.remove_pod, member)
+        await asyncio.to_thread(cluster.remove_pod, member)
 
 
-async def hunt(group: Group, killed: dict[str, int], over: asyncio.Event) -> None:
+async def kill_acting_members(cluster: Cluster, killed: dict[str, int], stop: asyncio.Event) -> None:
     """Kill whoever changes the group, until `over`; `killed` counts by kind of step.
 
     It is told to end and never cancelled: a member that is down then is started before it ends.
     """
-    chance = random.Random(1)
-    read: dict[Path, int] = {}
+    rng = random.Random(1)
+    offsets: dict[Path, int] = {}
 
-    def begun() -> list[tuple[int, str]]:
+    def new_actions() -> list[tuple[int, str]]:
         """Members and the kinds of the actions that they have logged since the last call."""
-        found = []
-        for member in sorted(group.pods):
-            log = group.processes[member].log
+        actions = []
+        for member in sorted(cluster.pods):
+            log = cluster.processes[member].log
             with log.open("rb") as file:
-                file.seek(read.get(log, 0))
-                whole, end, _ = file.read().rpartition(b"\n")
-            read[log] = read.get(log, 0) + len(whole) + len(end)
-            lines = (line for line in whole.splitlines() if b'"event": "action"' in line)
-            found += [(member, json.loads(line)["action"].partition("(")[0]) for line in lines]
-        return found
+                file.seek(offsets.get(log, 0))
+                complete, newline, _ = file.read().rpartition(b"\n")
+            offsets[log] = offsets.get(log, 0) + len(complete) + len(newline)
+            lines = (line for line in complete.splitlines() if b'"event": "action"' in line)
+            actions += [(member, json.loads(line)["action"].partition("(")[0]) for line in lines]
+        return actions
 
-    begun()
-    while not over.is_set():
+    new_actions()
+    while not stop.is_set():
         await asyncio.sleep(0.002)
-        for actor, kind in begun():
-            if kind in MEMBERSHIP and killed.get(kind, 0) < KILLS_OF_EACH:
-                await asyncio.sleep(chance.uniform(0, LATEST_KILL_S))
-                group.kill(actor)
+        for actor, kind in new_actions():
+            if kind in MEMBERSHIP_ACTIONS and killed.get(kind, 0) < KILLS_PER_ACTION:
+                await asyncio.sleep(rng.uniform(0, MAX_KILL_DELAY_SECONDS))
+                cluster.kill(actor)
                 killed[kind] = killed.get(kind, 0) + 1
-                await asyncio.sleep(DOWN_S)
-                if actor in group.pods:
-                    group.start(actor)
+                await asyncio.sleep(DOWNTIME_SECONDS)
+                if actor in cluster.pods:
+                    cluster.start(actor)
                 # What others have begun meanwhile is over.
-                begun()
+                new_actions()
                 break
 
 
 SCENARIOS = {
-    "5 -> 7 -> 9 -> 11 -> 5 members under load": five_seven_nine_eleven_five,
+    "5 -> 7 -> 9 -> 11 -> 5 members under load": grow_to_eleven_and_shrink,
     "Whoever changes the group is killed at each step, and the next leader finishes it": (
-        whoever_acts_is_killed
+        kill_during_membership_changes
     ),
 }

@@ -17,12 +17,12 @@ import aiohttp
 from charts_py.contract.access import http_paths, ports
 from dwcp_runtime.consensus.api.key_encoding import PREFIX
 from dwcp_runtime.consensus.etcd.client import EtcdClient
-from dwcp_runtime.consensus.etcd.errors import NoAnswerError, UnreachableError
-from dwcp_runtime.consensus.etcd.formats.messages import delete_op, mod_is, put_op
+from dwcp_runtime.consensus.etcd.errors import NoResponseError, UnreachableError
+from dwcp_runtime.consensus.etcd.formats.messages import compare_revision, delete_op, put_op
 
 
 @dataclass(frozen=True, kw_only=True)
-class Answer:
+class StoreResult:
     """What was answered; see `history.Operation`."""
 
     revision: int
@@ -34,18 +34,18 @@ Op = Literal["get", "put", "cas", "delete"]
 
 
 class Store(Protocol):
-    async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> Answer:
+    async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> StoreResult:
         """One operation at one member; `expect` is the revision that a cas asks for. Raises EtcdError when it
         was not acknowledged."""
 
 
-class Etcd:
+class EtcdStore:
     """The members themselves, by address. Close it."""
 
     def __init__(self) -> None:
         self._clients: dict[str, EtcdClient] = {}
 
-    def at(self, address: str) -> EtcdClient:
+    def client_for(self, address: str) -> EtcdClient:
         url = f"http://{address}:{ports.ETCD_CLIENT.number}"
         return self._clients.setdefault(address, EtcdClient(url))
 
@@ -53,40 +53,46 @@ class Etcd:
         for client in self._clients.values():
             await client.close()
 
-    async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> Answer:
-        etcd, at = self.at(address), key.encode()
+    async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> StoreResult:
+        etcd, raw_key = self.client_for(address), key.encode()
         if op == "get":
-            found = (await etcd.range(at)).kvs
-            return Answer(
-                revision=found[0].mod_revision if found else 0,
-                value=found[0].value.decode() if found else None,
+            kvs = (await etcd.range(raw_key)).kvs
+            return StoreResult(
+                revision=kvs[0].mod_revision if kvs else 0,
+                value=kvs[0].value.decode() if kvs else None,
             )
-        write = delete_op(at) if op == "delete" else put_op(at, value.encode())
-        done = await etcd.txn([mod_is(at, expect)] if op == "cas" else [], [write])
-        return Answer(revision=done.revision, swapped=done.deleted > 0 if op == "delete" else done.succeeded)
+        write = delete_op(raw_key) if op == "delete" else put_op(raw_key, value.encode())
+        result = await etcd.txn([compare_revision(raw_key, expect)] if op == "cas" else [], [write])
+        return StoreResult(
+            revision=result.revision, swapped=result.deleted > 0 if op == "delete" else result.succeeded
+        )
 
 
-class Api:
+class ApiStore:
     def __init__(self, session: aiohttp.ClientSession) -> None:
         self._session = session
         # It would send a PUT again by itself when its connection breaks. Where the member is gone by then,
         # that looks like a write that was never sent, though the first one may have taken effect.
         session._retry_connection = False
 
-    async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> Answer:
+    async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> StoreResult:
         if op == "delete":
-            said = json.loads((await self._call("DELETE", address, key))[2])
-            return Answer(revision=said["revision"], swapped=said["deleted"])
+            fields = json.loads((await self._call("DELETE", address, key))[2])
+            return StoreResult(revision=fields["revision"], swapped=fields["deleted"])
         if op == "get":
             status, headers, body = await self._call("GET", address, key)
         else:
             condition = {"If-Match": f'"{expect}"'} if expect else {"If-None-Match": "*"}
-            asked = condition if op == "cas" else {}
-            status, headers, body = await self._call("PUT", address, key, data=value.encode(), headers=asked)
+            request_headers = condition if op == "cas" else {}
+            status, headers, body = await self._call(
+                "PUT", address, key, data=value.encode(), headers=request_headers
+            )
         if status != HTTPStatus.OK:
-            return Answer(revision=0)
+            return StoreResult(revision=0)
         revision = int(headers["ETag"].strip('"'))
-        return Answer(revision=revision, value=body.decode() if op == "get" else None, swapped=op != "get")
+        return StoreResult(
+            revision=revision, value=body.decode() if op == "get" else None, swapped=op != "get"
+        )
 
     async def _call(
         self, method: str, address: str, key: str, **options: Any
@@ -99,19 +105,19 @@ class Api:
         except aiohttp.ClientConnectorError as error:
             raise UnreachableError(str(error)) from None
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            raise NoAnswerError(repr(error)) from None
+            raise NoResponseError(repr(error)) from None
         if status in (HTTPStatus.OK, HTTPStatus.NOT_FOUND, HTTPStatus.PRECONDITION_FAILED):
             return status, response.headers, body
-        said = f"{status} {body[:300].decode(errors='replace')}"
-        raise UnreachableError(said) if b'"outcome":"not done"' in body else NoAnswerError(said)
+        message = f"{status} {body[:300].decode(errors='replace')}"
+        raise UnreachableError(message) if b'"outcome":"not done"' in body else NoResponseError(message)
 
 
-class BothWays:
+class AlternatingStore:
     """Every other operation through our API, the rest past it: both must show the same keys."""
 
-    def __init__(self, api: Api, etcd: Etcd) -> None:
-        self._turns = itertools.cycle(((api, ""), (etcd, PREFIX.decode())))
+    def __init__(self, api: ApiStore, etcd: EtcdStore) -> None:
+        self._stores = itertools.cycle(((api, ""), (etcd, PREFIX.decode())))
 
-    async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> Answer:
-        store, before = next(self._turns)
-        return await store.do(address, op, before + key, value, expect)
+    async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> StoreResult:
+        store, prefix = next(self._stores)
+        return await store.do(address, op, prefix + key, value, expect)

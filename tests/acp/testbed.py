@@ -10,109 +10,121 @@ from dataclasses import dataclass, field
 import aiohttp
 
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
-from tests.acp.cluster import Group
-from tests.acp.neighbor import Neighbour
+from tests.acp.cluster import Cluster
+from tests.acp.neighbor import Neighbor
 from tests.acp.network import Network
-from tests.acp.store import Api, BothWays, Etcd
-from tests.acp.trial import Measured, trial
+from tests.acp.store import AlternatingStore, ApiStore, EtcdStore
+from tests.acp.trial import TrialResult, run_trial
 from tests.harness.processes import Supervisor
 
 VOTERS = 5
-MOST = 11
-NEIGHBOURS = (-1, MOST)
+MAX_MEMBERS = 11
+NEIGHBOR_POSITIONS = (-1, MAX_MEMBERS)
 """Where other groups are: just before the members, and just behind them."""
 
 
 @dataclass(kw_only=True)
-class Site:
+class Testbed:
     """`measured` are the trials that passed, for the table; `seed` is that of what is left to chance."""
 
     network: Network
     supervisor: Supervisor
     session: aiohttp.ClientSession
     seed: int = 1
-    measured: list[Measured] = field(default_factory=list)
-    etcd: Etcd = field(default_factory=Etcd)
-    _group: Group | None = None
-    _watching: asyncio.Task[None] | None = None
-    _neighbours: tuple[Neighbour, ...] = ()
+    measured: list[TrialResult] = field(default_factory=list)
+    etcd: EtcdStore = field(default_factory=EtcdStore)
+    _cluster: Cluster | None = None
+    _leader_tracker: asyncio.Task[None] | None = None
+    _neighbors: tuple[Neighbor, ...] = ()
 
     def __post_init__(self) -> None:
         self._numbers = itertools.count(1)
-        self.store = BothWays(Api(self.session), self.etcd)
+        self.store = AlternatingStore(ApiStore(self.session), self.etcd)
 
-    def group(self, name: str, first: int = 0, kind: type[Group] = Group) -> Group:
+    def new_cluster(self, name: str, first: int = 0, kind: type[Cluster] = Cluster) -> Cluster:
         """One that has no members yet."""
-        folder = self.supervisor.folder / name
+        directory = self.supervisor.directory / name
         return kind(
-            network=self.network, supervisor=self.supervisor, folder=folder, etcd=self.etcd, first=first
+            network=self.network, supervisor=self.supervisor, directory=directory, etcd=self.etcd, first=first
         )
 
-    async def neighbours(self) -> tuple[Neighbour, ...]:
+    async def neighbors(self) -> tuple[Neighbor, ...]:
         """They are founded before any group, and stay until the end of the run."""
-        if not self._neighbours:
-            made = (self.group(f"neighbour{first}", first, Neighbour) for first in self.network.beside)
-            self._neighbours = tuple(each for each in made if isinstance(each, Neighbour))
-            await asyncio.gather(*(each.found() for each in self._neighbours))
-        return self._neighbours
+        if not self._neighbors:
+            clusters = (
+                self.new_cluster(f"neighbour{first}", first, Neighbor) for first in self.network.neighbors
+            )
+            self._neighbors = tuple(neighbor for neighbor in clusters if isinstance(neighbor, Neighbor))
+            await asyncio.gather(*(neighbor.bootstrap() for neighbor in self._neighbors))
+        return self._neighbors
 
-    async def five(self) -> Group:
+    async def healthy_cluster(self) -> Cluster:
         """Five healthy members: those of the trial before, or new ones if it left none."""
-        await self.neighbours()
-        kept = self._group
-        if kept is not None and kept.pods == set(range(VOTERS)) and await kept.wrong(VOTERS) is None:
-            return kept
+        await self.neighbors()
+        previous = self._cluster
+        if (
+            previous is not None
+            and previous.pods == set(range(VOTERS))
+            and await previous.health_problem(VOTERS) is None
+        ):
+            return previous
         await self.clear()
-        self._group = group = self.group(f"group{next(self._numbers)}")
-        self._watching = asyncio.create_task(group.watch())
-        group.start(*range(VOTERS))
-        await group.healthy(VOTERS, seconds=120)
-        await soon(lambda: bool(group.leaders), "a leader is seen")
-        return group
+        self._cluster = cluster = self.new_cluster(f"group{next(self._numbers)}")
+        self._leader_tracker = asyncio.create_task(cluster.track_leaders())
+        cluster.start(*range(VOTERS))
+        await cluster.wait_until_healthy(VOTERS, seconds=120)
+        await wait_until(lambda: bool(cluster.leaders), "a leader is seen")
+        return cluster
 
     async def clear(self) -> None:
-        if self._group is None or self._watching is None:
+        if self._cluster is None or self._leader_tracker is None:
             return
-        self._watching.cancel()
-        await asyncio.gather(self._watching, return_exceptions=True)
+        self._leader_tracker.cancel()
+        await asyncio.gather(self._leader_tracker, return_exceptions=True)
         self.network.heal()
-        self._group.end()
-        self._group = None
+        self._cluster.kill_all()
+        self._cluster = None
 
     async def measure(
         self,
         name: str,
-        group: Group,
+        cluster: Cluster,
         fault: Callable[[], Awaitable[None]],
         *,
         within_s: float = 60,
     ) -> None:
         """The neighbours lose power meanwhile, and must be as they were in the end."""
-        seed, neighbours = next(self._numbers), await self.neighbours()
+        seed, neighbors = next(self._numbers), await self.neighbors()
 
-        async def beside_neighbours() -> None:
-            await asyncio.gather(fault(), *(each.restart() for each in neighbours))
+        async def fault_with_neighbor_restarts() -> None:
+            await asyncio.gather(fault(), *(neighbor.restart() for neighbor in neighbors))
 
-        measured = await trial(
-            name, group, self.store, beside_neighbours, voters=VOTERS, seed=seed, within_s=within_s
+        measured = await run_trial(
+            name,
+            cluster,
+            self.store,
+            fault_with_neighbor_restarts,
+            voters=VOTERS,
+            seed=seed,
+            within_s=within_s,
         )
-        for each in neighbours:
-            await each.check()
+        for neighbor in neighbors:
+            await neighbor.check()
         self.measured.append(measured)
 
-    async def want(self, group: Group, voters: int) -> None:
-        await self.etcd.at(group.addresses()[0]).put(cluster_keys.VOTERS, str(voters).encode())
+    async def set_desired_voters(self, cluster: Cluster, voters: int) -> None:
+        await self.etcd.client_for(cluster.addresses()[0]).put(cluster_keys.VOTERS, str(voters).encode())
 
-    async def lead(self, group: Group, member: int) -> None:
-        if group.leader != member:
-            to = (await self.etcd.at(group.address(member)).status()).member_id
-            await self.etcd.at(group.address(group.leader)).move_leader(to)
-            await soon(lambda: group.leader == member, f"member {member} leads")
+    async def make_leader(self, cluster: Cluster, member: int) -> None:
+        if cluster.leader != member:
+            member_id = (await self.etcd.client_for(cluster.address(member)).status()).member_id
+            await self.etcd.client_for(cluster.address(cluster.leader)).move_leader(member_id)
+            await wait_until(lambda: cluster.leader == member, f"member {member} leads")
 
 
-async def soon(holds: Callable[[], bool], what: str, seconds: float = 60) -> None:
+async def wait_until(condition: Callable[[], bool], what: str, seconds: float = 60) -> None:
     """Wait until that is so; AssertionError with `what` if it isn't in time."""
-    end = asyncio.get_running_loop().time() + seconds
-    while not holds():
-        assert asyncio.get_running_loop().time() < end, f"waited {seconds:.0f} s in vain for: {what}"
+    deadline = asyncio.get_running_loop().time() + seconds
+    while not condition():
+        assert asyncio.get_running_loop().time() < deadline, f"waited {seconds:.0f} s in vain for: {what}"
         await asyncio.sleep(0.05)

@@ -5,81 +5,85 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from tests.acp.cluster import Group
-from tests.acp.testbed import VOTERS, Site, soon
+from tests.acp.cluster import Cluster
+from tests.acp.testbed import VOTERS, Testbed, wait_until
 
-LINE_S = 0.04
+LINK_DELAY_SECONDS = 0.04
 ROUND_TRIP_MS = 160
 """Four passages of a line: out and in, there and back."""
-PATIENCE_S = 240.0
+ROLLOUT_TIMEOUT_SECONDS = 240.0
 """A minute in which the lines stay long, and a restart of each member."""
-FLAG = "--heartbeat-interval"
+HEARTBEAT_FLAG = "--heartbeat-interval"
 
 
-async def timings_follow_the_lines(site: Site) -> None:
-    group = await site.five()
-    before = {member: _restarts(group, member) for member in group.pods}
-    leader = group.leader
-    elections = len(group.leaders)
+async def increase_latency(testbed: Testbed) -> None:
+    cluster = await testbed.healthy_cluster()
+    before = {member: _restart_count(cluster, member) for member in cluster.pods}
+    leader = cluster.leader
+    elections = len(cluster.leaders)
 
-    def taken_up() -> bool:
-        return all(_heartbeat(site, member) >= ROUND_TRIP_MS // 2 + 50 for member in group.pods)
+    def timings_applied() -> bool:
+        return all(_heartbeat_ms(testbed, member) >= ROUND_TRIP_MS // 2 + 50 for member in cluster.pods)
 
-    with site.network.delayed(range(VOTERS)) as hold:
+    with testbed.network.delayed(range(VOTERS)) as set_delay:
 
         async def fault() -> None:
-            hold(LINE_S)
-            await soon(taken_up, "every member runs with the timings of the longer lines", PATIENCE_S)
+            set_delay(LINK_DELAY_SECONDS)
+            await wait_until(
+                timings_applied,
+                "every member runs with the timings of the longer lines",
+                ROLLOUT_TIMEOUT_SECONDS,
+            )
 
-        await site.measure("timings roll over a line of 160 ms", group, fault)
-        order = _order(group)
+        await testbed.measure("timings roll over a line of 160 ms", cluster, fault)
+        order = _restart_order(cluster)
         assert sorted(order) == list(range(VOTERS)), f"restarted: {order}"
         assert order[-1] == leader, f"member {leader} led, restarted: {order}"
-        heartbeats = [_heartbeat(site, member) for member in range(VOTERS)]
+        heartbeats = [_heartbeat_ms(testbed, member) for member in range(VOTERS)]
         assert len(set(heartbeats)) == 1, f"members run with different heartbeats: {heartbeats}"
         assert 0.5 <= heartbeats[0] / ROUND_TRIP_MS <= 1.5, f"a heartbeat of {heartbeats[0]} ms"
-        assert all(_restarts(group, member) == before[member] + 1 for member in group.pods)
-        assert len(group.leaders) - elections <= 1, "more than the leader's own hand-over"
-        hold(0)
+        assert all(_restart_count(cluster, member) == before[member] + 1 for member in cluster.pods)
+        assert len(cluster.leaders) - elections <= 1, "more than the leader's own hand-over"
+        set_delay(0)
         await asyncio.sleep(1)
-    await site.clear()
+    await testbed.clear()
 
 
-def _restarts(group: Group, member: int) -> int:
-    return sum(one["event"] == "restarting" for one in group.events(member))
+def _restart_count(cluster: Cluster, member: int) -> int:
+    return sum(entry["event"] == "restarting" for entry in cluster.events(member))
 
 
-def _order(group: Group) -> list[int]:
+def _restart_order(cluster: Cluster) -> list[int]:
     """The members in the order of their latest restarts, each of which began when the one before was over."""
-    seen = sorted(
-        (one["ts"], one["event"], member)
-        for member in group.pods
-        for one in group.events(member)
-        if one["event"] in ("restarting", "etcd-started")
+    events = sorted(
+        (entry["ts"], entry["event"], member)
+        for member in cluster.pods
+        for entry in cluster.events(member)
+        if entry["event"] in ("restarting", "etcd-started")
     )
-    last = [(event, member) for _, event, member in seen][-2 * VOTERS :]
+    last = [(event, member) for _, event, member in events][-2 * VOTERS :]
     order = [member for event, member in last if event == "restarting"]
     one_by_one = [(event, member) for member in order for event in ("restarting", "etcd-started")]
     assert last == one_by_one, f"not one at a time: {last}"
     return order
 
 
-def _heartbeat(site: Site, member: int) -> int:
+def _heartbeat_ms(testbed: Testbed, member: int) -> int:
     """What the member's etcd was started with, in milliseconds; 0 while it doesn't run."""
-    for pid in site.network.pids(member):
+    for pid in testbed.network.pids(member):
         try:
-            words = Path(f"/proc/{pid}/cmdline").read_text().split("\0")
+            argv = Path(f"/proc/{pid}/cmdline").read_text().split("\0")
         except (FileNotFoundError, ProcessLookupError):
             continue
-        for word, following in zip(words, [*words[1:], ""], strict=True):
-            name, _, value = word.partition("=")
-            if name == FLAG:
-                return int(value or following)
+        for arg, next_arg in zip(argv, [*argv[1:], ""], strict=True):
+            name, _, value = arg.partition("=")
+            if name == HEARTBEAT_FLAG:
+                return int(value or next_arg)
     return 0
 
 
 SCENARIOS = {
     "Timings follow longer lines, one member at a time, and nobody is elected without need": (
-        timings_follow_the_lines
+        increase_latency
     ),
 }

@@ -7,23 +7,23 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.acp.cluster import Group
-from tests.acp.history import now, violation
+from tests.acp.cluster import Cluster
+from tests.acp.history import find_violation, now
 from tests.acp.load import Load
 from tests.acp.store import Store
 
-WARM_UP_S = 1.5
-COOL_DOWN_S = 1.0
-UNANSWERED_S = 90
+WARM_UP_SECONDS = 1.5
+COOL_DOWN_SECONDS = 1.0
+FINAL_READ_TIMEOUT_SECONDS = 90
 """How long the last reads are tried."""
 
 
-class BrokenPromiseError(Exception):
+class InvariantViolationError(Exception):
     """Something that must hold under every fault did not."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Measured:
+class TrialResult:
     """What a trial cost its clients.
 
     Attributes:
@@ -40,60 +40,60 @@ class Measured:
     unknown: int
 
 
-async def trial(
+async def run_trial(
     name: str,
-    group: Group,
+    cluster: Cluster,
     store: Store,
     fault: Callable[[], Awaitable[None]],
     *,
     voters: int,
     seed: int,
     within_s: float = 60,
-) -> Measured:
+) -> TrialResult:
     """Run a fault under load. The fault heals what it broke before it ends.
 
     Raises BrokenPromiseError when an acknowledged write is lost or the history is not linearizable, and
     NotHealthyError when the group isn't `voters` healthy members within that time after the fault.
     """
-    load = Load(store, group.addresses, seed=seed)
+    load = Load(store, cluster.addresses, seed=seed)
     load.start()
-    await asyncio.sleep(WARM_UP_S)
+    await asyncio.sleep(WARM_UP_SECONDS)
     begin = now()
     try:
         await fault()
-        healthy = await group.healthy(voters, seconds=within_s)
+        healthy = await cluster.wait_until_healthy(voters, seconds=within_s)
         end = now()
-        await asyncio.sleep(COOL_DOWN_S)
+        await asyncio.sleep(COOL_DOWN_SECONDS)
     finally:
         await load.stop()
-    path = group.folder / f"history-{seed}"
-    await _keeps_promises(load, path)
-    return Measured(
+    path = cluster.directory / f"history-{seed}"
+    await _check_invariants(load, path)
+    return TrialResult(
         name=name,
-        new_leader_s=group.new_leader_s(begin),
+        new_leader_s=cluster.failover_seconds(begin),
         unavailable_s=load.history.longest_gap(begin, end),
         healthy_s=healthy,
         operations=len(load.history.acknowledged()),
-        unknown=sum(one.outcome == "unknown" for one in load.history.operations),
+        unknown=sum(operation.outcome == "unknown" for operation in load.history.operations),
     )
 
 
-async def _keeps_promises(load: Load, path: Path) -> None:
+async def _check_invariants(load: Load, path: Path) -> None:
     try:
-        await all_is_kept(load)
+        await check_no_lost_writes(load)
     finally:
         load.history.write(path)
-    if wrong := await asyncio.to_thread(violation, path):
-        raise BrokenPromiseError(f"{wrong}; the history is {path}")
+    if problem := await asyncio.to_thread(find_violation, path):
+        raise InvariantViolationError(f"{problem}; the history is {path}")
     if not load.history.acknowledged():
-        raise BrokenPromiseError(f"nothing was ever acknowledged: {load.complaints}")
+        raise InvariantViolationError(f"nothing was ever acknowledged: {load.error_counts}")
 
 
-async def all_is_kept(load: Load) -> None:
+async def check_no_lost_writes(load: Load) -> None:
     """Raise BrokenPromiseError unless everything that was acknowledged can be read."""
-    give_up = now() + UNANSWERED_S * 1e9
+    deadline = now() + FINAL_READ_TIMEOUT_SECONDS * 1e9
     while lost := await load.read_all():
-        if now() > give_up or not all("not readable" in line for line in lost):
-            raise BrokenPromiseError(
-                f"{len(lost)} acknowledged writes are lost: {'; '.join(lost[:5])}; {load.complaints}"
+        if now() > deadline or not all("not readable" in line for line in lost):
+            raise InvariantViolationError(
+                f"{len(lost)} acknowledged writes are lost: {'; '.join(lost[:5])}; {load.error_counts}"
             )

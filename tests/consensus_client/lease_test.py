@@ -6,12 +6,12 @@ from msgspec import structs
 from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus_client import ConflictError, LeaseEndedError, Put, UnknownOutcomeError
 from dwcp_runtime.consensus_client import lease as leases
-from tests.consensus_client.client_test import group
-from tests.fakes.consensus_statuses import ALONE, STEADY
+from tests.consensus_client.client_test import connected_client
+from tests.fakes.consensus_statuses import HEALTHY, NO_QUORUM
 
 
-async def test_a_lease_is_kept_for_as_long_as_its_holder_runs_and_ends_with_it(etcd):
-    async with group(etcd) as (client, _):
+async def test_lease_is_renewed_while_held_and_revoked_on_exit(etcd):
+    async with connected_client(etcd) as (client, _):
         async with await client.lease(1) as lease:
             await client.put("a", b"", lease=lease)
             await client.commit([Put("b", b"", lease)])
@@ -24,20 +24,20 @@ async def test_a_lease_is_kept_for_as_long_as_its_holder_runs_and_ends_with_it(e
             await client.put("a", b"", lease=lease)
 
 
-async def test_a_lease_goes_on_at_another_member_and_is_given_up_when_none_answers(etcd):
-    async with group(etcd, members=2) as (client, served), await client.lease(3) as lease:
+async def test_lease_renewal_fails_over_and_lease_is_lost_without_quorum(etcd):
+    async with connected_client(etcd, members=2) as (client, served), await client.lease(3) as lease:
         await client.put("a", b"", lease=lease)
-        await served[0].known(ALONE)
+        await served[0].set_status(NO_QUORUM)
         await asyncio.sleep(lease.seconds + 0.5)
         assert lease.held
-        await served[1].known(ALONE)
+        await served[1].set_status(NO_QUORUM)
         await asyncio.wait_for(lease.lost.wait(), 8)
         # Else the client would look for somebody to end the lease.
-        await served[1].known(STEADY)
+        await served[1].set_status(HEALTHY)
 
 
-async def test_a_holder_that_was_paused_knows_at_once_that_it_may_have_lost_its_lease(etcd, monkeypatch):
-    async with group(etcd) as (client, _), await client.lease(60) as lease:
+async def test_paused_holder_immediately_treats_its_lease_as_lost(etcd, monkeypatch):
+    async with connected_client(etcd) as (client, _), await client.lease(60) as lease:
         await client.put("a", b"", lease=lease)
         before = leases.now()
         with monkeypatch.context() as later:
@@ -47,8 +47,8 @@ async def test_a_holder_that_was_paused_knows_at_once_that_it_may_have_lost_its_
                 await client.put("a", b"", lease=lease)
 
 
-async def test_of_many_who_wait_for_a_lock_one_has_it_at_a_time_with_a_larger_token_each(etcd):
-    async with group(etcd) as (client, _):
+async def test_lock_is_exclusive_and_fencing_tokens_increase(etcd):
+    async with connected_client(etcd) as (client, _):
         tokens, inside = [], []
 
         async def worker(number: int) -> None:
@@ -65,8 +65,8 @@ async def test_of_many_who_wait_for_a_lock_one_has_it_at_a_time_with_a_larger_to
         assert len(tokens) == 8
 
 
-async def test_two_tasks_with_one_lease_never_hold_a_lock_at_the_same_time(etcd):
-    async with group(etcd) as (client, _), await client.lease(60) as lease:
+async def test_lock_is_exclusive_between_tasks_that_share_a_lease(etcd):
+    async with connected_client(etcd) as (client, _), await client.lease(60) as lease:
         tokens, inside = [], []
 
         async def worker(number: int) -> None:
@@ -85,62 +85,70 @@ async def test_two_tasks_with_one_lease_never_hold_a_lock_at_the_same_time(etcd)
         assert len(tokens) == 5
 
 
-async def test_a_lock_that_was_made_for_a_task_that_is_gone_goes_to_the_next_one(etcd, monkeypatch):
-    async with group(etcd) as (client, _), await client.lease(60) as lease:
-        put, made = client.put, asyncio.Event()
+async def test_lock_created_for_a_cancelled_task_passes_to_the_next_caller(etcd, monkeypatch):
+    async with connected_client(etcd) as (client, _), await client.lease(60) as lease:
+        put, created = client.put, asyncio.Event()
 
-        async def never_heard_of(*words, **named):
+        async def put_then_hang(*args, **kwargs):
             monkeypatch.setattr(client, "put", put)
-            await put(*words, **named)
-            made.set()
+            await put(*args, **kwargs)
+            created.set()
             await asyncio.Event().wait()
 
-        monkeypatch.setattr(client, "put", never_heard_of)
-        gone = asyncio.create_task(lease.take("lock", b"me"))
-        await made.wait()
-        gone.cancel()
+        monkeypatch.setattr(client, "put", put_then_hang)
+        cancelled = asyncio.create_task(lease.take("lock", b"me"))
+        await created.wait()
+        cancelled.cancel()
         token = await asyncio.wait_for(lease.take("lock", b"me"), 10)
         assert (await client.get("lock")).revision == token
         with pytest.raises(ConflictError):
             await lease.take("lock", b"me")
 
 
-async def test_a_group_that_was_made_anew_without_a_lock_takes_it_from_its_holder(etcd, monkeypatch):
-    async with group(etcd) as (client, served), await client.lease(1) as lease, await client.lease(1) as kept:
+async def test_lease_is_lost_if_a_restored_cluster_lacks_its_lock(etcd, monkeypatch):
+    async with (
+        connected_client(etcd) as (client, served),
+        await client.lease(1) as lease,
+        await client.lease(1) as intact,
+    ):
         await lease.take("lost", b"")
-        await kept.take("there", b"")
+        await intact.take("there", b"")
         member = served[0].agent.etcd
         await member.delete(key_encoding.PREFIX + b"lost")
-        keep = member.keep_lease
+        renew = member.renew_lease
 
-        async def of_another_group(each):
-            kept = await keep(each)
-            return structs.replace(kept, header=structs.replace(kept.header, cluster_id=7))
+        async def renew_with_new_cluster_id(lease_id):
+            renewed = await renew(lease_id)
+            return structs.replace(renewed, header=structs.replace(renewed.header, cluster_id=7))
 
-        monkeypatch.setattr(member, "keep_lease", of_another_group)
+        monkeypatch.setattr(member, "renew_lease", renew_with_new_cluster_id)
         await asyncio.wait_for(lease.lost.wait(), 5)
         await asyncio.sleep(1)
-        assert kept.held
+        assert intact.held
 
 
-async def test_a_lock_is_ones_own_though_nobody_answered_when_it_was_taken(etcd, monkeypatch):
-    async with group(etcd) as (client, _), await client.lease(5) as lease, await client.lease(5) as other:
+async def test_lock_is_acquired_if_its_put_succeeded_with_an_unknown_outcome(etcd, monkeypatch):
+    async with (
+        connected_client(etcd) as (client, _),
+        await client.lease(5) as lease,
+        await client.lease(5) as other,
+    ):
         put = client.put
 
-        async def unanswered(*words, **named):
+        async def put_with_unknown_outcome(*args, **kwargs):
             monkeypatch.setattr(client, "put", put)
-            await put(*words, **named)
+            await put(*args, **kwargs)
             raise UnknownOutcomeError("cut")
 
-        monkeypatch.setattr(client, "put", unanswered)
+        monkeypatch.setattr(client, "put", put_with_unknown_outcome)
         token = await lease.take("lock", b"1")
         assert (await client.get("lock")).revision == token
         with pytest.raises(ConflictError):
             await other.take("lock", b"1")
 
 
-async def test_who_waits_for_a_lock_hears_at_once_that_its_own_lease_is_lost(etcd):
-    async with group(etcd) as (client, _), await client.lease(60) as holder:
+async def test_waiting_for_a_lock_fails_immediately_when_the_lease_is_revoked(etcd):
+    async with connected_client(etcd) as (client, _), await client.lease(60) as holder:
         await holder.take("lock", b"1")
         waiting = await client.lease(60)
         taking = asyncio.create_task(waiting.take("lock", b"2", wait=True))

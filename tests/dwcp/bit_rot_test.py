@@ -11,10 +11,10 @@ import pytest
 
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.protect.protector_test import Machine, copy, protector
+from dwcp_runtime.vms.protect.protector_test import FakeVm, make_protector, sync_and_verify
 from dwcp_runtime.vms.recovery_points import arrival
 from dwcp_runtime.vms.recovery_points.extents import storage_key
-from dwcp_runtime.vms.recovery_points.store_layout import points
+from dwcp_runtime.vms.recovery_points.store_layout import list_points
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore
 from tests.fakes.scrubbing import scrub
@@ -22,7 +22,7 @@ from tests.fakes.transfer_ends import receiving
 
 BLOCKS = 40
 SIZE = BLOCKS * MIN_BLOCK
-BAD = 17
+BAD_BLOCK = 17
 
 pytestmark = pytest.mark.slow
 
@@ -50,7 +50,7 @@ def volume(request, tmp_path):
         yield mount
 
 
-def rot(volume, point, block=BAD, *, cached=True):
+def corrupt_block(volume, point, block=BAD_BLOCK, *, cached=True):
     """Flip a bit on the device. Unless `cached` is false, the page cache keeps the good data."""
     with point.disk("vda").open("rb") as file:
         file.read()
@@ -60,45 +60,45 @@ def rot(volume, point, block=BAD, *, cached=True):
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
-def damaged(folder):
-    return [point.is_damaged for point in points(folder, "web-1")]
+def damaged(directory):
+    return [point.is_damaged for point in list_points(directory, "web-1")]
 
 
 @pytest.mark.parametrize("is_idle", [True, False])
 async def test_scrub_marks_the_affected_points_and_the_next_point_is_repaired(volume, tmp_path, is_idle):
-    vm = Machine(vda=SIZE)
+    vm = FakeVm(vda=SIZE)
     async with receiving(volume) as ends:
-        await copy(vm, ends, tmp_path, keep=24)
-        vm.write("vda", BAD)
+        await sync_and_verify(vm, ends, tmp_path, keep=24)
+        vm.write("vda", BAD_BLOCK)
         for _ in range(3):
-            await copy(vm, ends, tmp_path, keep=24)
-        rot(volume, points(volume, "web-1")[-1])
+            await sync_and_verify(vm, ends, tmp_path, keep=24)
+        corrupt_block(volume, list_points(volume, "web-1")[-1])
         scrub(volume)
         assert damaged(volume) == [False, True, True, True]
         if not is_idle:
             vm.write("vda", 3)
-        repaired = await copy(vm, ends, tmp_path, keep=24)
+        repaired = await sync_and_verify(vm, ends, tmp_path, keep=24)
         assert repaired.progress.wire < 3 * MIN_BLOCK
         assert damaged(volume) == [False, True, True, True, False]
 
 
 async def test_shared_data_is_read_once(volume, tmp_path):
-    vm = Machine(vda=SIZE)
+    vm = FakeVm(vda=SIZE)
     async with receiving(volume) as ends:
         for _ in range(6):
-            await copy(vm, ends, tmp_path, keep=24)
+            await sync_and_verify(vm, ends, tmp_path, keep=24)
     assert SIZE <= scrub(volume) < 1.1 * SIZE
 
 
 async def test_copy_without_reflinks_repairs_unknown_damage_and_marks_its_base(tmp_path):
-    vm = Machine(vda=SIZE)
+    vm = FakeVm(vda=SIZE)
     with mounted(tmp_path, "ext4") as volume:
         async with receiving(volume) as ends:
             for _ in range(2):
-                await copy(vm, ends, tmp_path)
-            rot(volume, points(volume, "web-1")[-1], cached=False)
+                await sync_and_verify(vm, ends, tmp_path)
+            corrupt_block(volume, list_points(volume, "web-1")[-1], cached=False)
             vm.write("vda", 3)
-            await copy(vm, ends, tmp_path)
+            await sync_and_verify(vm, ends, tmp_path)
             assert damaged(volume) == [True, True, False]
 
 
@@ -107,25 +107,25 @@ async def test_point_in_flight_when_damage_is_found_is_refused(volume, tmp_path,
         scrub(volume)
         return put(*arguments)
 
-    vm, put = Machine(vda=SIZE), arrival._Record.put
+    vm, put = FakeVm(vda=SIZE), arrival._RecordTarget.publish
     async with receiving(volume) as ends:
-        await copy(vm, ends, tmp_path)
-        rot(volume, points(volume, "web-1")[-1])
+        await sync_and_verify(vm, ends, tmp_path)
+        corrupt_block(volume, list_points(volume, "web-1")[-1])
         with monkeypatch.context() as patch, pytest.raises(DwcpError, match="does not match"):
-            patch.setattr(arrival._Record, "put", scrub_first)
-            await protector(vm, ends, tmp_path).copy()
-        await copy(vm, ends, tmp_path)
+            patch.setattr(arrival._RecordTarget, "publish", scrub_first)
+            await make_protector(vm, ends, tmp_path).sync()
+        await sync_and_verify(vm, ends, tmp_path)
         assert damaged(volume) == [True, False]
 
 
 async def test_restored_base_is_checked_and_not_sent_again(volume, tmp_path):
-    vm = Machine(vda=SIZE)
+    vm = FakeVm(vda=SIZE)
     async with receiving(volume) as ends:
-        await copy(vm, ends, tmp_path)
-        base = points(volume, "web-1")[-1].disk("vda")
-        flip_bit(base, BAD * MIN_BLOCK)
+        await sync_and_verify(vm, ends, tmp_path)
+        base = list_points(volume, "web-1")[-1].disk("vda")
+        flip_bit(base, BAD_BLOCK * MIN_BLOCK)
         os.utime(base, (0, int(base.stat().st_mtime)))
-        assert (await copy(vm, ends, tmp_path)).progress.wire < 2 * MIN_BLOCK
+        assert (await sync_and_verify(vm, ends, tmp_path)).progress.wire < 2 * MIN_BLOCK
         assert damaged(volume) == [True, False]
 
 

@@ -8,40 +8,40 @@ from pathlib import Path
 import pytest
 import trustme
 
-from tests.dwcp.processes import HERE, THERE, Receiving, receiving
+from tests.dwcp.processes import RECEIVER_NAME, SENDER_NAME, ReceiverProcess, receiving
 from tests.dwcp.proxy import Proxy, proxied
 from tests.fakes import transfer_ends
-from tests.fakes.transfer_agent import issue
+from tests.fakes.transfer_agent import write_certificate
 
 
 @pytest.fixture(scope="session")
-def authority() -> trustme.CA:
+def ca() -> trustme.CA:
     return trustme.CA()
 
 
 @pytest.fixture(scope="session")
-def certificate(tmp_path_factory: pytest.TempPathFactory, authority: trustme.CA) -> Callable[..., Path]:
+def certificate(tmp_path_factory: pytest.TempPathFactory, ca: trustme.CA) -> Callable[..., Path]:
     def write(
         name: str,
         *,
-        issuer: trustme.CA = authority,
+        issuer: trustme.CA = ca,
         not_after: datetime | None = None,
-        folder: Path | None = None,
+        directory: Path | None = None,
     ) -> Path:
-        folder = folder or tmp_path_factory.mktemp("tls")
-        return issue(issuer, folder, name, trusted=authority, not_after=not_after)
+        directory = directory or tmp_path_factory.mktemp("tls")
+        return write_certificate(issuer, directory, name, trusted=ca, not_after=not_after)
 
     return write
 
 
 @pytest.fixture(scope="session")
-def here(certificate: Callable[..., Path]) -> Path:
-    return certificate(HERE)
+def sender_tls(certificate: Callable[..., Path]) -> Path:
+    return certificate(SENDER_NAME)
 
 
 @pytest.fixture(scope="session")
-def there(certificate: Callable[..., Path]) -> Path:
-    return certificate(THERE)
+def receiver_tls(certificate: Callable[..., Path]) -> Path:
+    return certificate(RECEIVER_NAME)
 
 
 @pytest.fixture
@@ -55,19 +55,22 @@ def image(tmp_path: Path) -> Callable[..., Path]:
 
 
 @pytest.fixture
-def receiver(tmp_path: Path, there: Path) -> AbstractAsyncContextManager[Receiving]:
+def receiver(tmp_path: Path, receiver_tls: Path) -> AbstractAsyncContextManager[ReceiverProcess]:
     """Runs with certificates, and stores in `there`."""
-    return receiving(tmp_path / "there", tls=there)
+    return receiving(tmp_path / "there", tls=receiver_tls)
 
 
 @pytest.fixture
-def proxy(tmp_path: Path, there: Path) -> AbstractAsyncContextManager[Proxy]:
+def proxy(tmp_path: Path, receiver_tls: Path) -> AbstractAsyncContextManager[Proxy]:
     """Stands before such a receiver, which is its `receiver`."""
 
     @asynccontextmanager
-    async def both() -> AsyncIterator[Proxy]:
-        async with receiving(tmp_path / "there", tls=there) as receiver, proxied(receiver.port) as proxy:
+    async def proxy_and_receiver() -> AsyncIterator[Proxy]:
+        async with (
+            receiving(tmp_path / "there", tls=receiver_tls) as receiver,
+            proxied(receiver.port) as proxy,
+        ):
             proxy.receiver = receiver
             yield proxy
 
-    return both()
+    return proxy_and_receiver()

@@ -11,27 +11,27 @@ from tests.dwcp.proxy import proxied
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, *(pytest.param(n, marks=pytest.mark.long(seconds=3)) for n in (2, 3))])
-async def test_flipped_bits_are_found_and_the_file_arrives_whole(tmp_path, image, seed):
-    chance = random.Random(seed)
+async def test_flipped_bits_are_detected_and_the_file_arrives_intact(tmp_path, image, seed):
+    rng = random.Random(seed)
     flipped = []
 
-    def change(passage, offset, data):
+    def corrupt(connection, offset, data):
         # The preamble has no tag; damage there looks like another protocol.
-        if offset < PREAMBLE or len(flipped) >= 12 or chance.random() > 0.02:
+        if offset < PREAMBLE or len(flipped) >= 12 or rng.random() > 0.02:
             return data
-        flipped.append(passage)
+        flipped.append(connection)
         damaged = bytearray(data)
-        damaged[chance.randrange(len(data))] ^= 1 << chance.randrange(8)
+        damaged[rng.randrange(len(data))] ^= 1 << rng.randrange(8)
         return bytes(damaged)
 
     source = image(24)
     async with receiving(tmp_path / "there") as receiver, proxied(receiver.port) as proxy:
-        proxy.change = change
-        done = await send(source, proxy.port, "disk.img", "--level", "0", "--streams", "4")
-        assert (done.code, done.report["durable"]) == (0, source.stat().st_size)
+        proxy.transform = corrupt
+        result = await send(source, proxy.port, "disk.img", "--level", "0", "--streams", "4")
+        assert (result.code, result.report["durable"]) == (0, source.stat().st_size)
         assert len(flipped) >= 3
-        await until(lambda: len(receiver.said) >= len(set(flipped)) // 2, "complaints")
-        known = (
+        await until(lambda: len(receiver.error_lines) >= len(set(flipped)) // 2, "complaints")
+        known_messages = (
             "checksum mismatch",
             "not allowed",
             "expected",
@@ -42,7 +42,7 @@ async def test_flipped_bits_are_found_and_the_file_arrives_whole(tmp_path, image
             "failed while reading",
             "failed while sending",
         )
-        assert all(any(words in line for words in known) for line in receiver.said)
-        assert any("checksum mismatch" in line for line in receiver.said)
-        assert not any("Traceback" in line for line in receiver.said)
+        assert all(any(message in line for message in known_messages) for line in receiver.error_lines)
+        assert any("checksum mismatch" in line for line in receiver.error_lines)
+        assert not any("Traceback" in line for line in receiver.error_lines)
     assert (tmp_path / "there" / "disk.img").read_bytes() == source.read_bytes()

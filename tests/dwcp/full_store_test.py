@@ -8,8 +8,8 @@ import pytest
 
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.vms.protect.protector_test import Machine, protector
-from dwcp_runtime.vms.recovery_points.store_layout import newest, points
+from dwcp_runtime.vms.protect.protector_test import FakeVm, make_protector
+from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points
 from dwcp_runtime.vms.recovery_points.stored_vms import delete_point
 from tests.fakes.transfer_ends import receiving, until
 
@@ -34,23 +34,23 @@ def volume(tmp_path):
     subprocess.run(["umount", "-l", mount], check=True)
 
 
-class Source:
+class SourceVm:
     """A VM that writes to each of its disks before every sync."""
 
     def __init__(self, ends, directory, vm, **disks):
         self.ends, self.vm, self.directory = ends, vm, directory / vm
         self.directory.mkdir()
-        self.machine = Machine(**disks)
+        self.guest = FakeVm(**disks)
 
     async def sync(self, keep, **request):
-        for disk in self.machine.disks:
-            self.machine.write(disk, self.machine.views)
-        copied = await protector(
-            self.machine, self.ends, self.directory, vm=self.vm, keep=keep, **request
-        ).copy()
-        for disk, content in self.machine.disks.items():
-            assert newest(self.ends.folder, self.vm).disk(disk).read_bytes() == content
-        return copied
+        for disk in self.guest.disks:
+            self.guest.write(disk, self.guest.view_count)
+        result = await make_protector(
+            self.guest, self.ends, self.directory, vm=self.vm, keep=keep, **request
+        ).sync()
+        for disk, content in self.guest.disks.items():
+            assert find_newest_point(self.ends.directory, self.vm).disk(disk).read_bytes() == content
+        return result
 
     async def sync_until_full(self, **request):
         with pytest.raises(DwcpError, match="Lower `--keep`") as failure:
@@ -61,49 +61,49 @@ class Source:
 
     @property
     def points(self):
-        return [point.path.name for point in points(self.ends.folder, self.vm)]
+        return [point.path.name for point in list_points(self.ends.directory, self.vm)]
 
 
 @pytest.mark.parametrize("disks", [{"vda": 8 * MIB}, {"vda": 4 * MIB, "vdb": 4 * MIB}], ids=len)
 async def test_full_store_frees_partial_data_and_recovers_with_a_lower_keep(volume, tmp_path, disks):
     async with receiving(volume) as ends:
-        large = Source(ends, tmp_path, "large", **disks)
+        large = SourceVm(ends, tmp_path, "large", **disks)
         await large.sync_until_full()
-        kept = large.points
-        assert len(kept) == 3
+        retained = large.points
+        assert len(retained) == 3
         await until(lambda: not [*volume.glob(".dwcp/incoming/*.part"), *volume.glob("*/large/next/*.raw")])
-        await Source(ends, tmp_path, "neighbor", vda=4 * MIB).sync(1)
-        assert large.points == kept
+        await SourceVm(ends, tmp_path, "neighbor", vda=4 * MIB).sync(1)
+        assert large.points == retained
         await large.sync(1)
         assert len(large.points) == 1
-        assert large.points[0] not in kept
+        assert large.points[0] not in retained
 
 
 async def test_store_that_stays_full_keeps_the_last_good_point(volume, tmp_path):
     async with receiving(volume) as ends:
-        large = Source(ends, tmp_path, "large", vda=20 * MIB)
+        large = SourceVm(ends, tmp_path, "large", vda=20 * MIB)
         assert (await large.sync(1)).retention_cost.max_keep == 0
-        kept = large.points
+        retained = large.points
         with pytest.raises(DwcpError, match="no space"):
             await large.sync(1)
-        assert [newest(volume, "large").path.name] == kept
+        assert [find_newest_point(volume, "large").path.name] == retained
 
 
 async def test_deleting_the_base_point_unblocks_an_older_sender(volume, tmp_path):
     older = Offer(capabilities=ALL & ~Capability.RETENTION)
     async with receiving(volume) as ends:
-        large = Source(ends, tmp_path, "large", vda=8 * MIB)
+        large = SourceVm(ends, tmp_path, "large", vda=8 * MIB)
         await large.sync_until_full(offer=older)
         delete_point(volume, "large", large.points[-1])
-        copied = await large.sync(24, offer=older)
-        assert (copied.late, copied.retention_cost) == (None, None)
+        result = await large.sync(24, offer=older)
+        assert (result.diverged_reason, result.retention_cost) == (None, None)
 
 
 async def test_sender_learns_the_cost_with_the_first_point_and_while_it_does_not_fit(volume, tmp_path):
     async with receiving(volume) as ends:
-        large = Source(ends, tmp_path, "large", vda=8 * MIB)
+        large = SourceVm(ends, tmp_path, "large", vda=8 * MIB)
         first = await large.sync(2)
-        assert (first.late, first.retention_cost.fits) == (None, True)
+        assert (first.diverged_reason, first.retention_cost.fits) == (None, True)
         assert first.retention_cost.required_bytes // MIB == 24
         assert (await large.sync(2)).retention_cost is None
         cost = (await large.sync(24)).retention_cost
@@ -113,4 +113,4 @@ async def test_sender_learns_the_cost_with_the_first_point_and_while_it_does_not
 async def test_older_store_accepts_a_sender_that_can_request_retention(tmp_path):
     offer = Offer(capabilities=ALL & ~Capability.RETENTION)
     async with receiving(tmp_path / "store", offer=offer) as ends:
-        assert (await Source(ends, tmp_path, "small", vda=MIB).sync(1)).retention_cost is None
+        assert (await SourceVm(ends, tmp_path, "small", vda=MIB).sync(1)).retention_cost is None

@@ -4,47 +4,59 @@ import signal
 
 import pytest
 
-from tests.dwcp.processes import THERE, Receiving, Sending, durable, receiving, start, until
+from tests.dwcp.processes import (
+    RECEIVER_NAME,
+    ReceiverProcess,
+    SenderProcess,
+    durable_bytes,
+    receiving,
+    start,
+    until,
+)
 
-SIZE = 16
+SIZE_MIB = 16
 SLOW = ("--level", "0", "--rate", "80M", "--streams", "2")
 
 
-async def getting(port, name, path, *options, tls=None):
-    safety = ("--insecure",) if tls is None else ("--tls", str(tls), "--peer", THERE)
-    return Sending(await start("get", f"127.0.0.1:{port}/{name}", str(path), "--json", *safety, *options))
+async def start_get(port, name, path, *options, tls=None):
+    tls_arguments = ("--insecure",) if tls is None else ("--tls", str(tls), "--peer", RECEIVER_NAME)
+    return SenderProcess(
+        await start("get", f"127.0.0.1:{port}/{name}", str(path), "--json", *tls_arguments, *options)
+    )
 
 
 @pytest.mark.slow
-async def test_a_getter_whose_other_side_is_killed_and_comes_back_gets_the_rest(tmp_path, image, here, there):
-    source = image(SIZE)
+async def test_get_resumes_after_the_receiver_is_killed_and_restarted(
+    tmp_path, image, sender_tls, receiver_tls
+):
+    source = image(SIZE_MIB)
     path = tmp_path / "here" / "disk.img"
     path.parent.mkdir()
-    other = await Receiving.start(tmp_path, "--readable", tls=there)
-    getter = await getting(other.port, "disk.img", path, *SLOW, tls=here)
-    await until(lambda: durable(path.parent, path.name) > SIZE << 18, "a quarter of the file")
-    await other.kill()
-    other = await Receiving.start(tmp_path, "--readable", tls=there, port=other.port)
-    done = await getter.outcome()
-    assert done.code == 0, done
+    server = await ReceiverProcess.start(tmp_path, "--readable", tls=receiver_tls)
+    getter = await start_get(server.port, "disk.img", path, *SLOW, tls=sender_tls)
+    await until(lambda: durable_bytes(path.parent, path.name) > SIZE_MIB << 18, "a quarter of the file")
+    await server.kill()
+    server = await ReceiverProcess.start(tmp_path, "--readable", tls=receiver_tls, port=server.port)
+    result = await getter.outcome()
+    assert result.code == 0, result
     assert path.read_bytes() == source.read_bytes()
-    assert [ended["resumed"] > 0 for ended in other.ended] == [True]
+    assert [report["resumed"] > 0 for report in server.reports] == [True]
     assert list(path.parent.iterdir()) == [path]
-    assert await other.stop() == 0
+    assert await server.stop() == 0
 
 
 @pytest.mark.slow
-async def test_an_interrupted_get_goes_on_by_the_same_command(tmp_path, image):
-    source = image(SIZE)
+async def test_interrupted_get_resumes_when_run_again(tmp_path, image):
+    source = image(SIZE_MIB)
     path = tmp_path / "here" / "disk.img"
     path.parent.mkdir()
-    async with receiving(tmp_path, "--readable") as other:
-        first = await getting(other.port, "disk.img", path, *SLOW)
-        await until(lambda: durable(path.parent, path.name) > SIZE << 18, "a quarter of the file")
+    async with receiving(tmp_path, "--readable") as server:
+        first = await start_get(server.port, "disk.img", path, *SLOW)
+        await until(lambda: durable_bytes(path.parent, path.name) > SIZE_MIB << 18, "a quarter of the file")
         first.signal(signal.SIGINT)
         stopped = await first.outcome()
         assert (stopped.code, stopped.report["state"]) == (130, "cancelled")
-        assert "run the command again to resume" in stopped.said
-        done = await (await getting(other.port, "disk.img", path)).outcome()
-        assert (done.code, done.report["resumed"]) == (0, stopped.report["durable"])
+        assert "run the command again to resume" in stopped.stderr
+        result = await (await start_get(server.port, "disk.img", path)).outcome()
+        assert (result.code, result.report["resumed"]) == (0, stopped.report["durable"])
         assert path.read_bytes() == source.read_bytes()

@@ -10,26 +10,26 @@ import pytest
 from dwcp_runtime.process.tls_context import load
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import dial
-from dwcp_runtime.transport.connection.frame_connection import FrameConnection, greet
+from dwcp_runtime.transport.connection.frame_connection import FrameConnection, negotiate
 from dwcp_runtime.transport.wire.capabilities import Offer
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frames import Answer, Open, Opened, Ping, Query
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from tests.dwcp.processes import THERE, peak, receiving, send, until
+from tests.dwcp.processes import RECEIVER_NAME, peak_memory, receiving, send, until
 
 
-async def channel(port: int, tls: Path | None) -> Channel:
+async def open_channel(port: int, tls: Path | None) -> Channel:
     contexts = load(tls) if tls else None
-    return await dial("127.0.0.1", port, contexts=contexts, expected=THERE if contexts else None)
+    return await dial("127.0.0.1", port, contexts=contexts, expected=RECEIVER_NAME if contexts else None)
 
 
-async def opened(port: int, tls: Path, *, name: str = "x", blocks: int = 4) -> FrameConnection:
+async def open_transfer(port: int, tls: Path, *, name: str = "x", blocks: int = 4) -> FrameConnection:
     """The control connection of a transfer of small blocks."""
-    found = await channel(port, tls)
-    agreed = await greet(found, Offer(), initiator=True)
-    connection = FrameConnection(found, agreed, Lane.CONTROL_FROM_RECEIVER)
+    channel = await open_channel(port, tls)
+    agreement = await negotiate(channel, Offer(), initiator=True)
+    connection = FrameConnection(channel, agreement, ConnectionRole.CONTROL_FROM_RECEIVER)
     transfer = name.encode().ljust(16)
     await connection.send(
         Open(transfer=transfer, size=blocks * MIN_BLOCK, block_size=MIN_BLOCK, mode=0o644, name=name)
@@ -39,41 +39,41 @@ async def opened(port: int, tls: Path, *, name: str = "x", blocks: int = 4) -> F
 
 
 MIB = 1 << 20
-CALM = 40 * MIB
+MAX_GROWTH_BYTES = 40 * MIB
 """Bytes by which a receiver may grow under attack: the buffers of one small transfer, a mebibyte of answers,
 and what the allocator keeps. A peer that could name its own amount would take much more."""
 
 
-async def survives(receiver, image, tls):
+async def assert_still_works(receiver, image, tls):
     source = image(2, name="after.img")
-    done = await send(source, receiver.port, "after.img", tls=tls)
-    assert done.code == 0, done
-    assert (receiver.folder / "after.img").read_bytes() == source.read_bytes()
-    assert not any("Traceback" in line or "Error(" in line for line in receiver.said), receiver.said
+    result = await send(source, receiver.port, "after.img", tls=tls)
+    assert result.code == 0, result
+    assert (receiver.directory / "after.img").read_bytes() == source.read_bytes()
+    assert not any("Traceback" in line or "Error(" in line for line in receiver.stderr), receiver.stderr
 
 
 @pytest.mark.long(seconds=12)
-async def test_questions_are_answered_at_the_pace_at_which_the_answers_are_read(receiver, image, here):
-    await survives(receiver, image, here)
-    before = peak(receiver.process.pid)
-    connection = await opened(receiver.port, here, blocks=4096)
+async def test_query_flood_is_throttled_by_backpressure_and_memory_stays_bounded(receiver, image, sender_tls):
+    await assert_still_works(receiver, image, sender_tls)
+    before = peak_memory(receiver.process.pid)
+    connection = await open_transfer(receiver.port, sender_tls, blocks=4096)
 
     async def flood(count):
         for number in range(count):
             await connection.send(Query(index=number % 4096, fingerprints=tuple(range(16))))
 
     flooding = asyncio.ensure_future(flood(4_000))
-    answers = 0
-    while answers < 4_000:
+    responses = 0
+    while responses < 4_000:
         event = await connection.receive()
-        answers += isinstance(event.frame, Answer)
+        responses += isinstance(event.frame, Answer)
     await flooding
     # And now without reading a single answer.
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(2.0):
             await flood(10**9)
-    await survives(receiver, image, here)
-    assert peak(receiver.process.pid) - before < CALM
+    await assert_still_works(receiver, image, sender_tls)
+    assert peak_memory(receiver.process.pid) - before < MAX_GROWTH_BYTES
     connection.channel.close()
 
 
@@ -88,31 +88,31 @@ GARBAGE = [
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("safe", [True, False], ids=["tls", "plain"])
-async def test_garbage_ends_its_own_connection_and_nothing_else(tmp_path, image, here, there, safe):
-    tls = here if safe else None
-    async with receiving(tmp_path / "there", tls=there if safe else None) as receiver:
-        for words in GARBAGE:
-            stranger = await channel(receiver.port, tls)
+@pytest.mark.parametrize("use_tls", [True, False], ids=["tls", "plain"])
+async def test_garbage_closes_only_its_own_connection(tmp_path, image, sender_tls, receiver_tls, use_tls):
+    tls = sender_tls if use_tls else None
+    async with receiving(tmp_path / "there", tls=receiver_tls if use_tls else None) as receiver:
+        for payload in GARBAGE:
+            stranger = await open_channel(receiver.port, tls)
             with contextlib.suppress(DwcpError):
-                await stranger.send(words)
+                await stranger.send(payload)
             with contextlib.suppress(DwcpError):
                 async with asyncio.timeout(30):
                     while await stranger.read_some(memoryview(bytearray(1 << 16))):
                         pass
             stranger.close()
         # And before TLS.
-        for words in GARBAGE:
+        for payload in GARBAGE:
             with socket.create_connection(("127.0.0.1", receiver.port)) as raw:
-                raw.sendall(words)
-        await survives(receiver, image, tls)
+                raw.sendall(payload)
+        await assert_still_works(receiver, image, tls)
 
 
 @pytest.mark.slow
-async def test_who_opens_a_transfer_and_says_nothing_more_leaves_room_for_others(receiver, image, here):
-    silent = [await opened(receiver.port, here, name=f"{number}") for number in range(8)]
-    await survives(receiver, image, here)
+async def test_silent_open_transfers_do_not_block_other_senders(receiver, image, sender_tls):
+    silent = [await open_transfer(receiver.port, sender_tls, name=f"{number}") for number in range(8)]
+    await assert_still_works(receiver, image, sender_tls)
     for connection in silent:
         connection.channel.close()
-    await until(lambda: len(receiver.ended) >= 9, "the end of every transfer")
-    assert set(receiver.visible()) == {"after.img"}
+    await until(lambda: len(receiver.reports) >= 9, "the end of every transfer")
+    assert set(receiver.visible_files()) == {"after.img"}

@@ -4,16 +4,16 @@ import socket
 
 import pytest
 
-from tests.dwcp.processes import Sending, durable, peak, until
+from tests.dwcp.processes import SenderProcess, durable_bytes, peak_memory, until
 
 CONNECTIONS = 10_000
-CROWD = 32 << 20
+MAX_GROWTH_BYTES = 32 << 20
 """Bytes that strangers may cost: there are 256 at a time, each with a TLS state and its buffers, which are
 some 100 KiB."""
 
 
 @pytest.fixture
-def many_files():
+def raised_file_limit():
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard != resource.RLIM_INFINITY and hard < CONNECTIONS + 1000:
         pytest.skip(f"needs {CONNECTIONS + 1000} file descriptors, allowed are {hard}")
@@ -22,19 +22,21 @@ def many_files():
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-@pytest.mark.usefixtures("many_files")
+@pytest.mark.usefixtures("raised_file_limit")
 @pytest.mark.long(seconds=12)
-async def test_a_transfer_goes_on_among_ten_thousand_idle_connections(proxy, image, here):
+async def test_transfer_continues_among_ten_thousand_idle_connections(proxy, image, sender_tls):
     source = image(32)
     slow = ("--level", "0", "--rate", "80M", "--streams", "2")
-    sending = await Sending.start(source, proxy.port, "disk.img", *slow, tls=here)
+    sending = await SenderProcess.start(source, proxy.port, "disk.img", *slow, tls=sender_tls)
     # Then the receiver has loaded and allocated what a transfer needs.
-    await until(lambda: durable(proxy.receiver.folder, "disk.img") > 4 << 20, "the middle of the transfer")
+    await until(
+        lambda: durable_bytes(proxy.receiver.directory, "disk.img") > 4 << 20, "the middle of the transfer"
+    )
     # It must not be over before they are all there, however long that takes.
-    streams = proxy.data()
+    streams = proxy.data_connections()
     for stream in streams:
-        stream.held = True
-    before = peak(proxy.receiver.process.pid)
+        stream.stalled = True
+    before = peak_memory(proxy.receiver.process.pid)
     loop = asyncio.get_running_loop()
     idle: list[socket.socket] = []
 
@@ -49,11 +51,11 @@ async def test_a_transfer_goes_on_among_ten_thousand_idle_connections(proxy, ima
     assert sending.running
     assert proxy.up < source.stat().st_size
     # Before the transfer goes on, which takes memory of its own.
-    assert peak(proxy.receiver.process.pid) - before < CROWD
+    assert peak_memory(proxy.receiver.process.pid) - before < MAX_GROWTH_BYTES
     for stream in streams:
-        stream.held = False
-    done = await sending.outcome()
-    assert (done.code, done.report["durable"]) == (0, source.stat().st_size)
+        stream.stalled = False
+    result = await sending.outcome()
+    assert (result.code, result.report["durable"]) == (0, source.stat().st_size)
     for sock in idle:
         sock.close()
-    assert (proxy.receiver.folder / "disk.img").read_bytes() == source.read_bytes()
+    assert (proxy.receiver.directory / "disk.img").read_bytes() == source.read_bytes()

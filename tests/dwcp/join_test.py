@@ -16,16 +16,16 @@ from charts_py.resources.operator.operator import novacron_region
 from dwcp_runtime.node_agent.agent import Agent, AgentOptions
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.process import tls_files
-from dwcp_runtime.process.certificate_names import leaf, names_of
-from tests.fakes.mounted_volume import publish
-from tests.fakes.transfer_agent import LOOPBACK, alive
+from dwcp_runtime.process.certificate_names import leaf_certificate, subject_alt_names
+from tests.fakes.mounted_volume import update_volume
+from tests.fakes.transfer_agent import LOOPBACK, running_agent
 from tests.operator import fake_region
 from tests.operator.fake_region import KINDS, until
-from tests.repository import NOVACRON, ROOT, printed
+from tests.repository import NOVACRON, ROOT, program_output
 
 pytestmark = pytest.mark.long(seconds=15)
 
-ONE, TWO = "kvm-1.example", "kvm-2.example"
+HOST_1, HOST_2 = "kvm-1.example", "kvm-2.example"
 DWCP = (sys.executable, "-m", "dwcp_runtime.cli.dwcp")
 
 
@@ -34,42 +34,42 @@ class Fleet:
 
     def __init__(self, root):
         self.root, self.file = root / "fleet-of-mine", root / "fleet-of-mine/fleet/example.yaml"
-        printed(*NOVACRON, "init", self.root, "--environment", "example", "--region", "local")
-        self.hosts(ONE, TWO)
+        program_output(*NOVACRON, "init", self.root, "--environment", "example", "--region", "local")
+        self.set_hosts(HOST_1, HOST_2)
 
-    def hosts(self, *hosts, port=8888):
-        found = yaml.safe_load(self.file.read_text())
-        found["regions"][0] |= {
+    def set_hosts(self, *hosts, port=8888):
+        fleet = yaml.safe_load(self.file.read_text())
+        fleet["regions"][0] |= {
             "network": {"dwcpEndpoint": f"localhost:{port}"},
             "store": {"hosts": [{"name": host} for host in hosts]},
         }
-        self.file.write_text(yaml.dump(found))
+        self.file.write_text(yaml.dump(fleet))
 
     @property
     def region(self):
         return read_fleet(self.root / "fleet")[0].regions[0]
 
 
-async def run(*words, given="", **environment):
+async def run(*argv, stdin="", **environment):
     """A program's exit code, and what it prints on both streams."""
     process = await asyncio.create_subprocess_exec(
-        *words,
+        *argv,
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
         env={**os.environ, "PYTHONPATH": str(ROOT), **environment},
     )
-    told, said = await process.communicate(given.encode())
-    return process.returncode, told.decode(), said.decode()
+    stdout, stderr = await process.communicate(stdin.encode())
+    return process.returncode, stdout.decode(), stderr.decode()
 
 
 @asynccontextmanager
-async def store(played, fleet, root):
+async def replica_store(fake, fleet, root):
     """Its pod, with what is mounted there. Gives the port."""
-    for folder, secret in (("tls", names.tls_secret(names.DWCP)), ("hosts", names.DWCP_HOSTS)):
-        publish(root / folder, {name: each.decode() for name, each in played.secret(secret).items()})
+    for directory, secret in (("tls", names.tls_secret(names.DWCP)), ("hosts", names.DWCP_HOSTS)):
+        update_volume(root / directory, {name: each.decode() for name, each in fake.secret(secret).items()})
     (config,) = (each for each in dwcp.manifests(fleet.region) if each["kind"] == "ConfigMap")
-    publish(root / "config", config["data"])
+    update_volume(root / "config", config["data"])
     file = root / "config" / names.DWCP_CONFIG_FILE
     options = AgentOptions(
         config=file,
@@ -81,7 +81,7 @@ async def store(played, fleet, root):
         grace=0,
     )
     agent = Agent(options, load_config(file))
-    async with alive(agent):
+    async with running_agent(agent):
         yield agent.dwcp_port.port
 
 
@@ -90,58 +90,58 @@ async def cluster(tmp_path):
     """What the operator has made of the fleet, and a kubeconfig that leads there."""
     fleet = Fleet(tmp_path)
     (tmp_path / "account").mkdir()
-    async with fake_region.region(tmp_path / "account") as played:
-        await played.deliver()
-        for made in (*dwcp.manifests(fleet.region), novacron_region(fleet.region)):
-            if made["kind"] in KINDS:
-                await played.server.put(KINDS[made["kind"]].path, made)
-        async with fake_region.operator(played), played.server.served(tmp_path / "account") as where:
+    async with fake_region.simulated_region(tmp_path / "account") as fake:
+        await fake.deliver()
+        for manifest in (*dwcp.manifests(fleet.region), novacron_region(fleet.region)):
+            if manifest["kind"] in KINDS:
+                await fake.server.put(KINDS[manifest["kind"]].path, manifest)
+        async with fake_region.running_operator(fake), fake.server.served(tmp_path / "account") as api_server:
             kubeconfig = {
                 "current-context": "lab",
                 "contexts": [{"name": "lab", "context": {"cluster": "lab"}}],
-                "clusters": [{"name": "lab", "cluster": {"server": where.url}}],
+                "clusters": [{"name": "lab", "cluster": {"server": api_server.url}}],
             }
             (tmp_path / "kubeconfig").write_text(json.dumps(kubeconfig))
-            await until(lambda: len(played.secret(names.DWCP_HOSTS)) == 6)
-            yield played, fleet
+            await until(lambda: len(fake.secret(names.DWCP_HOSTS)) == 6)
+            yield fake, fleet
 
 
-def host(fleet, name):
+def run_novacron_host(fleet, name):
     kubeconfig = str(fleet.root.parent / "kubeconfig")
     return run(*NOVACRON, "host", name, "--root", fleet.root, KUBECONFIG=kubeconfig)
 
 
-async def test_a_host_is_let_in_by_one_command_on_each_side(tmp_path):
-    async with cluster(tmp_path) as (played, fleet), store(played, fleet, tmp_path) as port:
-        fleet.hosts(ONE, TWO, port=port)
-        code, invitation, said = await host(fleet, ONE)
-        assert (code, said) == (0, "")
-        folder = tmp_path / "etc"
-        code, told, said = await run(*DWCP, "join", "--tls", folder, "--json", given=invitation)
-        assert code == 0, said
-        found = json.loads(told)
-        assert found["renews"]
-        assert found["next"] == f"dwcp protect --all localhost:{port} --tls {folder}"
-        before = tls_files.read(folder)
-        assert ONE in names_of(leaf(before.certificate))
+async def test_host_is_enrolled_with_one_command_on_each_side(tmp_path):
+    async with cluster(tmp_path) as (fake, fleet), replica_store(fake, fleet, tmp_path) as port:
+        fleet.set_hosts(HOST_1, HOST_2, port=port)
+        code, bundle, stderr = await run_novacron_host(fleet, HOST_1)
+        assert (code, stderr) == (0, "")
+        directory = tmp_path / "etc"
+        code, stdout, stderr = await run(*DWCP, "join", "--tls", directory, "--json", stdin=bundle)
+        assert code == 0, stderr
+        result = json.loads(stdout)
+        assert result["renews"]
+        assert result["next"] == f"dwcp protect --all localhost:{port} --tls {directory}"
+        before = tls_files.read(directory)
+        assert HOST_1 in subject_alt_names(leaf_certificate(before.certificate))
 
         # It never takes the place of another host's, and may be given again.
-        _, other, _ = await host(fleet, TWO)
-        code, told, said = await run(*DWCP, "join", "--tls", folder, given=other)
-        assert (code, told) == (2, "")
-        assert f"a different certificate (for {ONE}" in said
-        assert tls_files.read(folder) == before
-        code, told, _ = await run(*DWCP, "join", "--tls", folder, given=invitation)
+        _, other, _ = await run_novacron_host(fleet, HOST_2)
+        code, stdout, stderr = await run(*DWCP, "join", "--tls", directory, stdin=other)
+        assert (code, stdout) == (2, "")
+        assert f"a different certificate (for {HOST_1}" in stderr
+        assert tls_files.read(directory) == before
+        code, stdout, _ = await run(*DWCP, "join", "--tls", directory, stdin=bundle)
         assert code == 0
-        assert "`dwcp protect` renews it" in told
+        assert "`dwcp protect` renews it" in stdout
 
 
-async def test_who_is_no_host_yet_is_told_what_to_do(tmp_path):
+async def test_novacron_host_explains_how_to_add_an_unknown_host(tmp_path):
     async with cluster(tmp_path) as (_, fleet):
-        code, told, said = await host(fleet, "kvm-3.example")
-        assert (code, told) == (2, "")
-        assert "Add it to fleet/example.yaml" in said
-        fleet.hosts("kvm-3.example")
-        code, told, said = await host(fleet, "kvm-3.example")
-        assert (code, told) == (1, "")
-        assert "does not list the host kvm-3.example yet" in said
+        code, stdout, stderr = await run_novacron_host(fleet, "kvm-3.example")
+        assert (code, stdout) == (2, "")
+        assert "Add it to fleet/example.yaml" in stderr
+        fleet.set_hosts("kvm-3.example")
+        code, stdout, stderr = await run_novacron_host(fleet, "kvm-3.example")
+        assert (code, stdout) == (1, "")
+        assert "does not list the host kvm-3.example yet" in stderr

@@ -6,127 +6,133 @@ import random
 
 import pytest
 
-from tests.dwcp.processes import Receiving, Sending, durable, send, until
+from tests.dwcp.processes import ReceiverProcess, SenderProcess, durable_bytes, send, until
 from tests.dwcp.proxy import proxied
 
-SIZE = 24
+SIZE_MIB = 24
 KILLS = 50
 SEEDS = (1, 2)
 SLOW = ("--level", "0", "--rate", "200M", "--streams", "2")
 """With a limit of the rate nothing goes twice for being late."""
 
-GREETING = 8 << 10
+CONNECTION_OVERHEAD_BYTES = 8 << 10
 """Bytes of a connection beside its blocks: the handshake of TLS with a certificate, HELLO, OPEN or ATTACH,
 FINISH, signs of life."""
 
 
-def most(count, connections):
+def max_wire_bytes(count, connections):
     """Bytes that a sender may need for so many bytes of blocks and so many connections: a block has a header,
     and under TLS 1.3 it goes in records that may be as short as that header."""
-    return count + count // 256 + connections * GREETING
+    return count + count // 256 + connections * CONNECTION_OVERHEAD_BYTES
 
 
-async def watch(receiver_of, name, size):
+async def assert_never_partial(get_receiver, name, size):
     """Look at the file as others do, again and again: it is not there, or it has its whole length."""
     while True:
-        seen = receiver_of().visible()
-        assert set(seen) <= {name}, seen
-        assert seen.get(name, size) == size, "a file was visible half-done"
+        visible = get_receiver().visible_files()
+        assert set(visible) <= {name}, visible
+        assert visible.get(name, size) == size, "a file was visible half-done"
         await asyncio.sleep(0.005)
 
 
-async def moment(chance, sending, proxy, left):
+async def wait_for_random_moment(rng, sending, proxy, remaining):
     """When to kill: while the sender starts, somewhere in what is left of the file, or after its last byte,
     while it is verified and published."""
-    if chance.random() < 0.2:
-        await asyncio.sleep(chance.uniform(0, 0.7))
+    if rng.random() < 0.2:
+        await asyncio.sleep(rng.uniform(0, 0.7))
         return
-    goal = proxy.up + chance.uniform(0, left)
+    goal = proxy.up + rng.uniform(0, remaining)
     await until(lambda: not sending.running or proxy.up > goal, "bytes on their way")
-    await asyncio.sleep(chance.uniform(0, 0.3))
+    await asyncio.sleep(rng.uniform(0, 0.3))
 
 
 @pytest.mark.long(seconds=40)
 @pytest.mark.parametrize("seed", SEEDS)
-async def test_whoever_is_killed_whenever_the_file_arrives_whole_and_nothing_goes_twice_that_was_safe(
-    tmp_path, image, here, there, seed
+async def test_transfer_resumes_after_random_kills_without_resending_durable_data(
+    tmp_path, image, sender_tls, receiver_tls, seed
 ):
-    chance = random.Random(seed)
-    folder = tmp_path / "there"
+    rng = random.Random(seed)
+    directory = tmp_path / "there"
     rounds = []
 
-    async def one_file(number, kills, proxy, ends):
+    async def one_file(number, kills, proxy, processes):
         name = f"{number}.img"
-        source = image(SIZE, seed=100 * seed + number, name=name)
+        source = image(SIZE_MIB, seed=100 * seed + number, name=name)
         size = source.stat().st_size
-        for path in folder.glob("*.img"):
+        for path in directory.glob("*.img"):
             path.unlink()
-        watching = asyncio.ensure_future(watch(lambda: ends["receiver"], name, size))
-        sending = await Sending.start(source, proxy.port, name, *SLOW, tls=here)
-        safe, first, runs = 0, len(proxy.passages), []
+        watching = asyncio.ensure_future(assert_never_partial(lambda: processes["receiver"], name, size))
+        sending = await SenderProcess.start(source, proxy.port, name, *SLOW, tls=sender_tls)
+        stored, first, runs = 0, len(proxy.connections), []
         while kills and sending.running:
-            await moment(chance, sending, proxy, size - safe)
+            await wait_for_random_moment(rng, sending, proxy, size - stored)
             if not sending.running:
                 break
             kills -= 1
-            victim = chance.choice(("sender", "receiver"))
+            victim = rng.choice(("sender", "receiver"))
             if victim == "sender":
                 await sending.kill()
             else:
-                await ends["receiver"].kill()
-            runs.append((safe, first, len(proxy.passages)))
+                await processes["receiver"].kill()
+            runs.append((stored, first, len(proxy.connections)))
             # In this order: the journal goes after the file is there.
-            kept = durable(folder, name)
-            safe, first = size if (folder / name).exists() else kept, len(proxy.passages)
-            rounds.append((victim, safe))
+            journaled = durable_bytes(directory, name)
+            stored, first = size if (directory / name).exists() else journaled, len(proxy.connections)
+            rounds.append((victim, stored))
             if victim == "sender":
-                sending = await Sending.start(source, proxy.port, name, *SLOW, tls=here)
+                sending = await SenderProcess.start(source, proxy.port, name, *SLOW, tls=sender_tls)
             else:
-                ends["receiver"] = await Receiving.start(folder, tls=there, port=proxy.target)
-        done = await sending.outcome()
-        assert (done.code, done.report.get("state")) == (0, "done"), done
-        runs.append((safe, first, len(proxy.passages)))
-        for had, begin, end in runs:
+                processes["receiver"] = await ReceiverProcess.start(
+                    directory, tls=receiver_tls, port=proxy.target
+                )
+        result = await sending.outcome()
+        assert (result.code, result.report.get("state")) == (0, "done"), result
+        runs.append((stored, first, len(proxy.connections)))
+        for already_stored, begin, end in runs:
             # Of its own connections: what the kernel of a killed sender still delivers is not sent again.
-            sent = sum(passage.up for passage in proxy.passages[begin:end])
-            assert sent <= most(size - had, end - begin), (runs, done.report)
+            sent = sum(connection.up for connection in proxy.connections[begin:end])
+            assert sent <= max_wire_bytes(size - already_stored, end - begin), (runs, result.report)
         watching.cancel()
         await asyncio.gather(watching, return_exceptions=True)
         assert watching.cancelled(), watching
-        assert (folder / name).read_bytes() == source.read_bytes()
+        assert (directory / name).read_bytes() == source.read_bytes()
         return kills
 
-    ends = {"receiver": await Receiving.start(folder, tls=there)}
-    async with proxied(ends["receiver"].port) as proxy:
-        left, number = KILLS // len(SEEDS), 0
-        while left:
+    processes = {"receiver": await ReceiverProcess.start(directory, tls=receiver_tls)}
+    async with proxied(processes["receiver"].port) as proxy:
+        remaining, number = KILLS // len(SEEDS), 0
+        while remaining:
             number += 1
-            portion = min(left, 7)
-            left -= portion - await one_file(number, portion, proxy, ends)
-    await until(lambda: not [path for path in ends["receiver"].staged() if path.suffix == ".part"], "gone")
-    assert await ends["receiver"].stop() == 0
+            batch = min(remaining, 7)
+            remaining -= batch - await one_file(number, batch, proxy, processes)
+    await until(
+        lambda: not [path for path in processes["receiver"].staged_files() if path.suffix == ".part"], "gone"
+    )
+    assert await processes["receiver"].stop() == 0
     # The kills hit both ends, and most of them while a file was on its way.
     assert {victim for victim, _ in rounds} == {"sender", "receiver"}
-    assert sum(0 < safe < SIZE << 20 for _, safe in rounds) >= len(rounds) // 3
+    assert sum(0 < stored < SIZE_MIB << 20 for _, stored in rounds) >= len(rounds) // 3
 
 
 @pytest.mark.slow
-async def test_a_receiver_killed_while_it_publishes_needs_nothing_again(tmp_path, image, here, there):
-    folder = tmp_path / "there"
+async def test_receiver_killed_while_publishing_needs_no_data_again(
+    tmp_path, image, sender_tls, receiver_tls
+):
+    directory = tmp_path / "there"
     source = image(8)
-    receiver = await Receiving.start(folder, tls=there)
+    receiver = await ReceiverProcess.start(directory, tls=receiver_tls)
     async with proxied(receiver.port) as proxy:
-        sending = await Sending.start(source, proxy.port, "disk.img", "--level", "0", tls=here)
-        await until(receiver.visible, "the file under its name")
+        sending = await SenderProcess.start(source, proxy.port, "disk.img", "--level", "0", tls=sender_tls)
+        await until(receiver.visible_files, "the file under its name")
         await receiver.kill()
-        first = len(proxy.passages)
-        receiver = await Receiving.start(folder, tls=there, port=proxy.target)
-        done = await sending.outcome()
-        assert done.code == 0
-        later = proxy.passages[first:]
-        assert sum(passage.up for passage in later) <= most(0, len(later))
-        assert done.report["resent"] == done.report["duplicated"]
-        again = await send(source, proxy.port, "disk.img", tls=here)
-        assert (again.code, again.report["wire"]) == (0, 0)
+        first = len(proxy.connections)
+        receiver = await ReceiverProcess.start(directory, tls=receiver_tls, port=proxy.target)
+        result = await sending.outcome()
+        assert result.code == 0
+        later = proxy.connections[first:]
+        assert sum(connection.up for connection in later) <= max_wire_bytes(0, len(later))
+        assert result.report["resent"] == result.report["duplicated"]
+        second_result = await send(source, proxy.port, "disk.img", tls=sender_tls)
+        assert (second_result.code, second_result.report["wire"]) == (0, 0)
         assert await receiver.stop() == 0
-    assert (folder / "disk.img").read_bytes() == source.read_bytes()
+    assert (directory / "disk.img").read_bytes() == source.read_bytes()

@@ -8,40 +8,40 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
-from tests.dwcp.processes import Sending, send, start, until
+from tests.dwcp.processes import SenderProcess, send, start, until
 from tests.dwcp.proxy import Proxy
 
 MIB = 1 << 20
 
 
-class Balancer(Proxy):
+class RandomBalancer(Proxy):
     def __init__(self, ports):
         self.ports = ports
-        self.chance = random.Random(17)
+        self.rng = random.Random(17)
         super().__init__(0)
 
     @property
     def target(self):
-        return self.chance.choice(self.ports)
+        return self.rng.choice(self.ports)
 
     @target.setter
     def target(self, port):
         pass
 
 
-class Node:
+class AgentProcess:
     """A node agent of us-east-1. `store`: the port of the agent that keeps what arrives; itself if None."""
 
-    def __init__(self, folder, tls, store):
-        self.folder, self.tls, self.store, self.port = folder, tls, store, 0
+    def __init__(self, directory, tls, store):
+        self.directory, self.tls, self.store, self.port = directory, tls, store, 0
 
     async def start(self):
         lines = ["environment: test", "region: us-east-1", "peers:", "- region: eu-west-1", "  endpoint: x:1"]
-        self.folder.mkdir(exist_ok=True)
-        (self.folder / "dwcp.yaml").write_text("\n".join(lines))
+        self.directory.mkdir(exist_ok=True)
+        (self.directory / "dwcp.yaml").write_text("\n".join(lines))
         self.process = await start(
-            *("network", "--config", str(self.folder / "dwcp.yaml"), "--tls", str(self.tls)),
-            *("--data", str(self.folder / "data"), "--log", "json", "--grace", "1"),
+            *("network", "--config", str(self.directory / "dwcp.yaml"), "--tls", str(self.tls)),
+            *("--data", str(self.directory / "data"), "--log", "json", "--grace", "1"),
             *("--listen", f"127.0.0.1:{self.port}", "--admin", "127.0.0.1:0"),
             *(("--store", f"127.0.0.1:{self.store}") if self.store else ()),
             program="dwcp_runtime.cli.runtime",
@@ -58,19 +58,19 @@ class Node:
 
 
 @asynccontextmanager
-async def region(folder, tls, agents):
-    async with AsyncExitStack() as ends:
-        store = Node(folder / "store", tls, None)
+async def region(directory, tls, agents):
+    async with AsyncExitStack() as stack:
+        store = AgentProcess(directory / "store", tls, None)
         await store.start()
-        ends.push_async_callback(store.stop)
-        nodes = [Node(folder / f"node-{n}", tls, store.port) for n in range(agents)]
+        stack.push_async_callback(store.stop)
+        nodes = [AgentProcess(directory / f"node-{n}", tls, store.port) for n in range(agents)]
         await asyncio.gather(*(node.start() for node in nodes))
         for node in nodes:
-            ends.push_async_callback(node.stop)
-        balancer = Balancer([node.port for node in nodes])
+            stack.push_async_callback(node.stop)
+        balancer = RandomBalancer([node.port for node in nodes])
         running = asyncio.ensure_future(balancer.run())
-        ends.callback(balancer.close)
-        ends.callback(running.cancel)
+        stack.callback(balancer.close)
+        stack.callback(running.cancel)
         yield store, nodes, balancer
 
 
@@ -82,32 +82,36 @@ async def region(folder, tls, agents):
         pytest.param(16, marks=pytest.mark.long(seconds=40)),
     ],
 )
-async def test_a_transfer_through_any_agents_costs_the_bytes_of_one(tmp_path, image, here, there, agents):
+async def test_transfer_through_load_balancer_sends_each_byte_once(
+    tmp_path, image, sender_tls, receiver_tls, agents
+):
     source = image(24)
-    async with region(tmp_path, there, agents) as (store, nodes, balancer):
-        done = await send(source, balancer.port, "vm/disk.img", "--streams", "8-8", tls=here)
-        assert (done.code, done.report["resent"]) == (0, 0), done.said
+    async with region(tmp_path, receiver_tls, agents) as (store, nodes, balancer):
+        result = await send(source, balancer.port, "vm/disk.img", "--streams", "8-8", tls=sender_tls)
+        assert (result.code, result.report["resent"]) == (0, 0), result.stderr
         assert balancer.up < 1.05 * source.stat().st_size
         before = balancer.up
-        again = await send(source, balancer.port, "vm/disk.img", tls=here)
-        assert again.code == 0, again.said
+        second_result = await send(source, balancer.port, "vm/disk.img", tls=sender_tls)
+        assert second_result.code == 0, second_result.stderr
         assert balancer.up - before < MIB
-    assert (store.folder / "data/vm/disk.img").read_bytes() == source.read_bytes()
-    assert not any((node.folder / "data").exists() for node in nodes)
+    assert (store.directory / "data/vm/disk.img").read_bytes() == source.read_bytes()
+    assert not any((node.directory / "data").exists() for node in nodes)
 
 
 @pytest.mark.long(seconds=20)
-async def test_a_transfer_outlives_a_roll_out_of_all_agents_and_of_the_store(tmp_path, image, here, there):
+async def test_transfer_survives_rolling_restart_of_agents_and_replica_store(
+    tmp_path, image, sender_tls, receiver_tls
+):
     source = image(24)
-    async with region(tmp_path, there, 2) as (store, nodes, balancer):
-        sending = await Sending.start(
-            source, balancer.port, "disk.img", "--rate", "50M", "--level", "0", tls=here
+    async with region(tmp_path, receiver_tls, 2) as (store, nodes, balancer):
+        sending = await SenderProcess.start(
+            source, balancer.port, "disk.img", "--rate", "50M", "--level", "0", tls=sender_tls
         )
-        for turn, node in enumerate([*nodes, store], 1):
-            await until(lambda turn=turn: balancer.up > turn * 5 * MIB, "bytes of the sender")
+        for step, node in enumerate([*nodes, store], 1):
+            await until(lambda step=step: balancer.up > step * 5 * MIB, "bytes of the sender")
             await node.stop()
             await node.start()
-        done = await sending.outcome()
-        assert done.code == 0, done.said
+        result = await sending.outcome()
+        assert result.code == 0, result.stderr
         assert balancer.up < 1.5 * source.stat().st_size
-    assert (store.folder / "data/disk.img").read_bytes() == source.read_bytes()
+    assert (store.directory / "data/disk.img").read_bytes() == source.read_bytes()

@@ -8,7 +8,7 @@ import pytest
 from charts_py.contract.processes.agent_memory import TLS_BYTES
 from dwcp_runtime.process import processors
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK, MAX_STREAMS, MIN_BLOCK
-from tests.dwcp.processes import Sending, peak, receiving
+from tests.dwcp.processes import SenderProcess, peak_memory, receiving
 
 PROGRAM = "tests.dwcp.small_blocks"
 MIB = 1 << 20
@@ -19,59 +19,59 @@ STREAMS = 2
 _WORKERS = max(2, min(8, processors.usable()))
 
 BUFFERS = (2 * _WORKERS + 2 + STREAMS) + (2 * processors.usable() + 2 + STREAMS)
-"""Blocks that both ends of such a transfer hold at most: `StreamKeeper` and `ReceiveStreams` count them."""
+"""Blocks that both ends of such a transfer hold at most: `StreamSupervisor` and `ReceiveStreams` count them."""
 
-GROWTH = 24 * MIB
+MAX_GROWTH_BYTES = 24 * MIB
 """By how much the peak of either end may differ between a file and one eight times as long. The buffers are
 the same; per block there are 18 bytes in each book, which is nothing here. What is left is the allocator's
 arenas of some threads, of which not all were busy with the short file."""
 
-BOUND = 96 * MIB + BUFFERS * DEFAULT_BLOCK
+MAX_PEAK_BYTES = 96 * MIB + BUFFERS * DEFAULT_BLOCK
 """The peak of either end: interpreter and libraries take some 75 MiB, the rest is buffers, the encoder's own
 memory for each thread included."""
 
 
-MANY = ("--level", "0", "--streams", f"{MAX_STREAMS}", "--rate", "200M")
+MANY_STREAMS = ("--level", "0", "--streams", f"{MAX_STREAMS}", "--rate", "200M")
 """Each stream has a 512th of the rate from the first one on, so that the others join long before the end."""
 
 
-async def transfer(source, receiver, *options, **how):
-    sending = await Sending.start(source, receiver.port, "disk.img", *options, **how)
-    mine = 0
+async def transfer(source, receiver, *options, **keywords):
+    sending = await SenderProcess.start(source, receiver.port, "disk.img", *options, **keywords)
+    sender_peak = 0
     while sending.running:
         with suppress(ProcessLookupError):
-            mine = max(mine, peak(sending.process.pid))
+            sender_peak = max(sender_peak, peak_memory(sending.process.pid))
         await asyncio.sleep(0.02)
-    done = await sending.outcome()
-    assert done.code == 0, done
-    return done, mine, peak(receiver.process.pid)
+    result = await sending.outcome()
+    assert result.code == 0, result
+    return result, sender_peak, peak_memory(receiver.process.pid)
 
 
 @pytest.mark.long(seconds=10)
 @pytest.mark.parametrize("level", ["0", "3"])
-async def test_the_peak_of_both_ends_does_not_grow_with_the_file(tmp_path, image, here, there, level):
+async def test_peak_memory_does_not_grow_with_file_size(tmp_path, image, sender_tls, receiver_tls, level):
     peaks = []
     for mebibytes in (30, 240):
         source = image(mebibytes, name=f"{mebibytes}.img")
-        async with receiving(tmp_path / f"{mebibytes}", tls=there) as receiver:
+        async with receiving(tmp_path / f"{mebibytes}", tls=receiver_tls) as receiver:
             options = ("--streams", f"{STREAMS}", "--level", level)
-            peaks.append((await transfer(source, receiver, *options, tls=here))[1:])
+            peaks.append((await transfer(source, receiver, *options, tls=sender_tls))[1:])
     (short_sender, short_receiver), (long_sender, long_receiver) = peaks
-    assert long_sender - short_sender < GROWTH, peaks
-    assert long_receiver - short_receiver < GROWTH, peaks
-    assert max(long_sender, long_receiver) < BOUND, peaks
+    assert long_sender - short_sender < MAX_GROWTH_BYTES, peaks
+    assert long_receiver - short_receiver < MAX_GROWTH_BYTES, peaks
+    assert max(long_sender, long_receiver) < MAX_PEAK_BYTES, peaks
 
 
 @pytest.mark.long(seconds=30)
-@pytest.mark.parametrize("safe", [True, False], ids=["tls", "plain"])
-async def test_512_streams_at_once_take_no_more_memory_than_is_stated(tmp_path, image, here, there, safe):
+@pytest.mark.parametrize("use_tls", [True, False], ids=["tls", "plain"])
+async def test_512_streams_stay_within_the_memory_bound(tmp_path, image, sender_tls, receiver_tls, use_tls):
     # What is stated above, a block for each stream, and what TLS takes of each. Measured were 59 MiB of the
     # sender and 67 MiB of the receiver in plain, 79 and 120 MiB under TLS.
-    bound = 96 * MIB + (BUFFERS + MAX_STREAMS) * MIN_BLOCK + (MAX_STREAMS * TLS_BYTES if safe else 0)
+    bound = 96 * MIB + (BUFFERS + MAX_STREAMS) * MIN_BLOCK + (MAX_STREAMS * TLS_BYTES if use_tls else 0)
     source = image(64)
-    theirs, mine = (there, here) if safe else (None, None)
-    async with receiving(tmp_path / "there", tls=theirs, program=PROGRAM) as receiver:
-        _, *peaks = await transfer(source, receiver, *MANY, tls=mine, program=PROGRAM)
+    server_tls, client_tls = (receiver_tls, sender_tls) if use_tls else (None, None)
+    async with receiving(tmp_path / "there", tls=server_tls, program=PROGRAM) as receiver:
+        _, *peaks = await transfer(source, receiver, *MANY_STREAMS, tls=client_tls, program=PROGRAM)
         assert 0 < max(peaks) < bound, peaks
-    assert receiver.said == [f"streams at once: {MAX_STREAMS}"]
+    assert receiver.error_lines == [f"streams at once: {MAX_STREAMS}"]
     assert (tmp_path / "there" / "disk.img").read_bytes() == source.read_bytes()

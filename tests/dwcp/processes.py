@@ -15,23 +15,23 @@ from pathlib import Path
 from typing import Any
 
 from dwcp_runtime.transport.receive import journal
-from dwcp_runtime.transport.receive.staging import stage_of
+from dwcp_runtime.transport.receive.staging import stage_path
 
 ROOT = Path(__file__).parents[2]
-PATIENCE = 60.0
+TIMEOUT_SECONDS = 60.0
 """Seconds that a test waits for something before it calls it a hang: far more than anything here takes."""
 
-HERE = "eu-west-1.test.dwcp.novacron.io"
-THERE = "us-east-1.test.dwcp.novacron.io"
+SENDER_NAME = "eu-west-1.test.dwcp.novacron.io"
+RECEIVER_NAME = "us-east-1.test.dwcp.novacron.io"
 
 
-async def until(holds: Callable[[], Any], what: str) -> Any:
+async def until(condition: Callable[[], Any], description: str) -> Any:
     """What `holds` gives once that is true; AssertionError after PATIENCE seconds."""
-    end = asyncio.get_running_loop().time() + PATIENCE
-    while not (found := holds()):
-        assert asyncio.get_running_loop().time() < end, f"waited for this in vain: {what}"
+    deadline = asyncio.get_running_loop().time() + TIMEOUT_SECONDS
+    while not (value := condition()):
+        assert asyncio.get_running_loop().time() < deadline, f"waited for this in vain: {description}"
         await asyncio.sleep(0.005)
-    return found
+    return value
 
 
 async def start(*arguments: str, program: str = "dwcp_runtime.cli.dwcp", **options: Any) -> Process:
@@ -50,7 +50,7 @@ async def start(*arguments: str, program: str = "dwcp_runtime.cli.dwcp", **optio
     )
 
 
-def peak(pid: int) -> int:
+def peak_memory(pid: int) -> int:
     """The most bytes that the process ever had in memory (VmHWM)."""
     for line in Path(f"/proc/{pid}/status").read_text(encoding="ascii").splitlines():
         if line.startswith("VmHWM:"):
@@ -58,43 +58,43 @@ def peak(pid: int) -> int:
     raise ProcessLookupError(f"{pid} has ended")
 
 
-def durable(folder: Path, name: str) -> int:
+def durable_bytes(directory: Path, name: str) -> int:
     """Bytes of the file for which its journal in `folder` vouches; 0 without one."""
     try:
-        data = stage_of(folder, name).with_suffix(".journal").read_bytes()
+        data = stage_path(directory, name).with_suffix(".journal").read_bytes()
     except FileNotFoundError:
         return 0
     if (stage := journal.read_header(data)) is None:
         return 0
     blocks = -(-stage.size // stage.block_size)
-    found: set[int] = set()
+    indexes: set[int] = set()
     for entry in journal.read_records(data, blocks=blocks):
-        found.update(range(entry.start, entry.start + entry.count))
-    return sum(min(stage.block_size, stage.size - index * stage.block_size) for index in found)
+        indexes.update(range(entry.start, entry.start + entry.count))
+    return sum(min(stage.block_size, stage.size - index * stage.block_size) for index in indexes)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Ended:
+class SendResult:
     """How a sender ended: exit code, the JSON object of `--json` (empty if it was killed), what it said."""
 
     code: int
     report: dict[str, Any]
-    said: str
+    stderr: str
 
 
-class Sending:
+class SenderProcess:
     def __init__(self, process: Process) -> None:
         self.process = process
         self._output = asyncio.ensure_future(process.communicate())
 
     @classmethod
     async def start(
-        cls, source: Path, port: int, name: str, *options: str, tls: Path | None = None, **more: Any
-    ) -> Sending:
+        cls, source: Path, port: int, name: str, *options: str, tls: Path | None = None, **keywords: Any
+    ) -> SenderProcess:
         """Send `source` to `name` at `port`; without `tls` in plain. `more` is for `start`."""
-        safety = ("--insecure",) if tls is None else ("--tls", str(tls), "--peer", THERE)
+        tls_arguments = ("--insecure",) if tls is None else ("--tls", str(tls), "--peer", RECEIVER_NAME)
         target = f"127.0.0.1:{port}/{name}"
-        return cls(await start("send", str(source), target, "--json", *safety, *options, **more))
+        return cls(await start("send", str(source), target, "--json", *tls_arguments, *options, **keywords))
 
     @property
     def running(self) -> bool:
@@ -104,68 +104,75 @@ class Sending:
         if self.running:
             self.process.send_signal(number)
 
-    async def outcome(self) -> Ended:
+    async def outcome(self) -> SendResult:
         try:
-            output, errors = await asyncio.wait_for(asyncio.shield(self._output), 2 * PATIENCE)
+            output, errors = await asyncio.wait_for(asyncio.shield(self._output), 2 * TIMEOUT_SECONDS)
         finally:
             self.signal(signal.SIGKILL)
         assert self.process.returncode is not None
         text = output.decode().strip()
         report = json.loads(text) if text else {}
-        return Ended(code=self.process.returncode, report=report, said=errors.decode())
+        return SendResult(code=self.process.returncode, report=report, stderr=errors.decode())
 
     async def kill(self) -> None:
         self.signal(signal.SIGKILL)
         await self._output
 
 
-async def send(source: Path, port: int, name: str, *options: str, tls: Path | None = None) -> Ended:
-    return await (await Sending.start(source, port, name, *options, tls=tls)).outcome()
+async def send(source: Path, port: int, name: str, *options: str, tls: Path | None = None) -> SendResult:
+    return await (await SenderProcess.start(source, port, name, *options, tls=tls)).outcome()
 
 
-class Receiving:
+class ReceiverProcess:
     """A running `dwcp receive --json`. `said` are the lines of its errors, `ended` its transfers' reports."""
 
-    def __init__(self, process: Process, folder: Path, port: int) -> None:
+    def __init__(self, process: Process, directory: Path, port: int) -> None:
         self.process = process
-        self.folder = folder
+        self.directory = directory
         self.port = port
-        self.said: list[str] = []
-        self.ended: list[dict[str, Any]] = []
+        self.error_lines: list[str] = []
+        self.reports: list[dict[str, Any]] = []
         self._readers = [asyncio.ensure_future(self._read()), asyncio.ensure_future(self._read_errors())]
 
     @classmethod
     async def start(
         cls,
-        folder: Path,
-        *words: str,
+        directory: Path,
+        *argv: str,
         tls: Path | None = None,
-        allow: str = HERE,
+        allow: str = SENDER_NAME,
         port: int = 0,
         **options: Any,
-    ) -> Receiving:
+    ) -> ReceiverProcess:
         """Store below `folder`, with `words` as further options; without `tls` in plain. `port` 0 takes a
         free one."""
-        safety = ("--insecure",) if tls is None else ("--tls", str(tls), "--allow", allow)
+        tls_arguments = ("--insecure",) if tls is None else ("--tls", str(tls), "--allow", allow)
         process = await start(
-            "receive", str(folder), "--json", "--listen", f"127.0.0.1:{port}", *safety, *words, **options
+            "receive",
+            str(directory),
+            "--json",
+            "--listen",
+            f"127.0.0.1:{port}",
+            *tls_arguments,
+            *argv,
+            **options,
         )
         assert process.stderr is not None
-        first = (await asyncio.wait_for(process.stderr.readline(), PATIENCE)).decode()
+        first = (await asyncio.wait_for(process.stderr.readline(), TIMEOUT_SECONDS)).decode()
         if not first.startswith("listening on "):
             _, errors = await process.communicate()
             raise AssertionError(f"the receiver did not start: {first}{errors.decode()}")
-        return cls(process, folder, int(first.rsplit(":", 1)[1]))
+        return cls(process, directory, int(first.rsplit(":", 1)[1]))
 
     async def _read(self) -> None:
         assert self.process.stdout is not None
         while line := await self.process.stdout.readline():
-            self.ended.append(json.loads(line))
+            self.reports.append(json.loads(line))
 
     async def _read_errors(self) -> None:
         assert self.process.stderr is not None
         while line := await self.process.stderr.readline():
-            self.said.append(line.decode().rstrip())
+            self.error_lines.append(line.decode().rstrip())
 
     def signal(self, number: int) -> None:
         if self.process.returncode is None:
@@ -179,7 +186,7 @@ class Receiving:
     async def wait(self) -> int:
         """The exit code, when it has ended and everything it said was read."""
         try:
-            code = await asyncio.wait_for(self.process.wait(), PATIENCE)
+            code = await asyncio.wait_for(self.process.wait(), TIMEOUT_SECONDS)
         finally:
             self.signal(signal.SIGKILL)
         await asyncio.gather(*self._readers)
@@ -190,23 +197,23 @@ class Receiving:
         await self.process.wait()
         await asyncio.gather(*self._readers)
 
-    def visible(self) -> dict[str, int]:
+    def visible_files(self) -> dict[str, int]:
         """Sizes of the files that others see, by name."""
-        found = {}
-        for path in self.folder.rglob("*"):
-            name = path.relative_to(self.folder)
+        sizes = {}
+        for path in self.directory.rglob("*"):
+            name = path.relative_to(self.directory)
             if name.parts[0] != ".dwcp" and path.is_file():
-                found[name.as_posix()] = path.stat().st_size
-        return found
+                sizes[name.as_posix()] = path.stat().st_size
+        return sizes
 
-    def staged(self) -> list[Path]:
-        return sorted((self.folder / ".dwcp" / "incoming").glob("*"))
+    def staged_files(self) -> list[Path]:
+        return sorted((self.directory / ".dwcp" / "incoming").glob("*"))
 
 
 @asynccontextmanager
-async def receiving(folder: Path, *words: str, **options: Any) -> AsyncIterator[Receiving]:
+async def receiving(directory: Path, *argv: str, **options: Any) -> AsyncIterator[ReceiverProcess]:
     """A receiver for as long as the context lasts; it must end in order."""
-    receiver = await Receiving.start(folder, *words, **options)
+    receiver = await ReceiverProcess.start(directory, *argv, **options)
     try:
         yield receiver
     except BaseException:

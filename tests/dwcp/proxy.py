@@ -15,7 +15,7 @@ _CHUNK = 1 << 16
 
 
 @dataclass(kw_only=True, eq=False)
-class Passage:
+class ProxiedConnection:
     """One connection through the proxy. `up` counts bytes read from the client, `down` those from the server;
     `held` makes it take none from the client, as a path does that has lost a packet."""
 
@@ -23,20 +23,20 @@ class Passage:
     server: socket.socket
     up: int = 0
     down: int = 0
-    held: bool = False
+    stalled: bool = False
     open: bool = True
     pumps: list[asyncio.Task[None]] = field(default_factory=list)
 
-    def cut(self) -> None:
-        self.cut_client()
-        self._end(self.server)
+    def reset(self) -> None:
+        self.reset_client()
+        self._abort(self.server)
 
-    def cut_client(self) -> None:
+    def reset_client(self) -> None:
         """End the connection for the client only; the server is left in the belief that it is there."""
         self.open = False
-        self._end(self.client)
+        self._abort(self.client)
 
-    def _end(self, sock: socket.socket) -> None:
+    def _abort(self, sock: socket.socket) -> None:
         for pump in self.pumps:
             pump.cancel()
         with contextlib.suppress(OSError):
@@ -50,8 +50,10 @@ class Proxy:
 
     def __init__(self, target: int) -> None:
         self.target = target
-        self.passages: list[Passage] = []
-        self.change: Callable[[Passage, int, bytes], bytes] = lambda passage, offset, data: data
+        self.connections: list[ProxiedConnection] = []
+        self.transform: Callable[[ProxiedConnection, int, bytes], bytes] = lambda connection, offset, data: (
+            data
+        )
         self.down = False
         self._listener = socket.create_server((LOOPBACK, 0), backlog=1024)
         self._listener.setblocking(False)
@@ -60,24 +62,24 @@ class Proxy:
     @property
     def up(self) -> int:
         """Bytes that clients sent so far, over all connections."""
-        return sum(passage.up for passage in self.passages)
+        return sum(connection.up for connection in self.connections)
 
-    def open(self) -> list[Passage]:
-        return [passage for passage in self.passages if passage.open]
+    def open(self) -> list[ProxiedConnection]:
+        return [connection for connection in self.connections if connection.open]
 
-    def data(self) -> list[Passage]:
+    def data_connections(self) -> list[ProxiedConnection]:
         """Open data connections of the only transfer, after its control connection was answered. They are
         dialled side by side, so that their order says nothing; but a receiver answers by the control
         connection, and by the others only that they joined."""
-        found = self.open()
-        control = max(found, key=lambda passage: passage.down)
-        return [passage for passage in found if passage is not control]
+        connections = self.open()
+        control = max(connections, key=lambda connection: connection.down)
+        return [connection for connection in connections if connection is not control]
 
-    def cut(self) -> int:
-        found = self.open()
-        for passage in found:
-            passage.cut()
-        return len(found)
+    def reset_all(self) -> int:
+        connections = self.open()
+        for connection in connections:
+            connection.reset()
+        return len(connections)
 
     async def run(self) -> None:
         loop = asyncio.get_running_loop()
@@ -93,48 +95,50 @@ class Proxy:
                 server.close()
                 client.close()
                 continue
-            passage = Passage(client=client, server=server)
-            self.passages.append(passage)
-            passage.pumps = [
-                asyncio.ensure_future(self._pump(passage, up=True)),
-                asyncio.ensure_future(self._pump(passage, up=False)),
+            connection = ProxiedConnection(client=client, server=server)
+            self.connections.append(connection)
+            connection.pumps = [
+                asyncio.ensure_future(self._pump(connection, up=True)),
+                asyncio.ensure_future(self._pump(connection, up=False)),
             ]
 
-    async def _pump(self, passage: Passage, *, up: bool) -> None:
+    async def _pump(self, connection: ProxiedConnection, *, up: bool) -> None:
         loop = asyncio.get_running_loop()
-        source, sink = (passage.client, passage.server) if up else (passage.server, passage.client)
+        source, sink = (
+            (connection.client, connection.server) if up else (connection.server, connection.client)
+        )
         try:
-            while data := await self._chunk(loop, passage, source, up=up):
+            while data := await self._read_chunk(loop, connection, source, up=up):
                 if up:
-                    data = self.change(passage, passage.up, data)
-                    passage.up += len(data)
+                    data = self.transform(connection, connection.up, data)
+                    connection.up += len(data)
                 else:
-                    passage.down += len(data)
+                    connection.down += len(data)
                 await loop.sock_sendall(sink, data)
             sink.shutdown(socket.SHUT_WR)
         except OSError:
-            if passage.open:
-                passage.cut()
+            if connection.open:
+                connection.reset()
             return
-        if all(pump.done() or pump is asyncio.current_task() for pump in passage.pumps):
-            passage.open = False
-            passage.client.close()
-            passage.server.close()
+        if all(pump.done() or pump is asyncio.current_task() for pump in connection.pumps):
+            connection.open = False
+            connection.client.close()
+            connection.server.close()
 
     @staticmethod
-    async def _chunk(
-        loop: asyncio.AbstractEventLoop, passage: Passage, source: socket.socket, *, up: bool
+    async def _read_chunk(
+        loop: asyncio.AbstractEventLoop, connection: ProxiedConnection, source: socket.socket, *, up: bool
     ) -> bytes:
-        while up and passage.held:
+        while up and connection.stalled:
             await asyncio.sleep(0.01)
         return await loop.sock_recv(source, _CHUNK)
 
     def close(self) -> None:
-        self.cut()
+        self.reset_all()
         self._listener.close()
 
 
-async def passed(proxy: Proxy, count: int) -> None:
+async def wait_for_bytes(proxy: Proxy, count: int) -> None:
     """Wait until clients have sent more than `count` bytes."""
     await until(lambda: proxy.up > count, f"{count} bytes from the sender")
 

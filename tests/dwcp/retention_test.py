@@ -5,60 +5,64 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from dwcp_runtime.vms.recovery_points.store_layout import points
+from dwcp_runtime.vms.recovery_points.store_layout import list_points
 from tests.dwcp.processes import receiving, start
 from tests.dwcp.two_hosts_test import NAMES, UUIDS, Host
 from tests.fakes.point_store import PointStore
 
 
-def let_a_day_pass(folder):
+def age_points_by_one_day(directory):
     """For all copies that are there, by the notes of their store."""
-    for point in points(folder, "db"):
-        note = point.path / "sealed.json"
-        found = json.loads(note.read_text())
-        found["at"] = (datetime.fromisoformat(found["at"]) - timedelta(days=1)).isoformat()
-        note.unlink()
-        note.write_text(json.dumps(found))
+    for point in list_points(directory, "db"):
+        seal_file = point.path / "sealed.json"
+        seal = json.loads(seal_file.read_text())
+        seal["at"] = (datetime.fromisoformat(seal["at"]) - timedelta(days=1)).isoformat()
+        seal_file.unlink()
+        seal_file.write_text(json.dumps(seal))
 
 
-def there_now(folder):
-    return [point.path.name for point in points(folder, "db")]
+def point_names(directory):
+    return [point.path.name for point in list_points(directory, "db")]
 
 
 @pytest.mark.slow
-async def test_a_host_can_t_wipe_what_the_receiver_s_history_holds(tmp_path, there, certificate):
+async def test_sender_cannot_delete_points_that_the_retention_policy_keeps(
+    tmp_path, receiver_tls, certificate
+):
     host = Host(NAMES[0], UUIDS[0], certificate(NAMES[0]), tmp_path)
-    async with receiving(tmp_path / "store", "--keep-daily", "3", tls=there, allow=NAMES[0]) as receiver:
-        firsts = []
+    async with receiving(
+        tmp_path / "store", "--keep-daily", "3", tls=receiver_tls, allow=NAMES[0]
+    ) as receiver:
+        first_of_day = []
         for _ in range(4):
-            let_a_day_pass(receiver.folder)
-            await host.copy(receiver.port)
-            firsts += there_now(receiver.folder)[-1:]
+            age_points_by_one_day(receiver.directory)
+            await host.sync(receiver.port)
+            first_of_day += point_names(receiver.directory)[-1:]
             for _ in range(2):
-                await host.copy(receiver.port)
-        *history, last = there_now(receiver.folder)
-        assert history == firsts[-3:]
-        assert last > firsts[-1]
+                await host.sync(receiver.port)
+        *retained, last = point_names(receiver.directory)
+        assert retained == first_of_day[-3:]
+        assert last > first_of_day[-1]
 
 
 @pytest.mark.slow
-async def test_who_may_remove_files_removes_no_copy(tmp_path):
-    store, mine = PointStore(tmp_path / "store"), tmp_path / "mine"
+async def test_file_commands_cannot_delete_or_overwrite_recovery_points(tmp_path):
+    store, local = PointStore(tmp_path / "store"), tmp_path / "mine"
     store.seal()
-    mine.mkdir()
-    (mine / "recovery-points").write_bytes(b"in the place of all copies")
-    before = sorted(store.folder.glob("recovery-points/**/*"))
-    async with receiving(store.folder, "--readable") as receiver:
-        there = f"127.0.0.1:{receiver.port}"
-        for words in (
-            ["rm", "--recursive", f"{there}/recovery-points", "recovery-points/web-1"],
-            ["send", "--archive", "--delete", f"{mine}/", f"{there}/"],
-            ["send", str(mine / "recovery-points"), f"{there}/recovery-points"],
+    local.mkdir()
+    (local / "recovery-points").write_bytes(b"in the place of all copies")
+    before = sorted(store.directory.glob("recovery-points/**/*"))
+    async with receiving(store.directory, "--readable") as receiver:
+        address = f"127.0.0.1:{receiver.port}"
+        for argv in (
+            ["rm", "--recursive", f"{address}/recovery-points", "recovery-points/web-1"],
+            ["send", "--archive", "--delete", f"{local}/", f"{address}/"],
+            ["send", str(local / "recovery-points"), f"{address}/recovery-points"],
         ):
-            process = await start(*words, "--insecure")
-            _, said = await process.communicate()
-            assert process.returncode, (words, said)
+            process = await start(*argv, "--insecure")
+            _, stderr = await process.communicate()
+            assert process.returncode, (argv, stderr)
             # The scrub may add files of its own meanwhile.
-            assert all(path.exists() for path in before), words
-    (point,) = points(store.folder, "web-1")
+            assert all(path.exists() for path in before), argv
+    (point,) = list_points(store.directory, "web-1")
     assert not point.damage()

@@ -14,24 +14,24 @@ if sys.argv[1] == "receive":
     from dwcp_runtime.transport.receive import receiver
     from dwcp_runtime.transport.wire.frames import Attach
 
-    class Counting(receiver.Receiver):
+    class CountingReceiver(receiver.Receiver):
         """Says at its end how many streams were in transfers at once."""
 
-        _now = 0
-        _most = 0
+        _active_streams = 0
+        _peak_streams = 0
 
         async def _attach(self, connection: FrameConnection, attach: Attach) -> None:
-            self._now += 1
-            self._most = max(self._most, self._now)
+            self._active_streams += 1
+            self._peak_streams = max(self._peak_streams, self._active_streams)
             try:
                 await super()._attach(connection, attach)
             finally:
-                self._now -= 1
+                self._active_streams -= 1
 
         def close(self) -> None:
-            print(f"streams at once: {self._most}", file=sys.stderr)
+            print(f"streams at once: {self._peak_streams}", file=sys.stderr)
             super().close()
 
-    receiver.Receiver = Counting  # type: ignore[misc]
+    receiver.Receiver = CountingReceiver  # type: ignore[misc]
 
 raise SystemExit(dwcp.main())

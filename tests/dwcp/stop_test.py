@@ -4,100 +4,116 @@ import signal
 import pytest
 
 from dwcp_runtime.transport.connection.listen import listen
-from tests.dwcp.processes import Receiving, Sending, durable, peak, send, start, until
-from tests.dwcp.proxy import passed, proxied
+from tests.dwcp.processes import (
+    ReceiverProcess,
+    SenderProcess,
+    durable_bytes,
+    peak_memory,
+    send,
+    start,
+    until,
+)
+from tests.dwcp.proxy import proxied, wait_for_bytes
 
 MIB = 1 << 20
-GROWTH = 24 * MIB
+MAX_GROWTH_BYTES = 24 * MIB
 """Far below what is left of the file."""
 
 SLOW = ("--level", "0", "--rate", "80M", "--streams", "2")
 
 
 @pytest.mark.slow
-async def test_an_end_that_stops_for_a_while_stops_the_other_and_both_go_on(proxy, image, here):
+async def test_suspended_peer_applies_backpressure_and_the_transfer_resumes(proxy, image, sender_tls):
     source = image(48)
-    sending = await Sending.start(source, proxy.port, "disk.img", "--level", "0", "--rate", "200M", tls=here)
-    await passed(proxy, 4 * MIB)
-    memory = peak(sending.process.pid)
+    sending = await SenderProcess.start(
+        source, proxy.port, "disk.img", "--level", "0", "--rate", "200M", tls=sender_tls
+    )
+    await wait_for_bytes(proxy, 4 * MIB)
+    memory = peak_memory(sending.process.pid)
     proxy.receiver.signal(signal.SIGSTOP)
-    before, still = -1, 0
+    before, idle_polls = -1, 0
     # What lies between takes what its buffers hold, and not a byte more.
-    while still < 10:
-        still = still + 1 if proxy.up == before else 0
+    while idle_polls < 10:
+        idle_polls = idle_polls + 1 if proxy.up == before else 0
         before = proxy.up
         await asyncio.sleep(0.1)
     assert before < source.stat().st_size
     assert sending.running
-    assert peak(sending.process.pid) - memory < GROWTH
+    assert peak_memory(sending.process.pid) - memory < MAX_GROWTH_BYTES
     proxy.receiver.signal(signal.SIGCONT)
-    await passed(proxy, before)
+    await wait_for_bytes(proxy, before)
     sending.signal(signal.SIGSTOP)
     await asyncio.sleep(1.5)
     sending.signal(signal.SIGCONT)
-    done = await sending.outcome()
-    assert (done.code, done.report["resent"]) == (0, 0)
-    assert (proxy.receiver.folder / "disk.img").read_bytes() == source.read_bytes()
+    result = await sending.outcome()
+    assert (result.code, result.report["resent"]) == (0, 0)
+    assert (proxy.receiver.directory / "disk.img").read_bytes() == source.read_bytes()
 
 
 @pytest.mark.long(seconds=14)
-async def test_a_peer_that_never_reads_costs_the_sender_no_memory_and_ends_in_an_error(tmp_path, image):
+async def test_peer_that_never_reads_causes_a_timeout(tmp_path, image):
     source = image(240)
-    taken = []
+    accepted = []
 
     async def never_read(arrival):
-        taken.append(arrival)
-        arrival.welcome()
+        accepted.append(arrival)
+        arrival.mark_established()
         await asyncio.sleep(3600)
 
     listener = await listen("127.0.0.1", 0, never_read, contexts=None)
-    sending = await Sending.start(source, listener.port, "disk.img", "--patience", "0")
-    await until(lambda: taken, "a connection")
+    sending = await SenderProcess.start(source, listener.port, "disk.img", "--patience", "0")
+    await until(lambda: accepted, "a connection")
     failed = await sending.outcome()
     assert (failed.code, failed.report["code"]) == (3, "timeout")
     await listener.close()
 
 
 @pytest.mark.slow
-async def test_a_receiver_that_ends_tells_its_senders_and_they_come_back(tmp_path, image, here, there):
+async def test_receiver_shutdown_notifies_senders_and_they_resume_after_restart(
+    tmp_path, image, sender_tls, receiver_tls
+):
     source = image(12)
-    folder = tmp_path / "there"
-    receiver = await Receiving.start(folder, tls=there)
+    directory = tmp_path / "there"
+    receiver = await ReceiverProcess.start(directory, tls=receiver_tls)
     async with proxied(receiver.port) as proxy:
-        sending = await Sending.start(source, proxy.port, "disk.img", *SLOW, tls=here)
-        impatient = await Sending.start(source, proxy.port, "other.img", *SLOW, "--patience", "0", tls=here)
-        await until(lambda: all(durable(folder, f"{name}.img") > 0 for name in ("disk", "other")), "blocks")
+        sending = await SenderProcess.start(source, proxy.port, "disk.img", *SLOW, tls=sender_tls)
+        impatient = await SenderProcess.start(
+            source, proxy.port, "other.img", *SLOW, "--patience", "0", tls=sender_tls
+        )
+        await until(
+            lambda: all(durable_bytes(directory, f"{name}.img") > 0 for name in ("disk", "other")), "blocks"
+        )
         assert await receiver.stop() == 0
-        assert sorted(ended["code"] for ended in receiver.ended) == ["draining", "draining"]
-        assert receiver.visible() == {}
+        assert sorted(report["code"] for report in receiver.reports) == ["draining", "draining"]
+        assert receiver.visible_files() == {}
         stopped = await impatient.outcome()
         assert (stopped.code, stopped.report["code"]) == (3, "draining")
         assert sending.running
         before = proxy.up
-        again = await Receiving.start(folder, tls=there, port=receiver.port)
-        done = await sending.outcome()
-        assert done.code == 0
-        kept = sum(ended["durable"] for ended in receiver.ended if ended["name"] == "disk.img")
-        assert kept > 0
-        assert proxy.up - before < (source.stat().st_size - kept) * 1.01 + 256 * 1024
-        assert await again.stop() == 0
-    assert (folder / "disk.img").read_bytes() == source.read_bytes()
+        restarted = await ReceiverProcess.start(directory, tls=receiver_tls, port=receiver.port)
+        result = await sending.outcome()
+        assert result.code == 0
+        stored = sum(report["durable"] for report in receiver.reports if report["name"] == "disk.img")
+        assert stored > 0
+        assert proxy.up - before < (source.stat().st_size - stored) * 1.01 + 256 * 1024
+        assert await restarted.stop() == 0
+    assert (directory / "disk.img").read_bytes() == source.read_bytes()
 
 
 @pytest.mark.slow
-async def test_a_receiver_ends_at_once_also_with_connections_that_say_nothing(receiver):
+async def test_receiver_shuts_down_promptly_despite_idle_connections(receiver):
     idle = [await asyncio.open_connection("127.0.0.1", receiver.port) for _ in range(5)]
-    begin = asyncio.get_running_loop().time()
+    started = asyncio.get_running_loop().time()
     assert await receiver.stop() == 0
     # Far below the ten seconds that a stranger has.
-    assert asyncio.get_running_loop().time() - begin < 8
-    assert receiver.said == []
+    assert asyncio.get_running_loop().time() - started < 8
+    assert receiver.error_lines == []
     for _, writer in idle:
         writer.close()
 
 
 @pytest.mark.slow
-async def test_a_receiver_whose_output_nobody_reads_any_more_stores_and_ends_in_order(tmp_path, image):
+async def test_receiver_with_closed_stdout_pipe_stores_files_and_exits_cleanly(tmp_path, image):
     process = await start("receive", str(tmp_path / "there"), "--listen", "127.0.0.1:0", "--insecure")
     port = int((await process.stdout.readline()).rsplit(b":", 1)[1])
     process._transport.get_pipe_transport(1).close()

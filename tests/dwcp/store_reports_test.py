@@ -9,13 +9,13 @@ from charts_py.contract.processes import metrics as contract
 from dwcp_runtime.node_agent.agent import Agent, AgentOptions
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.transport.wire.errors import DwcpError
-from dwcp_runtime.vms.protect.protector_test import Machine, protector
+from dwcp_runtime.vms.protect.protector_test import FakeVm, make_protector
 from dwcp_runtime.vms.recovery_points import scrub
 from tests.dwcp.full_store_test import MIB, volume
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore
-from tests.fakes.transfer_agent import LOOPBACK, alive, ask, metric
-from tests.fakes.transfer_ends import Ends
+from tests.fakes.transfer_agent import LOOPBACK, admin_request, metric, running_agent
+from tests.fakes.transfer_ends import TransferEnds
 
 __all__ = ["volume"]
 
@@ -28,12 +28,12 @@ async def running(tmp_path, data, settings=""):
     config.write_text(f"environment: lab\nregion: lab-1\n{settings}")
     options = AgentOptions(config=config, listen=LOOPBACK, admin=LOOPBACK, tls=None, data=data, grace=1.0)
     agent = Agent(options, load_config(config))
-    async with alive(agent):
+    async with running_agent(agent):
         yield agent
 
 
-async def vm_when(agent, field):
-    while not (vm := (await ask(agent.admin.port, "GET", "/points/web-1"))[1])[field]:
+async def wait_for_vm_field(agent, field):
+    while not (vm := (await admin_request(agent.admin.port, "GET", "/points/web-1"))[1])[field]:
         await asyncio.sleep(0.02)
     return vm
 
@@ -43,11 +43,11 @@ async def test_agent_scrubs_with_its_settings_and_exports_the_result(tmp_path, m
     store = PointStore(tmp_path / "data")
     store.seal(0)
     flip_bit(store.seal(1) / "vda.raw")
-    async with running(tmp_path, store.folder, "scrub: {mibPerSecond: 5, intervalDays: 2}") as agent:
-        assert (await vm_when(agent, "verified"))["damaged_points"] == 1
+    async with running(tmp_path, store.directory, "scrub: {mibPerSecond: 5, intervalDays: 2}") as agent:
+        assert (await wait_for_vm_field(agent, "verified"))["damaged_points"] == 1
         assert agent.scrubber.policy.bytes_per_second == 5 * MIB
-        await agent.copies.refresh()
-        _, text = await ask(agent.admin.port, "GET", "/metrics")
+        await agent.point_watcher.refresh()
+        _, text = await admin_request(agent.admin.port, "GET", "/metrics")
     damaged, verified, due = (
         metric(text, f'{each.name}{{vm="web-1"}}')
         for each in (contract.VM_DAMAGED_COPIES, contract.VM_VERIFIED_TIME, contract.VM_VERIFICATION_DUE)
@@ -56,15 +56,15 @@ async def test_agent_scrubs_with_its_settings_and_exports_the_result(tmp_path, m
 
 
 async def test_sync_refused_as_full_is_shown_before_it_is_overdue_and_after_a_restart(tmp_path, volume):
-    vm = Machine(vda=10 * MIB, vdb=10 * MIB)
+    vm = FakeVm(vda=10 * MIB, vdb=10 * MIB)
     async with running(tmp_path, volume) as agent:
-        ends = Ends(folder=volume, receiver=agent.engine.incoming, port=agent.dwcp_port.port)
-        await protector(vm, ends, tmp_path).copy()
+        ends = TransferEnds(directory=volume, receiver=agent.engine.incoming, port=agent.dwcp_port.port)
+        await make_protector(vm, ends, tmp_path).sync()
         for disk in vm.disks:
             vm.write(disk, 0)
         with pytest.raises(DwcpError, match="no space"):
-            await protector(vm, ends, tmp_path).copy()
+            await make_protector(vm, ends, tmp_path).sync()
         await agent.engine.incoming.wait_idle()
-        assert "no space" in (await vm_when(agent, "why"))["why"]
+        assert "no space" in (await wait_for_vm_field(agent, "why"))["why"]
     async with running(tmp_path, volume) as agent:
-        assert "the last sync failed" in (await vm_when(agent, "why"))["why"]
+        assert "the last sync failed" in (await wait_for_vm_field(agent, "why"))["why"]

@@ -9,41 +9,46 @@ from dwcp_runtime.transport.connection.dial import dial
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.protect.protector import Protection, Protector
-from dwcp_runtime.vms.protect.protector_test import QUIET, Machine
-from dwcp_runtime.vms.recovery_points.store_layout import handles, machine, newest, points
-from tests.dwcp.processes import THERE, receiving
+from dwcp_runtime.vms.protect.protector import Protector, ReplicationSettings
+from dwcp_runtime.vms.protect.protector_test import QUIET, FakeVm
+from dwcp_runtime.vms.recovery_points.store_layout import (
+    find_newest_point,
+    list_handles,
+    list_points,
+    vm_directory,
+)
+from tests.dwcp.processes import RECEIVER_NAME, receiving
 
 NAMES = ("kvm-1.example", "kvm-2.example")
 UUIDS = ("5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11", "c7a6b1f2-93d4-4f58-8f0e-6f1b7a2e9d04")
-SECOND = "db@kvm-2.example"
+SECOND_HANDLE = "db@kvm-2.example"
 
 
 class Host:
     """Protects its `db`, as `dwcp protect db --keep 1` does."""
 
-    def __init__(self, name, uuid, tls, folder):
-        self.name, self.contexts, self.folder = name, load(tls), folder
-        self.machine = Machine(uuid=uuid, vda=5 * MIN_BLOCK)
+    def __init__(self, name, uuid, tls, directory):
+        self.name, self.contexts, self.directory = name, load(tls), directory
+        self.vm = FakeVm(uuid=uuid, vda=5 * MIN_BLOCK)
 
-    async def copy(self, port):
-        self.machine.write("vda", 1)
+    async def sync(self, port):
+        self.vm.write("vda", 1)
 
-        async def dialling(plan):
-            return await dial("127.0.0.1", port, contexts=self.contexts, expected=THERE, plan=plan)
+        async def connect(plan):
+            return await dial("127.0.0.1", port, contexts=self.contexts, expected=RECEIVER_NAME, plan=plan)
 
         request = SendRequest(
-            name="db", peer="there", needs=Capability.POINTS, block_size=MIN_BLOCK, level=0, patience=5
+            name="db", peer="there", needs=Capability.POINTS, block_size=MIN_BLOCK, level=0, retry_timeout=5
         )
         # Both say that they are the same host: that decides nothing.
-        protection = Protection(vm="db", host="localhost", every_seconds=60, keep=1)
+        protection = ReplicationSettings(vm="db", host="localhost", every_seconds=60, keep=1)
         return await Protector(
-            self.machine, protection, request, dialling, self.folder / self.name, QUIET
-        ).copy()
+            self.vm, protection, request, connect, self.directory / self.name, QUIET
+        ).sync()
 
     @property
     def disk(self):
-        return bytes(self.machine.disks["vda"])
+        return bytes(self.vm.disks["vda"])
 
 
 @pytest.fixture
@@ -51,40 +56,42 @@ def hosts(tmp_path, certificate):
     return [Host(name, uuid, certificate(name), tmp_path) for name, uuid in zip(NAMES, UUIDS, strict=True)]
 
 
-def content(folder, handle):
+def file_digests(directory, handle):
     """All files of a machine's copies, and what is in them."""
-    home = machine(folder, handle)
-    return {path: hashlib.sha256(path.read_bytes()).digest() for path in home.rglob("*") if path.is_file()}
+    vm_dir = vm_directory(directory, handle)
+    return {path: hashlib.sha256(path.read_bytes()).digest() for path in vm_dir.rglob("*") if path.is_file()}
 
 
 @pytest.mark.slow
-async def test_what_one_host_sends_changes_no_byte_of_the_other_one_s_copies(tmp_path, there, hosts):
+async def test_host_cannot_change_recovery_points_of_another_hosts_vm_with_the_same_name(
+    tmp_path, receiver_tls, hosts
+):
     one, two = hosts
-    words = ("--allow", NAMES[1], "--keep-daily", "0")
-    async with receiving(tmp_path / "store", *words, tls=there, allow=NAMES[0]) as receiver:
-        await one.copy(receiver.port)
-        before = content(receiver.folder, "db")
+    options = ("--allow", NAMES[1], "--keep-daily", "0")
+    async with receiving(tmp_path / "store", *options, tls=receiver_tls, allow=NAMES[0]) as receiver:
+        await one.sync(receiver.port)
+        before = file_digests(receiver.directory, "db")
         for _ in range(3):
-            await two.copy(receiver.port)
-        assert content(receiver.folder, "db") == before
-        assert handles(receiver.folder) == ["db", SECOND]
-        beside = content(receiver.folder, SECOND)
-        copied = await one.copy(receiver.port)
+            await two.sync(receiver.port)
+        assert file_digests(receiver.directory, "db") == before
+        assert list_handles(receiver.directory) == ["db", SECOND_HANDLE]
+        second_before = file_digests(receiver.directory, SECOND_HANDLE)
+        result = await one.sync(receiver.port)
         # It goes on from its own last copy, and replaces that one.
-        assert copied.progress.wire < 2 * MIN_BLOCK
-        assert content(receiver.folder, SECOND) == beside
-        for host, handle in zip(hosts, ("db", SECOND), strict=True):
-            assert len(points(receiver.folder, handle)) == 1
-            assert newest(receiver.folder, handle).disk("vda").read_bytes() == host.disk
+        assert result.progress.wire < 2 * MIN_BLOCK
+        assert file_digests(receiver.directory, SECOND_HANDLE) == second_before
+        for host, handle in zip(hosts, ("db", SECOND_HANDLE), strict=True):
+            assert len(list_points(receiver.directory, handle)) == 1
+            assert find_newest_point(receiver.directory, handle).disk("vda").read_bytes() == host.disk
 
 
 @pytest.mark.slow
-async def test_a_machine_that_moves_between_hosts_named_together_stays_one(tmp_path, there, hosts):
+async def test_vm_that_migrates_within_a_host_group_keeps_one_history(tmp_path, receiver_tls, hosts):
     one, two = hosts
-    two.machine = one.machine
-    words = ("--allow", NAMES[1], "--together", ",".join(NAMES))
-    async with receiving(tmp_path / "store", *words, tls=there, allow=NAMES[0]) as receiver:
+    two.vm = one.vm
+    options = ("--allow", NAMES[1], "--together", ",".join(NAMES))
+    async with receiving(tmp_path / "store", *options, tls=receiver_tls, allow=NAMES[0]) as receiver:
         for host in (one, two, one):
-            await host.copy(receiver.port)
-            assert newest(receiver.folder, "db").disk("vda").read_bytes() == host.disk
-        assert handles(receiver.folder) == ["db"]
+            await host.sync(receiver.port)
+            assert find_newest_point(receiver.directory, "db").disk("vda").read_bytes() == host.disk
+        assert list_handles(receiver.directory) == ["db"]

@@ -11,32 +11,32 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from tests.e2e.all_manifests_scenario import run_everything
+from tests.e2e.all_manifests_scenario import run_all_manifests
 from tests.e2e.app_scenario import run_app
 from tests.e2e.argo_fleet import runnable_fleet
 from tests.e2e.argo_scenario import run_argo
 from tests.e2e.control_plane import start_etcd
-from tests.e2e.crds import mirror_folder
+from tests.e2e.crds import mirror_directory
 from tests.e2e.delivery_removal import run_removal
 from tests.e2e.delivery_scenario import run_delivery
-from tests.e2e.existing_cluster import UnfitClusterError, UserCluster, run_on_user_cluster
-from tests.e2e.existing_cluster_scenario import run_as_user
+from tests.e2e.existing_cluster import ExistingCluster, UnusableClusterError, run_on_existing_cluster
+from tests.e2e.existing_cluster_scenario import run_with_kubeconfig
 from tests.e2e.helm_scenario import run_helm
 from tests.e2e.operator_scenario import run_operator
-from tests.e2e.region_rename_scenario import run_renamed
-from tests.e2e.region_scenario import Site, run_host_mode, run_regions, run_review
+from tests.e2e.region_rename_scenario import run_region_rename
+from tests.e2e.region_scenario import Suite, run_host_mode, run_regions, run_review
 from tests.e2e.region_tree import RegionTree, read_regions
 from tests.e2e.security_scenario import run_security
 from tests.e2e.strategy_scenario import run_strategies
 from tests.e2e.vms_scenario import run_vms
 from tests.harness.processes import Supervisor
 from tests.harness.report import Report
-from tests.harness.runner import whole_run
-from tests.harness.toolchain import Machine, MissingToolError, look
+from tests.harness.runner import run_suite
+from tests.harness.toolchain import MissingToolError, Toolchain, find_toolchain
 
-PARTS: Final = {
-    "regions": (run_regions, run_host_mode, run_as_user),
-    "everything": (run_everything, run_helm),
+SCENARIOS: Final = {
+    "regions": (run_regions, run_host_mode, run_with_kubeconfig),
+    "everything": (run_all_manifests, run_helm),
     "security": (run_security,),
     "operator": (run_operator,),
     "delivery": (run_delivery, run_removal),
@@ -44,7 +44,7 @@ PARTS: Final = {
     "strategies": (run_strategies,),
     "argo": (run_argo,),
     "app": (run_app,),
-    "review": (run_review, run_renamed),
+    "review": (run_review, run_region_rename),
 }
 """The last one only by its name: the regions have most of it."""
 
@@ -63,22 +63,22 @@ def main(arguments: Sequence[str] | None = None) -> int:
         help="folder with generated/ (default: this fleet without what only other operators run)",
     )
     parser.add_argument("--region", action="append", help="only these, as ENVIRONMENT-REGION; repeatable")
-    parser.add_argument("--only", choices=PARTS, help="only this part of the run")
+    parser.add_argument("--only", choices=SCENARIOS, help="only this part of the run")
     parser.add_argument("--crds", metavar="DIR", help="folder of upstream CRD files (or NOVACRON_CRDS)")
     parser.add_argument("--keep", action="store_true", help="keep the folder with logs and kubeconfigs")
     options = parser.parse_args(arguments)
-    with tempfile.TemporaryDirectory(prefix="novacron-fleet-") as folder:
+    with tempfile.TemporaryDirectory(prefix="novacron-fleet-") as directory:
         try:
-            machine = look("e2e")
-            trees = read_regions((options.tree or runnable_fleet(Path(folder)).root) / "generated")
-            chosen = [tree for tree in trees if not options.region or tree.name in options.region]
-            if not chosen:
+            toolchain = find_toolchain("e2e")
+            trees = read_regions((options.tree or runnable_fleet(Path(directory)).root) / "generated")
+            selected = [tree for tree in trees if not options.region or tree.name in options.region]
+            if not selected:
                 names = ", ".join(tree.name for tree in trees) or "none"
                 raise LookupError(f"no such region; there are: {names}")
-            mirror = mirror_folder(options.crds)
-            run = partial(_run, machine=machine, mirror=mirror, trees=chosen, options=options)
-            return whole_run(run, machine.versions, keep=options.keep)
-        except (MissingToolError, UnfitClusterError, LookupError, OSError, RuntimeError) as error:
+            mirror = mirror_directory(options.crds)
+            run = partial(_run, toolchain=toolchain, mirror=mirror, trees=selected, options=options)
+            return run_suite(run, toolchain.versions, keep=options.keep)
+        except (MissingToolError, UnusableClusterError, LookupError, OSError, RuntimeError) as error:
             print(f"error: {error}", file=sys.stderr)
             return 2
 
@@ -87,22 +87,24 @@ def _run(
     supervisor: Supervisor,
     report: Report,
     *,
-    machine: Machine,
+    toolchain: Toolchain,
     mirror: Path | None,
     trees: list[RegionTree],
     options: argparse.Namespace,
 ) -> None:
     if kubeconfig := os.environ.get("KUBECONFIG"):
-        run_on_user_cluster(UserCluster.look(kubeconfig, supervisor.folder / "cache"), trees, report)
+        run_on_existing_cluster(
+            ExistingCluster.connect(kubeconfig, supervisor.directory / "cache"), trees, report
+        )
         return
     etcd = start_etcd(supervisor)
-    site = Site(supervisor=supervisor, machine=machine, etcd=etcd, mirror=mirror, trees=trees)
+    suite = Suite(supervisor=supervisor, toolchain=toolchain, etcd=etcd, mirror=mirror, trees=trees)
     if options.region and options.only in (None, "regions"):
-        run_regions(site, report)
+        run_regions(suite, report)
         return
-    for part in [options.only] if options.only else list(PARTS)[:-1]:
-        for scenario in PARTS[part]:
-            scenario(site, report)
+    for name in [options.only] if options.only else list(SCENARIOS)[:-1]:
+        for scenario in SCENARIOS[name]:
+            scenario(suite, report)
 
 
 if __name__ == "__main__":

@@ -12,44 +12,48 @@ from charts_py.contract import names
 from tests.e2e import argo
 from tests.e2e.git_repository import GitRepository
 from tests.e2e.kubectl import Kubectl
-from tests.e2e.region_scenario import Site
+from tests.e2e.region_scenario import Suite
 from tests.e2e.region_tree import read_regions
-from tests.harness.report import CheckError, Report, check_same
+from tests.harness.report import CheckError, Report, check_equal
 from tests.harness.toolchain import BINARIES
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 from tests.repository import ROOT, Repository
 
-_SECONDS: Final = 300
-_CORE, _APP = (names.region_application("lab", "lab-1", part) for part in ("core", names.APP_PART))
+_TIMEOUT_SECONDS: Final = 300
+_CORE, _APP = (names.region_application("lab", "lab-1", layer) for layer in ("core", names.APP_PART))
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Run:
+class _Context:
     fleet: Repository
     git: GitRepository
     argo: argo.Argo
     kubectl: Kubectl
 
 
-def run_app(site: Site, report: Report) -> None:
-    with site.supervisor.scope(), ExitStack() as stack:
-        run = report.make("app: Argo CD and one cluster are up", lambda: _start(site, report, stack))
-        if run:
-            first = "app: Argo CD syncs the patch, the cdk8s-plus workload and the Helm chart"
-            report.step(first, lambda: _first_sync(run))
+def run_app(suite: Suite, report: Report) -> None:
+    with suite.supervisor.scope(), ExitStack() as stack:
+        context = report.step_with_result(
+            "app: Argo CD and one cluster are up", lambda: _start(suite, report, stack)
+        )
+        if context:
+            first_step = "app: Argo CD syncs the patch, the cdk8s-plus workload and the Helm chart"
+            report.step(first_step, lambda: _check_first_sync(context))
             report.step(
-                "app: a failing app does not block the core layer", lambda: _broken_app(run), needs=first
+                "app: a failing app does not block the core layer",
+                lambda: _check_failing_app(context),
+                needs=first_step,
             )
 
 
 def _synth(fleet: Repository) -> None:
-    done = fleet.novacron("synth", PATH=f"{BINARIES}{os.pathsep}{os.environ['PATH']}")
-    if done.returncode:
-        raise CheckError(f"novacron synth exited with {done.returncode}\n{done.stdout}{done.stderr}")
+    result = fleet.novacron("synth", PATH=f"{BINARIES}{os.pathsep}{os.environ['PATH']}")
+    if result.returncode:
+        raise CheckError(f"novacron synth exited with {result.returncode}\n{result.stdout}{result.stderr}")
 
 
-def _start(site: Site, report: Report, stack: ExitStack) -> _Run:
-    directory = site.supervisor.folder / "app-fleet"
+def _start(suite: Suite, report: Report, stack: ExitStack) -> _Context:
+    directory = suite.supervisor.directory / "app-fleet"
     directory.mkdir()
     git = GitRepository(directory)
     shutil.copytree(ROOT / "examples/fleet_app/fleet", git.work / "fleet")
@@ -57,44 +61,52 @@ def _start(site: Site, report: Report, stack: ExitStack) -> _Run:
     fleet.change("fleet/lab.yaml", "https://git.example.com/platform/fleet.git", git.url)
     _synth(fleet)
     (tree,) = read_regions(fleet.root / "generated")
-    cluster = site.start_cluster("app")
-    site.furnish(cluster, tree, report, stack)
-    definitions = site.definitions(cluster, report).of_groups({"argoproj.io"})
-    running = argo.start_argo(site.supervisor, cluster.kubectl, definitions, name="app-argo")
+    cluster = suite.start_cluster("app")
+    suite.prepare_cluster(cluster, tree, report, stack)
+    crds = suite.all_crds(cluster, report).in_groups({"argoproj.io"})
+    argocd = argo.start_argo(suite.supervisor, cluster.kubectl, crds, name="app-argo")
     cluster.kubectl.apply([argo.cluster_secret("lab-1", cluster)])
-    return _Run(fleet=fleet, git=git, argo=running, kubectl=cluster.kubectl)
+    return _Context(fleet=fleet, git=git, argo=argocd, kubectl=cluster.kubectl)
 
 
-def _first_sync(run: _Run) -> None:
-    revision = run.git.push("first")
-    for part in ("core", names.APP_PART):
-        run.kubectl("apply", "-f", str(run.fleet.root / f"argocd/{names.argocd_application(part)}.yaml"))
-    run.argo.until_settled([_CORE, _APP], seconds=_SECONDS, revision=revision)
-    resources = run.argo.application(_APP)["status"]["resources"]
+def _check_first_sync(context: _Context) -> None:
+    revision = context.git.push("first")
+    for layer in ("core", names.APP_PART):
+        context.kubectl(
+            "apply", "-f", str(context.fleet.root / f"argocd/{names.argocd_application(layer)}.yaml")
+        )
+    context.argo.wait_until_settled([_CORE, _APP], seconds=_TIMEOUT_SECONDS, revision=revision)
+    resources = context.argo.application(_APP)["status"]["resources"]
     kinds = ["CronJob", "Deployment", "Namespace", "NetworkPolicy", "Service", "ServiceAccount"]
-    check_same("the kinds in the app's Application", kinds, sorted(each["kind"] for each in resources))
-    check_same("the patched minReadySeconds", 30, _min_ready_seconds(run))
-    cache = run.kubectl.get("deployment", "cache", "-n", "reports")
-    check_same("ready pods of the Helm chart", 1, cache["status"].get("readyReplicas"))
+    check_equal("the kinds in the app's Application", kinds, sorted(each["kind"] for each in resources))
+    check_equal("the patched minReadySeconds", 30, _min_ready_seconds(context))
+    cache = context.kubectl.get("deployment", "cache", "-n", "reports")
+    check_equal("ready pods of the Helm chart", 1, cache["status"].get("readyReplicas"))
 
 
-def _broken_app(run: _Run) -> None:
+def _check_failing_app(context: _Context) -> None:
     """The API server rejects a changed selector. The same commit changes the core layer."""
-    run.fleet.change("fleet/app/main.py", '"/spec/minReadySeconds", 30', '"/spec/minReadySeconds", 1')
-    template = run.fleet.root / "fleet/app/cache/templates/cache.yaml"
+    context.fleet.change("fleet/app/main.py", '"/spec/minReadySeconds", 30', '"/spec/minReadySeconds", 1')
+    template = context.fleet.root / "fleet/app/cache/templates/cache.yaml"
     template.write_text(template.read_text().replace("{app: ", "{name: "))
-    _synth(run.fleet)
-    revision = run.git.push("change a selector")
-    run.argo.refresh(_CORE, _APP)
+    _synth(context.fleet)
+    revision = context.git.push("change a selector")
+    context.argo.refresh(_CORE, _APP)
 
     def state() -> str:
-        return argo.describe(run.argo.application(_APP), _APP)
+        return argo.describe(context.argo.application(_APP), _APP)
 
-    until("the app's sync fails", lambda: "immutable" in state(), seconds=_SECONDS, seen=state, interval=1)
-    run.argo.until_settled([_CORE], seconds=_SECONDS, revision=revision)
-    check_same("the patched minReadySeconds", 1, _min_ready_seconds(run))
+    wait_until(
+        "the app's sync fails",
+        lambda: "immutable" in state(),
+        seconds=_TIMEOUT_SECONDS,
+        details=state,
+        interval=1,
+    )
+    context.argo.wait_until_settled([_CORE], seconds=_TIMEOUT_SECONDS, revision=revision)
+    check_equal("the patched minReadySeconds", 1, _min_ready_seconds(context))
 
 
-def _min_ready_seconds(run: _Run) -> object:
-    stateful_set = run.kubectl.get("statefulset", names.CONSENSUS, "-n", names.NAMESPACE)
+def _min_ready_seconds(context: _Context) -> object:
+    stateful_set = context.kubectl.get("statefulset", names.CONSENSUS, "-n", names.NAMESPACE)
     return stateful_set["spec"].get("minReadySeconds")

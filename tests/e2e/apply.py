@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from charts_py.contract.names import API, CONSENSUS, DWCP, DWCP_STORE, NAMESPACE
 from tests.e2e.kubectl import CommandError, Kubectl, Object, condition
-from tests.e2e.region_tree import File, RegionTree
-from tests.harness.report import CheckError, check_same
-from tests.harness.wait import until
+from tests.e2e.region_tree import ManifestFile, RegionTree
+from tests.harness.report import CheckError, check_equal
+from tests.harness.wait import wait_until
 
 WORKLOADS = (
     f"deployment/{API}",
@@ -18,10 +18,10 @@ WORKLOADS = (
 )
 
 
-def apply_definitions(kubectl: Kubectl, definitions: Sequence[Object]) -> None:
-    if definitions:
-        kubectl.apply(definitions)
-        wait_established(kubectl, definitions)
+def apply_crds(kubectl: Kubectl, crds: Sequence[Object]) -> None:
+    if crds:
+        kubectl.apply(crds)
+        wait_established(kubectl, crds)
 
 
 def apply_tree(kubectl: Kubectl, tree: RegionTree) -> None:
@@ -29,37 +29,40 @@ def apply_tree(kubectl: Kubectl, tree: RegionTree) -> None:
 
     A refused object doesn't keep the later waves from being tried: all refusals are reported at once.
     """
-    refused: list[str] = []
+    errors: list[str] = []
     for wave, files in tree.waves():
         try:
             kubectl.apply_files([file.path for file in files])
             wait_established(kubectl, [f.object for f in files if f.kind == "CustomResourceDefinition"])
         except CommandError as error:
-            refused.append(f"wave {wave}: {error.stderr.strip()}")
-    if refused:
-        raise CheckError("\n".join(refused))
+            errors.append(f"wave {wave}: {error.stderr.strip()}")
+    if errors:
+        raise CheckError("\n".join(errors))
 
 
-def make_foreign_namespaces(kubectl: Kubectl, tree: RegionTree) -> list[str]:
+def create_addon_namespaces(kubectl: Kubectl, tree: RegionTree) -> list[str]:
     """Those of the cluster's add-ons, which the tree expects to find."""
-    found = tree.foreign_namespaces()
-    kubectl.apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": each}} for each in found])
-    return found
+    namespaces = tree.addon_namespaces()
+    kubectl.apply(
+        [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": each}} for each in namespaces]
+    )
+    return namespaces
 
 
-def wait_established(kubectl: Kubectl, definitions: Sequence[Object]) -> None:
-    if not definitions:
+def wait_established(kubectl: Kubectl, crds: Sequence[Object]) -> None:
+    if not crds:
         return
-    names = [crd["metadata"]["name"] for crd in definitions]
+    names = [crd["metadata"]["name"] for crd in crds]
 
     def established() -> bool:
         # `kubectl wait` fails on a definition that has no status yet.
-        found = kubectl.get("crd", *names)
+        response = kubectl.get("crd", *names)
         return all(
-            condition(each, "Established").get("status") == "True" for each in found.get("items", [found])
+            condition(each, "Established").get("status") == "True"
+            for each in response.get("items", [response])
         )
 
-    until(f"{len(names)} definitions are established", established, seconds=60, interval=1)
+    wait_until(f"{len(names)} definitions are established", established, seconds=60, interval=1)
 
 
 def scale_consensus(kubectl: Kubectl, replicas: int) -> None:
@@ -71,7 +74,7 @@ def roll_out(kubectl: Kubectl, tree: RegionTree) -> None:
     """Bring consensus to its size, and wait until each workload has the pods that the fleet asks for."""
     scale_consensus(kubectl, tree.consensus_members)
     # The autoscaler brings the API to its least size; before that, one pod is a finished rollout.
-    until(
+    wait_until(
         f"{API} scaled to {tree.api_replicas}",
         lambda: kubectl.get("deployment", API, "-n", NAMESPACE)["spec"]["replicas"] >= tree.api_replicas,
         seconds=60,
@@ -84,8 +87,8 @@ def roll_out(kubectl: Kubectl, tree: RegionTree) -> None:
         ("statefulset", DWCP_STORE): 1,
         ("daemonset", DWCP): sum("taints" not in node["spec"] for node in kubectl.items("nodes")),
     }
-    found = {(kind, name): ready_replicas(kubectl, kind, name) for kind, name in expected}
-    check_same("pods ready", expected, found)
+    actual = {(kind, name): ready_replicas(kubectl, kind, name) for kind, name in expected}
+    check_equal("pods ready", expected, actual)
 
 
 def ready_replicas(kubectl: Kubectl, kind: str, name: str) -> int:
@@ -93,11 +96,11 @@ def ready_replicas(kubectl: Kubectl, kind: str, name: str) -> int:
     return int(status.get("readyReplicas", status.get("numberReady", 0)))
 
 
-def versions(kubectl: Kubectl, files: Sequence[File]) -> dict[str, str]:
+def resource_versions(kubectl: Kubectl, files: Sequence[ManifestFile]) -> dict[str, str]:
     """The resourceVersion of each object, by what `kubectl get` calls it."""
     text = kubectl(
         "get",
-        *[word for file in files for word in ("-f", str(file.path))],
+        *[arg for file in files for arg in ("-f", str(file.path))],
         "-o",
         r'jsonpath={range .items[*]}{.apiVersion} {.kind} {.metadata.namespace}/{.metadata.name}{"\t"}'
         r'{.metadata.resourceVersion}{"\n"}{end}',
@@ -105,7 +108,7 @@ def versions(kubectl: Kubectl, files: Sequence[File]) -> dict[str, str]:
     return dict(line.split("\t") for line in text.splitlines())
 
 
-def apply_again_changes_nothing(kubectl: Kubectl, tree: RegionTree) -> None:
+def check_reapply_is_noop(kubectl: Kubectl, tree: RegionTree) -> None:
     """Apply the same tree once more; every resourceVersion must be the one from before.
 
     Controllers write the status of the same objects meanwhile, and that changes a resourceVersion too. So
@@ -113,11 +116,11 @@ def apply_again_changes_nothing(kubectl: Kubectl, tree: RegionTree) -> None:
     """
     changed: list[str] = []
     for _ in range(5):
-        before = versions(kubectl, tree.files)
+        before = resource_versions(kubectl, tree.files)
         if len(before) != len(tree.files):
             raise CheckError(f"{len(tree.files)} files, but {len(before)} objects in the cluster")
         apply_tree(kubectl, tree)
-        after = versions(kubectl, tree.files)
+        after = resource_versions(kubectl, tree.files)
         changed = sorted(name for name in before if before[name] != after.get(name))
         if not changed:
             return
@@ -127,6 +130,6 @@ def apply_again_changes_nothing(kubectl: Kubectl, tree: RegionTree) -> None:
 def third_party_groups(trees: Sequence[RegionTree], kubectl: Kubectl) -> set[str]:
     """API groups of the trees that neither the API server nor the trees themselves define."""
     served = {line.split("/")[0] for line in kubectl("api-versions").split() if "/" in line}
-    own = {f.object["spec"]["group"] for tree in trees for f in tree.of_kind("CustomResourceDefinition")}
+    defined = {f.object["spec"]["group"] for tree in trees for f in tree.of_kind("CustomResourceDefinition")}
     used = set().union(*(tree.groups() for tree in trees))
-    return used - served - own - {""}
+    return used - served - defined - {""}

@@ -10,18 +10,18 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests import worker
-from tests.e2e.apply import apply_definitions
+from tests.e2e.apply import apply_crds
 from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import Kubectl, Object, run
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
-from tests.harness.wait import answers, until
+from tests.harness.wait import responds_ok, wait_until
 from tests.repository import write_program
 
 NAMESPACE = "argocd"
 
 # How often Argo CD asks Git for news by itself; in production 2-3 minutes or a webhook.
-POLL = "5s"
+POLL_INTERVAL = "5s"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,16 +33,16 @@ class Argo:
     server: str
     environment: dict[str, str]
 
-    def cli(self, *words: str) -> str:
+    def cli(self, *args: str) -> str:
         return run(
-            [BINARIES / "argocd", *words, "--server", self.server, "--plaintext"],
+            [BINARIES / "argocd", *args, "--server", self.server, "--plaintext"],
             environment=self.environment,
             seconds=300,
         )
 
     def applications(self) -> dict[str, Object]:
-        found = self.kubectl.items("applications.argoproj.io", "-n", NAMESPACE)
-        return {app["metadata"]["name"]: app for app in found}
+        apps = self.kubectl.items("applications.argoproj.io", "-n", NAMESPACE)
+        return {app["metadata"]["name"]: app for app in apps}
 
     def application(self, name: str) -> Object:
         return self.kubectl.get("applications.argoproj.io", name, "-n", NAMESPACE)
@@ -58,16 +58,18 @@ class Argo:
             "argocd.argoproj.io/refresh=normal",
         )
 
-    def until_settled(self, names: Sequence[str], *, seconds: float, revision: str | None = None) -> None:
+    def wait_until_settled(
+        self, names: Sequence[str], *, seconds: float, revision: str | None = None
+    ) -> None:
         def settled() -> bool:
-            there = self.applications()
-            return all(name in there and is_settled(there[name], revision) for name in names)
+            current = self.applications()
+            return all(name in current and is_settled(current[name], revision) for name in names)
 
-        def seen() -> str:
-            there = self.applications()
-            return "\n".join(describe(there.get(name), name) for name in names)
+        def details() -> str:
+            current = self.applications()
+            return "\n".join(describe(current.get(name), name) for name in names)
 
-        until("Applications Synced and Healthy", settled, seconds=seconds, seen=seen, interval=1)
+        wait_until("Applications Synced and Healthy", settled, seconds=seconds, details=details, interval=1)
 
 
 def is_settled(app: Object, revision: str | None = None) -> bool:
@@ -103,15 +105,15 @@ def describe(app: Object | None, name: str) -> str:
     for resource in status.get("resources", []):
         health = resource.get("health", {}).get("status", "Healthy")
         if resource.get("status") != "Synced" or health != "Healthy":
-            where = f"{resource.get('namespace', '')}/{resource['name']}"
-            lines.append(f"  {resource['kind']} {where}: {resource.get('status')} {health}")
+            qualified_name = f"{resource.get('namespace', '')}/{resource['name']}"
+            lines.append(f"  {resource['kind']} {qualified_name}: {resource.get('status')} {health}")
     return "\n".join(lines[:25])
 
 
 def start_argo(
     supervisor: Supervisor,
     kubectl: Kubectl,
-    definitions: Sequence[Object],
+    crds: Sequence[Object],
     settings: dict[str, str] | None = None,
     *,
     name: str = "argo",
@@ -119,45 +121,45 @@ def start_argo(
     """Start Argo CD on a hub, where its objects live. Its namespace and the `definitions` of its kinds are
     made here. `settings` are entries of `argocd-cm` that an installation has already. `name` is its
     directory, which differs for each Argo CD of a run."""
-    folder = supervisor.folder / name
-    (folder / "tmp").mkdir(parents=True)
-    apply_definitions(kubectl, definitions)
-    kubectl.apply(_installation(settings or {}))
+    directory = supervisor.directory / name
+    (directory / "tmp").mkdir(parents=True)
+    apply_crds(kubectl, crds)
+    kubectl.apply(_base_objects(settings or {}))
     kubeconfig = kubectl.environment["KUBECONFIG"]
-    environment = _environment(kubeconfig, folder)
-    redis, repo, api, *others = (worker.port() for _ in range(9))
+    environment = _environment(kubeconfig, directory)
+    redis, repo, api, *other_ports = (worker.port() for _ in range(9))
     log = ["--logformat=text", "--loglevel=info"]
     cache = f"--redis=127.0.0.1:{redis}"
-    asks = f"--repo-server=127.0.0.1:{repo}"
+    repo_server = f"--repo-server=127.0.0.1:{repo}"
     hub = [f"--kubeconfig={kubeconfig}", f"--namespace={NAMESPACE}", "--repo-server-plaintext"]
     programs = {
         "argocd-repo-server": [
             *("--address=127.0.0.1", f"--port={repo}", "--disable-tls", "--client-ca-path=", cache),
-            *("--metrics-address=127.0.0.1", f"--metrics-port={others[0]}"),
+            *("--metrics-address=127.0.0.1", f"--metrics-port={other_ports[0]}"),
         ],
-        "argocd-application-controller": [*hub, cache, asks, f"--metrics-port={others[1]}"],
+        "argocd-application-controller": [*hub, cache, repo_server, f"--metrics-port={other_ports[1]}"],
         "argocd-applicationset-controller": [
             *(*hub, f"--argocd-repo-server=127.0.0.1:{repo}", "--enable-progressive-syncs"),
-            *(f"--metrics-addr=127.0.0.1:{others[2]}", f"--probe-addr=127.0.0.1:{others[3]}"),
-            f"--webhook-addr=127.0.0.1:{others[4]}",
+            *(f"--metrics-addr=127.0.0.1:{other_ports[2]}", f"--probe-addr=127.0.0.1:{other_ports[3]}"),
+            f"--webhook-addr=127.0.0.1:{other_ports[4]}",
         ],
         "argocd-server": [
-            *(*hub, cache, asks, "--insecure", "--disable-auth"),
+            *(*hub, cache, repo_server, "--insecure", "--disable-auth"),
             *("--address=127.0.0.1", f"--port={api}"),
-            *("--metrics-address=127.0.0.1", f"--metrics-port={others[5]}"),
+            *("--metrics-address=127.0.0.1", f"--metrics-port={other_ports[5]}"),
         ],
     }
     supervisor.start("redis", [BINARIES / "redis-server", f"-port={redis}"])
     for program, options in programs.items():
         server = supervisor.start(program, [BINARIES / program, *options, *log], environment=environment)
-    supervisor.ready(server, lambda: answers(f"http://127.0.0.1:{api}/healthz"), seconds=90)
-    supervisor.assert_all_run()
+    supervisor.wait_ready(server, lambda: responds_ok(f"http://127.0.0.1:{api}/healthz"), seconds=90)
+    supervisor.assert_all_running()
     return Argo(kubectl=kubectl, server=f"127.0.0.1:{api}", environment=environment)
 
 
 def cluster_secret(name: str, cluster: ControlPlane) -> Object:
     """The Secret by which Argo CD knows a cluster, as `argocd cluster add` writes it."""
-    authority = base64.b64encode(cluster.certificate.read_bytes()).decode()
+    ca_data = base64.b64encode(cluster.certificate.read_bytes()).decode()
     return {
         "apiVersion": "v1",
         "kind": "Secret",
@@ -169,12 +171,12 @@ def cluster_secret(name: str, cluster: ControlPlane) -> Object:
         "stringData": {
             "name": name,
             "server": cluster.server,
-            "config": json.dumps({"bearerToken": cluster.token, "tlsClientConfig": {"caData": authority}}),
+            "config": json.dumps({"bearerToken": cluster.token, "tlsClientConfig": {"caData": ca_data}}),
         },
     }
 
 
-def _installation(settings: dict[str, str]) -> list[Object]:
+def _base_objects(settings: dict[str, str]) -> list[Object]:
     labels = {"app.kubernetes.io/part-of": "argocd"}
 
     def config_map(name: str, data: dict[str, str]) -> Object:
@@ -199,22 +201,22 @@ def _installation(settings: dict[str, str]) -> list[Object]:
     ]
 
 
-def _environment(kubeconfig: str, folder: Path) -> dict[str, str]:
+def _environment(kubeconfig: str, directory: Path) -> dict[str, str]:
     # The image ships one, which takes a missing signature for an answer and not for an error.
-    write_program(folder / "git-verify-wrapper.sh", 'git verify-commit "$@" 2>&1 || :')
+    write_program(directory / "git-verify-wrapper.sh", 'git verify-commit "$@" 2>&1 || :')
     return {
         "KUBECONFIG": kubeconfig,
-        "HOME": str(folder),
-        "TMPDIR": str(folder / "tmp"),
-        "PATH": f"{folder}{os.pathsep}{BINARIES}{os.pathsep}{os.environ.get('PATH', '')}",
+        "HOME": str(directory),
+        "TMPDIR": str(directory / "tmp"),
+        "PATH": f"{directory}{os.pathsep}{BINARIES}{os.pathsep}{os.environ.get('PATH', '')}",
         "GIT_CONFIG_GLOBAL": "/dev/null",
         "GIT_CONFIG_NOSYSTEM": "1",
         # Its own cluster is the one of the kubeconfig, although it runs in no pod.
         "ARGOCD_FAKE_IN_CLUSTER": "true",
         "ARGOCD_GPG_ENABLED": "false",
-        "ARGOCD_PLUGINSOCKFILEPATH": str(folder / "tmp"),
-        "ARGOCD_SSH_DATA_PATH": str(folder / "tmp"),
-        "ARGOCD_TLS_DATA_PATH": str(folder / "tmp"),
-        "ARGOCD_RECONCILIATION_TIMEOUT": POLL,
+        "ARGOCD_PLUGINSOCKFILEPATH": str(directory / "tmp"),
+        "ARGOCD_SSH_DATA_PATH": str(directory / "tmp"),
+        "ARGOCD_TLS_DATA_PATH": str(directory / "tmp"),
+        "ARGOCD_RECONCILIATION_TIMEOUT": POLL_INTERVAL,
         "ARGOCD_RECONCILIATION_JITTER": "0s",
     }

@@ -19,28 +19,28 @@ from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.read import read_fleet
 from charts_py.resources.argocd.applications import rolls_out
 from tests.e2e.git_repository import GitRepository
-from tests.repository import Repository, differing
+from tests.repository import Repository, changed_paths
 
-_OF_OTHERS: Final = ("federation", "postgresql", "redis", "secrets", "traces", "addOns")
+_THIRD_PARTY_KEYS: Final = ("federation", "postgresql", "redis", "secrets", "traces", "addOns")
 
 
-def runnable_fleet(folder: Path) -> Repository:
+def runnable_fleet(directory: Path) -> Repository:
     """A copy in `folder` whose fleet files and manifests lack the parts that nobody here runs.
 
     Raises RuntimeError if the rest can't be synthesised.
     """
-    copy = Repository.copy(folder)
-    for file in (copy.root / "fleet").glob("*.yaml"):
+    repository = Repository.copy(directory)
+    for file in (repository.root / "fleet").glob("*.yaml"):
         fleet = yaml.safe_load(file.read_text())
         for settings in (fleet.get("defaults", {}), *fleet["regions"]):
-            _leave_out(settings)
+            _remove_third_party_settings(settings)
         file.write_text(yaml.safe_dump(fleet, sort_keys=False, width=1000))
-    copy.synth()
-    return copy
+    repository.synth()
+    return repository
 
 
-def _leave_out(settings: dict[str, Any]) -> None:
-    for key in _OF_OTHERS:
+def _remove_third_party_settings(settings: dict[str, Any]) -> None:
+    for key in _THIRD_PARTY_KEYS:
         settings.pop(key, None)
     settings.get("api", {}).pop("strategy", None)
 
@@ -49,51 +49,51 @@ def _leave_out(settings: dict[str, Any]) -> None:
 class ArgoFleet:
     """A copy of the fleet, which lies in the working copy of a repository."""
 
-    copy: Repository
+    repository: Repository
     git: GitRepository
 
     @classmethod
-    def make(cls, folder: Path) -> ArgoFleet:
+    def create(cls, directory: Path) -> ArgoFleet:
         """In `folder`. The fleet names that repository."""
-        folder.mkdir()
-        git = GitRepository(folder)
-        copy = runnable_fleet(git.work)
-        for environment in _hub(read_fleet(copy.root / "fleet")):
+        directory.mkdir()
+        git = GitRepository(directory)
+        repository = runnable_fleet(git.work)
+        for environment in _hub_environments(read_fleet(repository.root / "fleet")):
             assert environment.argocd.repo_url
-            copy.change(f"fleet/{environment.name}.yaml", environment.argocd.repo_url, git.url)
-        fleet = cls(copy=copy, git=git)
+            repository.change(f"fleet/{environment.name}.yaml", environment.argocd.repo_url, git.url)
+        fleet = cls(repository=repository, git=git)
         fleet.synth()
         return fleet
 
     @property
     def environments(self) -> list[Environment]:
-        return _hub(read_fleet(self.copy.root / "fleet"))
+        return _hub_environments(read_fleet(self.repository.root / "fleet"))
 
     def synth(self) -> set[str]:
         """`novacron synth`; returns the paths that came, went or changed."""
-        before = self.copy.published()
-        self.copy.synth()
-        return differing(before, self.copy.published())
+        before = self.repository.generated_files()
+        self.repository.synth()
+        return changed_paths(before, self.repository.generated_files())
 
 
-PARTS: Final = tuple(part for part in names.PARTS if part != names.FEDERATION)
+LAYERS: Final = tuple(layer for layer in names.PARTS if layer != names.FEDERATION)
 """What these fleets hold: none is a federation."""
 
 
-def region_applications(environment: Environment, part: str) -> list[str]:
+def region_applications(environment: Environment, layer: str) -> list[str]:
     """The Applications of a part's regions, in the order of the fleet file."""
-    return [names.region_application(environment.name, region.name, part) for region in environment.regions]
+    return [names.region_application(environment.name, region.name, layer) for region in environment.regions]
 
 
 def all_applications(environments: Sequence[Environment]) -> list[str]:
-    found = [names.argocd_application(part) for part in PARTS]
+    applications = [names.argocd_application(layer) for layer in LAYERS]
     for environment in environments:
-        for part in PARTS:
-            found += region_applications(environment, part)
+        for layer in LAYERS:
+            applications += region_applications(environment, layer)
             if rolls_out(environment.argocd, environment.regions):
-                found.append(names.rollout_application(environment.name, part))
-    return found
+                applications.append(names.rollout_application(environment.name, layer))
+    return applications
 
 
-def _hub(environments: Sequence[Environment]) -> list[Environment]:
+def _hub_environments(environments: Sequence[Environment]) -> list[Environment]:
     return [environment for environment in environments if environment.argocd.mode == "hub"]

@@ -21,19 +21,19 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from charts_py.contract.access import ports
 from tests import worker
 from tests.e2e.kubectl import Kubectl, Object
-from tests.e2e.rbac import Use, audited
+from tests.e2e.rbac import ResourceAccess, access_of_audit_entry
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
-from tests.harness.wait import answers
+from tests.harness.wait import responds_ok
 
 LOOPBACK = "127.0.0.1"
 API_SERVER_PORT = ports.KUBE_API_SECURE.number
 
-SERVICES = "10.96.0.0/16"
+SERVICE_CIDR = "10.96.0.0/16"
 """Addresses of Services."""
 
 AUDIT_LOG = "audit.log"
-_AUDITED = {
+_AUDIT_POLICY = {
     "apiVersion": "audit.k8s.io/v1",
     "kind": "Policy",
     "omitStages": ["RequestReceived"],
@@ -55,40 +55,40 @@ class ControlPlane:
     kubectl: Kubectl
 
     @cached_property
-    def trust(self) -> ssl.SSLContext:
+    def ssl_context(self) -> ssl.SSLContext:
         return ssl.create_default_context(cafile=str(self.certificate))
 
-    def ask(self, path: str, change: Object | None = None) -> Any:
+    def request(self, path: str, patch: Object | None = None) -> Any:
         """What the API server answers, also to a merge patch. kubectl takes longer to start than some things
         take to change."""
         request = urllib.request.Request(
             f"{self.server}{path}",
-            method="GET" if change is None else "PATCH",
-            data=None if change is None else json.dumps(change).encode(),
+            method="GET" if patch is None else "PATCH",
+            data=None if patch is None else json.dumps(patch).encode(),
             headers={"Authorization": f"Bearer {self.token}", "Content-Type": "application/merge-patch+json"},
         )
-        with urllib.request.urlopen(request, timeout=30, context=self.trust) as answer:
-            return json.load(answer)
+        with urllib.request.urlopen(request, timeout=30, context=self.ssl_context) as response:
+            return json.load(response)
 
-    def asked(self, account: str) -> tuple[set[Use], set[Use]]:
+    def audited_requests(self, account: str) -> tuple[set[ResourceAccess], set[ResourceAccess]]:
         """All that a ServiceAccount has asked for, and what of it was refused."""
-        asked, refused = set(), set()
+        requested, forbidden = set(), set()
         for line in self.certificate.with_name(AUDIT_LOG).read_text().splitlines():
             entry = json.loads(line)
             if "objectRef" in entry and entry["user"]["username"].endswith(f":{account}"):
-                use = audited(entry)
-                asked.add(use)
+                access = access_of_audit_entry(entry)
+                requested.add(access)
                 if entry.get("responseStatus", {}).get("code") == HTTPStatus.FORBIDDEN:
-                    refused.add(use)
-        return asked, refused
+                    forbidden.add(access)
+        return requested, forbidden
 
-    def write_account(self, folder: Path, name: str, namespace: str) -> Path:
+    def write_service_account(self, directory: Path, name: str, namespace: str) -> Path:
         """The files by which a pod of this ServiceAccount speaks to the API server."""
-        folder.mkdir(exist_ok=True)
+        directory.mkdir(exist_ok=True)
         token = self.kubectl("create", "token", name, "-n", namespace, "--duration=3h")
-        (folder / "token").write_text(token.strip())
-        shutil.copy(self.certificate, folder / "ca.crt")
-        return folder
+        (directory / "token").write_text(token.strip())
+        shutil.copy(self.certificate, directory / "ca.crt")
+        return directory
 
 
 def start_etcd(supervisor: Supervisor) -> str:
@@ -98,7 +98,7 @@ def start_etcd(supervisor: Supervisor) -> str:
         "etcd",
         [
             BINARIES / "etcd",
-            f"--data-dir={supervisor.folder / 'etcd'}",
+            f"--data-dir={supervisor.directory / 'etcd'}",
             "--unsafe-no-fsync",
             "--quota-backend-bytes=4294967296",
             f"--listen-client-urls={url}",
@@ -107,7 +107,7 @@ def start_etcd(supervisor: Supervisor) -> str:
             "--log-level=warn",
         ],
     )
-    supervisor.ready(process, lambda: answers(f"{url}/readyz"))
+    supervisor.wait_ready(process, lambda: responds_ok(f"{url}/readyz"))
     return url
 
 
@@ -129,12 +129,12 @@ def start_control_plane(
         real_nodes: Whether nodes tell that they live, so that those that don't are given up after a while.
         options: More of the API server's. The last of several counts.
     """
-    folder = supervisor.folder / name
-    folder.mkdir()
+    directory = supervisor.directory / name
+    directory.mkdir()
     token = secrets.token_urlsafe(24)
-    tokens = _private(folder / "tokens.csv", f'{token},admin,admin,"system:masters"\n')
-    signing_key = _private(folder / "service-account.pem", _signing_key())
-    policy = _private(folder / "audit-policy.yaml", yaml.safe_dump(_AUDITED))
+    tokens = _write_private(directory / "tokens.csv", f'{token},admin,admin,"system:masters"\n')
+    signing_key = _write_private(directory / "service-account.pem", _signing_key())
+    policy = _write_private(directory / "audit-policy.yaml", yaml.safe_dump(_AUDIT_POLICY))
     # Real nodes have a private network, and the generated NetworkPolicies allow only the usual ports.
     port = API_SERVER_PORT if real_nodes else worker.port()
     server = f"https://{address}:{port}"
@@ -149,38 +149,41 @@ def start_control_plane(
             f"--advertise-address={address}",
             # An Endpoints object may not hold an address of the loopback.
             f"--endpoint-reconciler-type={'none' if address == LOOPBACK else 'lease'}",
-            f"--cert-dir={folder}",
+            f"--cert-dir={directory}",
             "--authorization-mode=RBAC",
             f"--token-auth-file={tokens}",
             "--service-account-issuer=https://kubernetes.default.svc",
             f"--service-account-key-file={signing_key}",
             f"--service-account-signing-key-file={signing_key}",
-            f"--service-cluster-ip-range={SERVICES}",
+            f"--service-cluster-ip-range={SERVICE_CIDR}",
             "--allow-privileged=true",
             "--kubelet-preferred-address-types=InternalIP",
             "--kubelet-certificate-authority=",
             f"--audit-policy-file={policy}",
-            f"--audit-log-path={folder / AUDIT_LOG}",
+            f"--audit-log-path={directory / AUDIT_LOG}",
             *options,
         ],
     )
     # The server makes its certificate while it starts; whether it is up is all that is asked here.
     context = ssl._create_unverified_context()
-    supervisor.ready(apiserver, lambda: answers(f"{server}/readyz", token=token, context=context))
-    certificate = folder / "apiserver.crt"
-    kubeconfig = write_kubeconfig(folder / "kubeconfig", name, server, certificate, token)
+    supervisor.wait_ready(apiserver, lambda: responds_ok(f"{server}/readyz", token=token, context=context))
+    certificate = directory / "apiserver.crt"
+    kubeconfig = write_kubeconfig(directory / "kubeconfig", name, server, certificate, token)
     if controllers:
-        own = [f"--service-account-private-key-file={signing_key}", f"--root-ca-file={certificate}"]
+        controller_options = [
+            f"--service-account-private-key-file={signing_key}",
+            f"--root-ca-file={certificate}",
+        ]
         if not real_nodes:
             # Played nodes send no heartbeats, and pods of a node that is thought gone are no longer Ready.
-            own.append("--node-monitor-grace-period=24h")
-        _start_controllers(supervisor, name, kubeconfig, own)
-    environment = {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(folder / "cache")}
+            controller_options.append("--node-monitor-grace-period=24h")
+        _start_controllers(supervisor, name, kubeconfig, controller_options)
+    environment = {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(directory / "cache")}
     return ControlPlane(
         name=name,
         server=server,
         certificate=certificate,
-        key=folder / "apiserver.key",
+        key=directory / "apiserver.key",
         token=token,
         kubeconfig=kubeconfig,
         kubectl=Kubectl(environment=environment),
@@ -196,12 +199,12 @@ def _start_controllers(supervisor: Supervisor, name: str, kubeconfig: Path, opti
         "--kube-api-qps=200",
         "--kube-api-burst=400",
     ]
-    hasty = [
+    fast_hpa = [
         "--horizontal-pod-autoscaler-sync-period=2s",
         "--horizontal-pod-autoscaler-cpu-initialization-period=0s",
         "--horizontal-pod-autoscaler-initial-readiness-delay=0s",
     ]
-    manager = [BINARIES / "kube-controller-manager", *common, *hasty, *options]
+    manager = [BINARIES / "kube-controller-manager", *common, *fast_hpa, *options]
     supervisor.start(f"{name}-controller-manager", manager)
     supervisor.start(f"{name}-scheduler", [BINARIES / "kube-scheduler", *common])
 
@@ -218,17 +221,17 @@ def write_kubeconfig(path: Path, name: str, server: str, certificate: Path, toke
         "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
         "current-context": name,
     }
-    return _private(path, yaml.safe_dump(config, sort_keys=False))
+    return _write_private(path, yaml.safe_dump(config, sort_keys=False))
 
 
 def _signing_key() -> str:
     """A new private key in PEM, for the tokens of service accounts."""
     key = ec.generate_private_key(ec.SECP256R1())
-    form = (Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption())
-    return key.private_bytes(*form).decode()
+    key_format = (Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption())
+    return key.private_bytes(*key_format).decode()
 
 
-def _private(path: Path, text: str) -> Path:
+def _write_private(path: Path, text: str) -> Path:
     path.touch(mode=0o600)
     path.write_text(text)
     return path

@@ -21,18 +21,18 @@ MODULES = Path(__file__).with_name("crds.json")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Definitions:
+class CrdSet:
     """CustomResourceDefinitions and where they come from, for the summary."""
 
     source: str
     objects: dict[str, dict[str, Any]]
     """By their names, for example `certificates.cert-manager.io`."""
 
-    def of_groups(self, groups: Collection[str]) -> list[dict[str, Any]]:
+    def in_groups(self, groups: Collection[str]) -> list[dict[str, Any]]:
         return [crd for crd in self.objects.values() if crd["spec"]["group"] in groups]
 
 
-def third_party(groups: Collection[str], *, mirror: Path | None, go: Path | None) -> Definitions:
+def load_third_party_crds(groups: Collection[str], *, mirror: Path | None, go: Path | None) -> CrdSet:
     """Definitions of these API groups: from a folder of upstream release files, else from Go's module cache.
 
     Args:
@@ -45,47 +45,49 @@ def third_party(groups: Collection[str], *, mirror: Path | None, go: Path | None
         LookupError: A group is in none of them.
     """
     if mirror:
-        source, texts = f"files in {mirror}", _texts(sorted(mirror.glob("*.yaml")))
+        source, texts = f"files in {mirror}", _read_files(sorted(mirror.glob("*.yaml")))
     else:
-        source, texts = "the projects' own Go modules", _module_texts(groups, go)
-    objects = {crd["metadata"]["name"]: crd for text in texts for crd in _definitions(text, groups)}
+        source, texts = "the projects' own Go modules", _read_go_modules(groups, go)
+    objects = {crd["metadata"]["name"]: crd for text in texts for crd in _parse_crds(text, groups)}
     missing = sorted(set(groups) - {crd["spec"]["group"] for crd in objects.values()})
     if missing:
         raise LookupError(
             f"no CustomResourceDefinition of {', '.join(missing)} in {source}; name a folder that has them "
             "with --crds or NOVACRON_CRDS"
         )
-    return Definitions(source=source, objects=objects)
+    return CrdSet(source=source, objects=objects)
 
 
-def to_be_had(groups: Collection[str], *, mirror: Path | None) -> set[str]:
-    """Those of the groups that `third_party` can find: what the folder has, else what `crds.json` pins."""
+def available_groups(groups: Collection[str], *, mirror: Path | None) -> set[str]:
+    """Those of the groups that `load_third_party_crds` can find: what the folder has, else what `crds.json` pins."""
     if mirror:
-        there = {name for text in _texts(sorted(mirror.glob("*.yaml"))) for name in _GROUP.findall(text)}
-        return set(groups) & there
+        available = {
+            name for text in _read_files(sorted(mirror.glob("*.yaml"))) for name in _GROUP.findall(text)
+        }
+        return set(groups) & available
     patterns = [pattern for module in json.loads(MODULES.read_text()) for pattern in module["groups"]]
     return {group for group in groups if any(fnmatch(group, pattern) for pattern in patterns)}
 
 
-def mirror_folder(given: str | None) -> Path | None:
-    asked = given or os.environ.get("NOVACRON_CRDS")
-    if not asked:
+def mirror_directory(option: str | None) -> Path | None:
+    configured = option or os.environ.get("NOVACRON_CRDS")
+    if not configured:
         return None
-    folder = Path(asked)
-    if not folder.is_dir():
-        raise NotADirectoryError(f"--crds: {folder} is no folder")
-    return folder
+    directory = Path(configured)
+    if not directory.is_dir():
+        raise NotADirectoryError(f"--crds: {directory} is no folder")
+    return directory
 
 
-def _texts(paths: list[Path]) -> Iterator[str]:
+def _read_files(paths: list[Path]) -> Iterator[str]:
     for path in paths:
-        yield path.read_text() if path.suffix != ".go" else _of_kubevirt(path.read_text())
+        yield path.read_text() if path.suffix != ".go" else _kubevirt_crds(path.read_text())
 
 
-def _of_kubevirt(source: str) -> str:
+def _kubevirt_crds(source: str) -> str:
     """Its operator makes the definitions, of schemas that lie in its source."""
-    found = []
-    for kind, group, number, has_status in (
+    crds = []
+    for kind, group, version_name, has_status in (
         ("VirtualMachine", "kubevirt.io", "v1", True),
         ("VirtualMachineInstance", "kubevirt.io", "v1", False),
         ("VirtualMachineBackup", "backup.kubevirt.io", "v1alpha1", True),
@@ -94,9 +96,14 @@ def _of_kubevirt(source: str) -> str:
         singular = kind.lower()
         schema = re.search(rf'^\t"{singular}": `(.*?)`,$', source, re.MULTILINE | re.DOTALL)
         assert schema, f"KubeVirt has no schema of {kind}"
-        version = {"name": number, "served": True, "storage": True, "schema": yaml.load(schema[1], _Loader)}
+        version = {
+            "name": version_name,
+            "served": True,
+            "storage": True,
+            "schema": yaml.load(schema[1], _Loader),
+        }
         names = {"kind": kind, "plural": f"{singular}s", "singular": singular}
-        found.append(
+        crds.append(
             {
                 "apiVersion": "apiextensions.k8s.io/v1",
                 "kind": "CustomResourceDefinition",
@@ -109,35 +116,35 @@ def _of_kubevirt(source: str) -> str:
                 },
             }
         )
-    return yaml.safe_dump_all(found)
+    return yaml.safe_dump_all(crds)
 
 
-def _module_texts(groups: Collection[str], go: Path | None) -> Iterator[str]:
+def _read_go_modules(groups: Collection[str], go: Path | None) -> Iterator[str]:
     if go is None:
         raise LookupError("third-party CRDs come from Go modules, and there is no Go; see --crds")
     for module in json.loads(MODULES.read_text()):
         if not any(fnmatch(group, pattern) for group in groups for pattern in module["groups"]):
             continue
-        wanted = f"{module['path']}@{module['version']}"
+        module_version = f"{module['path']}@{module['version']}"
         try:
-            got = json.loads(
+            download = json.loads(
                 run(
-                    [go, "mod", "download", "-json", wanted],
+                    [go, "mod", "download", "-json", module_version],
                     environment={"GOTOOLCHAIN": "local"},
                     cwd=Path("/"),
                 )
             )
         except CommandError as error:
             raise LookupError(
-                f"{wanted} could not be downloaded; check the network or GOPROXY, or name a folder of "
+                f"{module_version} could not be downloaded; check the network or GOPROXY, or name a folder of "
                 f"CRDs with --crds\n{error}"
             ) from None
-        if got["Sum"] != module["sum"]:
-            raise LookupError(f"{wanted} is not what {MODULES.name} pins: {got['Sum']}")
-        yield from _texts(sorted(Path(got["Dir"]).glob(module["files"])))
+        if download["Sum"] != module["sum"]:
+            raise LookupError(f"{module_version} is not what {MODULES.name} pins: {download['Sum']}")
+        yield from _read_files(sorted(Path(download["Dir"]).glob(module["files"])))
 
 
-def _definitions(text: str, groups: Collection[str]) -> Iterator[dict[str, Any]]:
+def _parse_crds(text: str, groups: Collection[str]) -> Iterator[dict[str, Any]]:
     # Release files hold megabytes of other groups' schemas; looking before parsing saves most of the time.
     for document in re.split(r"^---\s*$", text, flags=re.MULTILINE):
         if "kind: CustomResourceDefinition" not in document:

@@ -1,6 +1,6 @@
 import pytest
 
-from tests.e2e.crds import mirror_folder, third_party
+from tests.e2e.crds import load_third_party_crds, mirror_directory
 
 CRD = """---
 apiVersion: apiextensions.k8s.io/v1
@@ -23,14 +23,14 @@ def mirror(tmp_path):
     return tmp_path
 
 
-def test_a_group_without_definitions_is_named(mirror):
-    assert set(third_party({"cert-manager.io"}, mirror=mirror, go=None).objects) == {
+def test_loading_crds_names_the_missing_api_group(mirror):
+    assert set(load_third_party_crds({"cert-manager.io"}, mirror=mirror, go=None).objects) == {
         "certificates.cert-manager.io"
     }
     with pytest.raises(LookupError, match=r"no CustomResourceDefinition of velero\.io .* --crds"):
-        third_party({"cert-manager.io", "velero.io"}, mirror=mirror, go=None)
+        load_third_party_crds({"cert-manager.io", "velero.io"}, mirror=mirror, go=None)
 
 
-def test_a_folder_that_is_asked_for_must_exist(tmp_path):
+def test_mirror_directory_must_exist(tmp_path):
     with pytest.raises(NotADirectoryError, match="nowhere"):
-        mirror_folder(str(tmp_path / "nowhere"))
+        mirror_directory(str(tmp_path / "nowhere"))

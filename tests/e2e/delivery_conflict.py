@@ -10,61 +10,61 @@ from dwcp_runtime.operator.decisions.delivery import objects
 from dwcp_runtime.operator.kube import kind
 from dwcp_runtime.operator.kube.client import KubeError
 from dwcp_runtime.operator.kube.kind import Kind
-from tests.e2e.delivery_clusters import REGIONS, People, claim, eventually, platform
+from tests.e2e.delivery_clusters import REGIONS, Admin, cluster_manifest, consensus_pvc, eventually
 from tests.harness.report import CheckError
-from tests.operator.hub_harness import Party
+from tests.operator.hub_harness import HubHarness
 
 US, EU, _ = REGIONS
-VOLUME = "data-novacron-consensus-1"
+PVC_NAME = "data-novacron-consensus-1"
 
 
-async def _content(of: People, region: str) -> dict[str, str]:
+async def _snapshot(admin: Admin, region: str) -> dict[str, str]:
     """Every byte that a region has."""
-    found = {}
-    stored = [Kind("v1", each, None) for each in ("PersistentVolumeClaim", "Secret")]
-    for each in (*objects.kinds(), *stored):
-        path = each.path
+    snapshot = {}
+    stored = [Kind("v1", resource_kind, None) for resource_kind in ("PersistentVolumeClaim", "Secret")]
+    for resource_kind in (*objects.managed_kinds(), *stored):
+        path = resource_kind.path
         try:
-            items = (await of.apis[region].get(path))["items"]
+            items = (await admin.apis[region].get(path))["items"]
         except KubeError as error:
             if error.status != 404:
                 raise
             continue
-        found |= {f"{path} {one['metadata']['name']}": json.dumps(one, sort_keys=True) for one in items}
-    return found
+        snapshot |= {f"{path} {item['metadata']['name']}": json.dumps(item, sort_keys=True) for item in items}
+    return snapshot
 
 
-async def _unchanged(of: People, before: dict[str, str]) -> None:
-    after = await _content(of, US)
+async def _check_unchanged(admin: Admin, before: dict[str, str]) -> None:
+    after = await _snapshot(admin, US)
     if changed := sorted(path for path in before.keys() | after if before.get(path) != after.get(path)):
         raise CheckError(f"changed in {US}: {changed}")
 
 
-async def _is_calm(of: People) -> dict[str, str]:
+async def _stable_snapshot(admin: Admin) -> dict[str, str]:
     """What the region has as soon as nothing changes any more."""
-    seen: list[dict[str, str]] = [{}]
+    latest: list[dict[str, str]] = [{}]
 
-    async def look() -> object:
-        before, seen[0] = seen[0], await _content(of, US)
-        return before == seen[0]
+    async def is_stable() -> object:
+        before, latest[0] = latest[0], await _snapshot(admin, US)
+        return before == latest[0]
 
-    await eventually(look)
-    return seen[0]
+    await eventually(is_stable)
+    return latest[0]
 
 
-async def same_names(of: People) -> None:
+async def check_second_hub_changes_nothing(admin: Admin) -> None:
     """The other hub is played, and the region's API server is real."""
-    await of.apis[US].apply(kind.CLAIMS.one(VOLUME), claim(VOLUME))
-    before = await _is_calm(of)
-    theirs, name = Party("theirs"), platform()["metadata"]["name"]
-    with TemporaryDirectory() as folder:
-        async with theirs.works(Path(folder)):
-            await theirs.lead(US, of.clusters.secret(US)["stringData"])
-            await theirs.apply(US, of=name, deletionPolicy="Delete")
+    await admin.apis[US].apply(kind.PVCS.object_path(PVC_NAME), consensus_pvc(PVC_NAME))
+    before = await _stable_snapshot(admin)
+    other_hub, name = HubHarness("theirs"), cluster_manifest()["metadata"]["name"]
+    with TemporaryDirectory() as directory:
+        async with other_hub.running(Path(directory)):
+            await other_hub.register(US, admin.clusters.registration_secret(US)["stringData"])
+            await other_hub.apply(US, platform_name=name, deletionPolicy="Delete")
 
             async def refused() -> object:
-                return (found := theirs.ready(name))[1] == "ClusterTaken" or found
+                return (condition := other_hub.ready(name))[1] == "ClusterTaken" or condition
 
             await eventually(refused)
-            await theirs.end(name)
-    await _unchanged(of, before)
+            await other_hub.delete_and_wait(name)
+    await _check_unchanged(admin, before)

@@ -13,62 +13,76 @@ from dwcp_runtime.operator.kube.kind import Kind
 from tests import worker
 from tests.e2e import delivery_clusters
 from tests.e2e.control_plane import start_control_plane
-from tests.e2e.delivery_clusters import HUB, REGIONS, Clusters, People, delivery, eventually, platform
-from tests.e2e.region_scenario import Site
+from tests.e2e.delivery_clusters import (
+    HUB,
+    REGIONS,
+    Admin,
+    Clusters,
+    cluster_manifest,
+    eventually,
+    running_operator,
+)
+from tests.e2e.region_scenario import Suite
 from tests.harness.report import CheckError, Report
-from tests.operator.hub_harness import hasty
+from tests.operator.hub_harness import short_intervals
 
 US = REGIONS[0]
-DEFINITION = Kind("apiextensions.k8s.io/v1", "CustomResourceDefinition", None).one(
+CRD_PATH = Kind("apiextensions.k8s.io/v1", "CustomResourceDefinition", None).object_path(
     f"novacronclusters.{names.API_GROUP}"
 )
 
 
-def run_removal(site: Site, report: Report) -> None:
-    with site.supervisor.scope(), hasty(1.0):
-        found = report.make(
-            "delivery: a hub with controllers, and a cluster of an older kind", lambda: _start(site)
+def run_removal(suite: Suite, report: Report) -> None:
+    with suite.supervisor.scope(), short_intervals(1.0):
+        clusters = report.step_with_result(
+            "delivery: a hub with controllers, and a cluster of an older kind", lambda: _start(suite)
         )
-        if found is None:
+        if clusters is None:
             return
-        for name, work in _STEPS.items():
-            report.step(f"delivery: {name}", lambda work=work: asyncio.run(_with(found, work)))
+        for name, step in _STEPS.items():
+            report.step(f"delivery: {name}", lambda step=step: asyncio.run(_run_step(clusters, step)))
 
 
-def _start(site: Site) -> Clusters:
-    hub = site.start_cluster("removal-hub")
+def _start(suite: Suite) -> Clusters:
+    hub = suite.start_cluster("removal-hub")
     region = start_control_plane(
-        site.supervisor, site.etcd, "removal-region", controllers=False, options=["--emulated-version=1.34"]
+        suite.supervisor, suite.etcd, "removal-region", controllers=False, options=["--emulated-version=1.34"]
     )
-    return Clusters(planes={HUB: hub, US: region}, folder=site.supervisor.folder)
+    return Clusters(planes={HUB: hub, US: region}, directory=suite.supervisor.directory)
 
 
-def _install(found: Clusters) -> None:
+def _install(clusters: Clusters) -> None:
     for part in ("definitions", "deployment"):
-        found.hub.kubectl("apply", "-f", "-", stdin=delivery_clusters.installed(part))
-    found.hub.write_account(found.folder / "delivery-account", names.DELIVERY, names.SYSTEM_NAMESPACE)
+        clusters.hub.kubectl("apply", "-f", "-", stdin=delivery_clusters.operator_manifests(part))
+    clusters.hub.write_service_account(
+        clusters.directory / "delivery-account", names.DELIVERY, names.SYSTEM_NAMESPACE
+    )
 
 
-async def _with(found: Clusters, work: Any) -> None:
-    await asyncio.to_thread(_install, found)
-    async with delivery_clusters.people(found) as of:
-        await of.register(US)
-        await of.apply(platform(regions=[{"name": US}]))
-        await work(of)
+async def _run_step(clusters: Clusters, step: Any) -> None:
+    await asyncio.to_thread(_install, clusters)
+    async with delivery_clusters.admin_session(clusters) as admin:
+        await admin.register(US)
+        await admin.apply(cluster_manifest(regions=[{"name": US}]))
+        await step(admin)
 
 
-async def _says(of: People, *words: str) -> object:
-    status = str((await of.cluster()).get("status"))
-    return all(each in status for each in words) or status
+async def _status_contains(admin: Admin, *fragments: str) -> object:
+    status = str((await admin.cluster()).get("status"))
+    return all(each in status for each in fragments) or status
 
 
-async def _lacks_a_kind(of: People) -> None:
-    async with delivery(of.clusters):
-        await eventually(lambda: _says(of, "'True', 'type': 'Ready'", "not serve MutatingAdmissionPolicy"))
+async def _check_unserved_kind(admin: Admin) -> None:
+    async with running_operator(admin.clusters):
+        await eventually(
+            lambda: _status_contains(admin, "'True', 'type': 'Ready'", "not serve MutatingAdmissionPolicy")
+        )
 
 
-async def _broken_webhook(of: People) -> None:
-    hooks = Kind("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", None).one("theirs")
+async def _check_broken_webhook(admin: Admin) -> None:
+    hooks = Kind("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", None).object_path(
+        "theirs"
+    )
     scalers = {"apiGroups": ["autoscaling"], "apiVersions": ["*"], "resources": ["horizontalpodautoscalers"]}
     hook = {
         "name": "theirs.example.com",
@@ -78,70 +92,73 @@ async def _broken_webhook(of: People) -> None:
         "admissionReviewVersions": ["v1"],
     }
     head = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
-    async with delivery(of.clusters):
-        await eventually(lambda: _says(of, "'True', 'type': 'Ready'"))
-        await of.apis[US].apply(hooks, {**head, "metadata": {"name": "theirs"}, "webhooks": [hook]})
-        await of.apply(platform(regions=[{"name": US, "replicas": 9}]))
-        await eventually(lambda: _says(of, "ClusterFails", "theirs.example.com"))
-        await delivery_clusters.delete(of.apis[US], hooks)
-        await eventually(lambda: _says(of, "'True', 'type': 'Ready'"))
+    async with running_operator(admin.clusters):
+        await eventually(lambda: _status_contains(admin, "'True', 'type': 'Ready'"))
+        await admin.apis[US].apply(hooks, {**head, "metadata": {"name": "theirs"}, "webhooks": [hook]})
+        await admin.apply(cluster_manifest(regions=[{"name": US, "replicas": 9}]))
+        await eventually(lambda: _status_contains(admin, "ClusterFails", "theirs.example.com"))
+        await delivery_clusters.delete(admin.apis[US], hooks)
+        await eventually(lambda: _status_contains(admin, "'True', 'type': 'Ready'"))
 
 
-async def _is_gone(of: People, *paths: str) -> object:
-    return not (left := [found for path in paths if (found := await of.apis[HUB].find(path))]) or left
+async def _is_deleted(admin: Admin, *paths: str) -> object:
+    return (
+        not (remaining := [current for path in paths if (current := await admin.apis[HUB].find(path))])
+        or remaining
+    )
 
 
-async def _region_is_gone(of: People) -> None:
-    if await of.find(US, kind.DEPLOYMENTS, names.API) is not None:
+async def _check_region_deleted(admin: Admin) -> None:
+    if await admin.find(US, kind.DEPLOYMENTS, names.API) is not None:
         raise CheckError("the region still runs")
 
 
-async def _namespace_first(of: People) -> None:
-    async with delivery(of.clusters):
-        await eventually(lambda: _says(of, "'True', 'type': 'Ready'"))
-        await delivery_clusters.delete(of.apis[HUB], kind.NAMESPACES.one(names.NAMESPACE))
-        await eventually(lambda: _is_gone(of, kind.NAMESPACES.one(names.NAMESPACE)))
-    await _region_is_gone(of)
+async def _delete_namespace_first(admin: Admin) -> None:
+    async with running_operator(admin.clusters):
+        await eventually(lambda: _status_contains(admin, "'True', 'type': 'Ready'"))
+        await delivery_clusters.delete(admin.apis[HUB], kind.NAMESPACES.object_path(names.NAMESPACE))
+        await eventually(lambda: _is_deleted(admin, kind.NAMESPACES.object_path(names.NAMESPACE)))
+    await _check_region_deleted(admin)
 
 
-async def _operator_first(of: People) -> None:
-    async with delivery(of.clusters):
-        await eventually(lambda: _says(of, "'True', 'type': 'Ready'"))
-    kubectl, deployment = of.clusters.hub.kubectl, delivery_clusters.installed("deployment")
-    for part in (deployment, delivery_clusters.installed("definitions")):
+async def _delete_operator_first(admin: Admin) -> None:
+    async with running_operator(admin.clusters):
+        await eventually(lambda: _status_contains(admin, "'True', 'type': 'Ready'"))
+    kubectl, deployment = admin.clusters.hub.kubectl, delivery_clusters.operator_manifests("deployment")
+    for part in (deployment, delivery_clusters.operator_manifests("definitions")):
         await asyncio.to_thread(partial(kubectl, "delete", "--wait=false", "-f", "-", stdin=part))
-    system = kind.NAMESPACES.one(names.SYSTEM_NAMESPACE)
-    await eventually(lambda: _is_gone(of, system))
-    if not await of.cluster():
+    system = kind.NAMESPACES.object_path(names.SYSTEM_NAMESPACE)
+    await eventually(lambda: _is_deleted(admin, system))
+    if not await admin.cluster():
         raise CheckError("the platform went, and its region stays")
     # As docs/guides/without-git.md says it.
     await asyncio.to_thread(partial(kubectl, "apply", "-f", "-", stdin=deployment))
-    of.clusters.hub.write_account(
-        of.clusters.folder / "delivery-account", names.DELIVERY, names.SYSTEM_NAMESPACE
+    admin.clusters.hub.write_service_account(
+        admin.clusters.directory / "delivery-account", names.DELIVERY, names.SYSTEM_NAMESPACE
     )
-    await of.register(US)
-    async with delivery(of.clusters):
-        await eventually(lambda: _is_gone(of, kind.NAMESPACES.one(names.NAMESPACE), DEFINITION))
-    await _region_is_gone(of)
+    await admin.register(US)
+    async with running_operator(admin.clusters):
+        await eventually(lambda: _is_deleted(admin, kind.NAMESPACES.object_path(names.NAMESPACE), CRD_PATH))
+    await _check_region_deleted(admin)
 
 
-async def _by_hand(of: People) -> None:
-    async with delivery(of.clusters):
-        await eventually(lambda: _says(of, "'True', 'type': 'Ready'"))
-    await delivery_clusters.delete(of.apis[HUB], kind.NAMESPACES.one(names.NAMESPACE))
+async def _remove_finalizer_manually(admin: Admin) -> None:
+    async with running_operator(admin.clusters):
+        await eventually(lambda: _status_contains(admin, "'True', 'type': 'Ready'"))
+    await delivery_clusters.delete(admin.apis[HUB], kind.NAMESPACES.object_path(names.NAMESPACE))
     # As docs/guides/without-git.md says it.
-    words = ("novacroncluster", "production", "-n", names.NAMESPACE, "--type", "merge")
+    args = ("novacroncluster", "production", "-n", names.NAMESPACE, "--type", "merge")
     patch = '{"metadata": {"finalizers": null}}'
-    await asyncio.to_thread(of.clusters.hub.kubectl, "patch", *words, "-p", patch)
-    await eventually(lambda: _is_gone(of, kind.NAMESPACES.one(names.NAMESPACE)))
-    if await of.find(US, kind.DEPLOYMENTS, names.API) is None:
+    await asyncio.to_thread(admin.clusters.hub.kubectl, "patch", *args, "-p", patch)
+    await eventually(lambda: _is_deleted(admin, kind.NAMESPACES.object_path(names.NAMESPACE)))
+    if await admin.find(US, kind.DEPLOYMENTS, names.API) is None:
         raise CheckError("the region went")
 
 
 _STEPS = {
-    "a kind that a region's Kubernetes lacks is left out and told": _lacks_a_kind,
-    "a broken admission webhook is told as what it is": _broken_webhook,
-    "the hub's namespace can be deleted with all that is in it": _namespace_first,
-    "where the operator was removed first, all goes as soon as it is back": _operator_first,
-    "without an operator a platform is let go by hand, and its region runs on": _by_hand,
+    "a kind that a region's Kubernetes lacks is left out and told": _check_unserved_kind,
+    "a broken admission webhook is told as what it is": _check_broken_webhook,
+    "the hub's namespace can be deleted with all that is in it": _delete_namespace_first,
+    "where the operator was removed first, all goes as soon as it is back": _delete_operator_first,
+    "without an operator a platform is let go by hand, and its region runs on": _remove_finalizer_manually,
 }

@@ -21,196 +21,206 @@ from charts_py.contract import names
 from charts_py.contract.labels import DELIVERED_BY, HAND_OVER, PAUSED
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.read import read_fleet
-from charts_py.starter.from_cluster import fleet_text
+from charts_py.starter.from_cluster import render_fleet_file
 from dwcp_runtime.operator.decisions.delivery import changes, objects, removal_throttle
-from dwcp_runtime.operator.decisions.delivery.regions import as_possible, regions_of
+from dwcp_runtime.operator.decisions.delivery.regions import regions_from_cluster, without_missing_add_ons
 from dwcp_runtime.operator.kube import kind
-from dwcp_runtime.operator.kube.client import Kube, KubeError
+from dwcp_runtime.operator.kube.client import KubeClient, KubeError
 from dwcp_runtime.operator.kube.kind import Kind
 from tests import worker
 from tests.e2e import delivery_clusters
 from tests.e2e.delivery_clusters import (
-    GUIDE,
+    GUIDE_MANIFEST,
     HUB,
     REGIONS,
+    Admin,
     Clusters,
-    People,
-    claim,
+    cluster_manifest,
+    consensus_pvc,
     delete,
-    delivery,
     eventually,
-    platform,
+    running_operator,
 )
-from tests.e2e.delivery_conflict import same_names
-from tests.e2e.rbac import unused
-from tests.e2e.region_scenario import Site
-from tests.harness.report import CheckError, Report, check_same
-from tests.operator.hub_harness import hasty
+from tests.e2e.delivery_conflict import check_second_hub_changes_nothing
+from tests.e2e.rbac import unused_permissions
+from tests.e2e.region_scenario import Suite
+from tests.harness.report import CheckError, Report, check_equal
+from tests.operator.hub_harness import short_intervals
 
 US, EU, AP = REGIONS
 CLUSTER = "production"
-VOLUME = "data-novacron-consensus-0"
+PVC_NAME = "data-novacron-consensus-0"
 API = (kind.DEPLOYMENTS, names.API)
-Work = Callable[[People], Awaitable[None]]
+Step = Callable[[Admin], Awaitable[None]]
 """What is done with a platform that is ready."""
 
 KILLS = int(os.environ.get("KILLS", "20"))
 """At how many points the operator is killed. A hundred take some minutes."""
 
 
-def run_delivery(site: Site, report: Report) -> None:
-    up = "delivery: the guide's manifest, applied by kubectl, becomes Ready in three regions"
-    with site.supervisor.scope(), hasty(1.0):
+def run_delivery(suite: Suite, report: Report) -> None:
+    setup_step = "delivery: the guide's manifest, applied by kubectl, becomes Ready in three regions"
+    with suite.supervisor.scope(), short_intervals(1.0):
 
-        def start() -> Clusters:
-            clusters = delivery_clusters.start(site, *REGIONS)
-            asyncio.run(_guide(clusters))
-            return clusters
+        def start_clusters() -> Clusters:
+            started = delivery_clusters.start(suite, *REGIONS)
+            asyncio.run(_follow_guide(started))
+            return started
 
-        found = report.make(up, start)
-        if found is None:
+        clusters = report.step_with_result(setup_step, start_clusters)
+        if clusters is None:
             return
-        report.played["operators of regions, for the one that applies them"] = "find all ready, or not"
-        for name, work in _STEPS.items():
-            report.step(f"delivery: {name}", lambda work=work: asyncio.run(_with(found, work)))
+        report.simulated["operators of regions, for the one that applies them"] = "find all ready, or not"
+        for name, step in _STEPS.items():
+            report.step(f"delivery: {name}", lambda step=step: asyncio.run(_run_step(clusters, step)))
         killed = (
             f"delivery: it is killed at {KILLS} random points: it converges, nothing twice, nothing orphaned"
         )
-        report.step(killed, lambda: asyncio.run(_kills(found)))
-        report.step("delivery: its role allows what it asks for and nothing else", lambda: _role(found))
+        report.step(killed, lambda: asyncio.run(_check_crash_recovery(clusters)))
+        report.step(
+            "delivery: its role allows what it asks for and nothing else",
+            lambda: _check_role_is_minimal(clusters),
+        )
 
 
-def _role(found: Clusters) -> None:
-    installed = yaml.safe_load_all(delivery_clusters.installed("deployment"))
-    roles = [each for each in installed if each["kind"] in ("Role", "ClusterRole")]
-    asked, refused = found.hub.asked(names.DELIVERY)
-    check_same("refused", set(), refused)
-    if left := list(unused(roles, asked)):
-        raise CheckError(f"never used: {', '.join(left)}")
+def _check_role_is_minimal(clusters: Clusters) -> None:
+    manifests = yaml.safe_load_all(delivery_clusters.operator_manifests("deployment"))
+    roles = [each for each in manifests if each["kind"] in ("Role", "ClusterRole")]
+    requested, forbidden = clusters.hub.audited_requests(names.DELIVERY)
+    check_equal("refused", set(), forbidden)
+    if unused_grants := list(unused_permissions(roles, requested)):
+        raise CheckError(f"never used: {', '.join(unused_grants)}")
 
 
-async def _guide(found: Clusters) -> None:
+async def _follow_guide(clusters: Clusters) -> None:
     """The guide's own commands, and the Secrets that the status asks for."""
-    async with delivery_clusters.people(found) as of, delivery(found):
-        await asyncio.to_thread(found.hub.kubectl, "apply", "-f", GUIDE)
-        await eventually(lambda: _is(of, "False", "ClusterNotRegistered"))
-        await of.register(*REGIONS)
+    async with delivery_clusters.admin_session(clusters) as admin, running_operator(clusters):
+        await asyncio.to_thread(clusters.hub.kubectl, "apply", "-f", GUIDE_MANIFEST)
+        await eventually(lambda: _has_condition(admin, "False", "ClusterNotRegistered"))
+        await admin.register(*REGIONS)
         wait = ("--for=condition=Ready", f"novacroncluster/{CLUSTER}", "-n", "novacron", "--timeout=180s")
-        await asyncio.to_thread(found.hub.kubectl, "wait", *wait)
+        await asyncio.to_thread(clusters.hub.kubectl, "wait", *wait)
         for name, pods in zip(REGIONS, (20, 15, 10), strict=True):
-            scaler = Kind("autoscaling/v2", "HorizontalPodAutoscaler", names.NAMESPACE).one(names.API_HPA)
-            fewest = (await of.apis[name].get(scaler))["spec"]["minReplicas"]
-            if fewest != pods:
-                raise CheckError(f"{name} has at least {fewest} API pods, not {pods}")
+            scaler = Kind("autoscaling/v2", "HorizontalPodAutoscaler", names.NAMESPACE).object_path(
+                names.API_HPA
+            )
+            min_replicas = (await admin.apis[name].get(scaler))["spec"]["minReplicas"]
+            if min_replicas != pods:
+                raise CheckError(f"{name} has at least {min_replicas} API pods, not {pods}")
 
 
-async def _with(found: Clusters, work: Work) -> None:
-    async with _platform(found) as of, delivery(found) as operator:
+async def _run_step(clusters: Clusters, step: Step) -> None:
+    async with _applied_cluster(clusters) as admin, running_operator(clusters) as operator:
 
-        async def has_looked() -> object:
+        async def has_reconciled() -> object:
             # The status may be that of the process before.
             done = operator.runs["region", "done"]
             return done >= 2 * len(REGIONS) or done
 
-        await eventually(has_looked)
-        await eventually(lambda: _ready(of))
-        await work(of)
+        await eventually(has_reconciled)
+        await eventually(lambda: _is_ready(admin))
+        await step(admin)
 
 
 @asynccontextmanager
-async def _platform(found: Clusters) -> AsyncIterator[People]:
-    async with delivery_clusters.people(found) as of:
-        await of.register(*REGIONS)
-        await of.apply(platform())
-        yield of
+async def _applied_cluster(clusters: Clusters) -> AsyncIterator[Admin]:
+    async with delivery_clusters.admin_session(clusters) as admin:
+        await admin.register(*REGIONS)
+        await admin.apply(cluster_manifest())
+        yield admin
 
 
-def _with_pods(of: str, fewest: int) -> dict[str, Any]:
-    regions = platform()["spec"]["regions"]
-    return platform(
-        regions=[{**each, "replicas": fewest} if each["name"] == of else each for each in regions]
+def _with_min_replicas(region_name: str, min_replicas: int) -> dict[str, Any]:
+    regions = cluster_manifest()["spec"]["regions"]
+    return cluster_manifest(
+        regions=[
+            {**each, "replicas": min_replicas} if each["name"] == region_name else each for each in regions
+        ]
     )
 
 
-async def _is(of: People, status: str, reason: str) -> object:
-    found = await of.ready()
-    return found == (status, reason) or found
+async def _has_condition(admin: Admin, status: str, reason: str) -> object:
+    condition = await admin.ready_condition()
+    return condition == (status, reason) or condition
 
 
-async def _ready(of: People) -> object:
-    found = await of.ready()
-    return found[0] == "True" or (found, await of.cluster())
+async def _is_ready(admin: Admin) -> object:
+    condition = await admin.ready_condition()
+    return condition[0] == "True" or (condition, await admin.cluster())
 
 
-async def _version(of: People, region: str) -> str:
-    found = await of.apis[region].get(kind.REGIONS.one(region))
-    version: str = found["spec"]["version"]
+async def _version(admin: Admin, region: str) -> str:
+    manifest = await admin.apis[region].get(kind.REGIONS.object_path(region))
+    version: str = manifest["spec"]["version"]
     return version
 
 
-async def _hand_edits(of: People) -> None:
-    there, path = of.apis[US], kind.DEPLOYMENTS.one(names.API)
-    found = await there.get(path)
+async def _check_drift_reverted(admin: Admin) -> None:
+    client, path = admin.apis[US], kind.DEPLOYMENTS.object_path(names.API)
+    deployment = await client.get(path)
     edit = {"spec": {"template": {"spec": {"terminationGracePeriodSeconds": 99}}}}
-    await there.merge(path, edit, version=found["metadata"]["resourceVersion"])
+    await client.merge(path, edit, version=deployment["metadata"]["resourceVersion"])
 
-    async def undone() -> object:
-        now = (await there.get(path))["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]
-        return now != 99 or now
+    async def is_reverted() -> object:
+        grace_period = (await client.get(path))["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]
+        return grace_period != 99 or grace_period
 
-    await eventually(undone)
+    await eventually(is_reverted)
 
-    async def told() -> object:
-        events = (await of.apis[HUB].get(kind.EVENTS.path))["items"]
+    async def has_event() -> object:
+        events = (await admin.apis[HUB].get(kind.EVENTS.path))["items"]
         return any(each["reason"] == "HandEditUndone" for each in events) or len(events)
 
-    await eventually(told)
-    await delete(there, path)
-    await eventually(lambda: _exists(of, US, *API))
+    await eventually(has_event)
+    await delete(client, path)
+    await eventually(lambda: _exists(admin, US, *API))
 
 
-async def _exists(of: People, *where: Any) -> object:
-    return await of.find(*where) is not None
+async def _exists(admin: Admin, *location: Any) -> object:
+    return await admin.find(*location) is not None
 
 
-async def _foreign_fields(of: People) -> None:
-    there, path = of.apis[US], kind.DEPLOYMENTS.one(names.API)
-    there.field_manager = "their-operator"
+async def _check_foreign_fields_preserved(admin: Admin) -> None:
+    client, path = admin.apis[US], kind.DEPLOYMENTS.object_path(names.API)
+    client.field_manager = "their-operator"
     metadata = {"name": names.API, "annotations": {"their.io/note": "mine"}}
     head = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata}
-    await there.apply(path, {**head, "spec": {"revisionHistoryLimit": 3}})
+    await client.apply(path, {**head, "spec": {"revisionHistoryLimit": 3}})
 
-    async def told() -> object:
-        status = (await of.cluster())["status"]
+    async def reports_conflict() -> object:
+        status = (await admin.cluster())["status"]
         return "their-operator manages .spec.revisionHistoryLimit" in str(status) or status
 
-    await eventually(told)
-    now = await there.get(path)
-    if (now["metadata"]["annotations"]["their.io/note"], now["spec"]["revisionHistoryLimit"]) != ("mine", 3):
-        raise CheckError(f"taken over: {now}")
-    await there.apply(path, {**head, "metadata": {"name": names.API}})
-    await eventually(lambda: _is(of, "True", "WithoutAddOns"))
+    await eventually(reports_conflict)
+    deployment = await client.get(path)
+    if (
+        deployment["metadata"]["annotations"]["their.io/note"],
+        deployment["spec"]["revisionHistoryLimit"],
+    ) != ("mine", 3):
+        raise CheckError(f"taken over: {deployment}")
+    await client.apply(path, {**head, "metadata": {"name": names.API}})
+    await eventually(lambda: _has_condition(admin, "True", "WithoutAddOns"))
 
 
-async def _heads(kube: Kube, path: str, selector: str) -> list[Manifest]:
-    pages = kube.pages(path, {"labelSelector": selector}, heads=True)
+async def _list_metadata(kube: KubeClient, path: str, selector: str) -> list[Manifest]:
+    pages = kube.pages(path, {"labelSelector": selector}, metadata_only=True)
     return [each async for page in pages for each in page.get("items") or ()]
 
 
-async def _only_changes(of: People) -> None:
+async def _check_only_changes_applied(admin: Admin) -> None:
     async def versions() -> dict[tuple[str, str], str]:
-        found = {}
+        by_object = {}
         for name in REGIONS:
-            for listed in objects.kinds():
-                path = listed.path
+            for resource_kind in objects.managed_kinds():
+                path = resource_kind.path
                 try:
-                    heads = await _heads(of.apis[name], path, DELIVERED_BY)
+                    heads = await _list_metadata(admin.apis[name], path, DELIVERED_BY)
                 except KubeError:
                     continue
-                for each in heads:
-                    metadata = each["metadata"]
-                    found[name, f"{listed.kind}/{metadata['name']}"] = metadata["resourceVersion"]
-        return found
+                for item in heads:
+                    metadata = item["metadata"]
+                    by_object[name, f"{resource_kind.kind}/{metadata['name']}"] = metadata["resourceVersion"]
+        return by_object
 
     # What is played of the controllers comes a moment after the region is ready.
     await asyncio.sleep(3)
@@ -218,249 +228,254 @@ async def _only_changes(of: People) -> None:
     await asyncio.sleep(5)
     if (after := await versions()) != before:
         raise CheckError(f"written while nothing changed: {after.items() ^ before.items()}")
-    await of.apply(_with_pods(US, 21))
+    await admin.apply(_with_min_replicas(US, 21))
     await asyncio.sleep(1)
-    await eventually(lambda: _ready(of))
+    await eventually(lambda: _is_ready(admin))
     after = await versions()
-    changed = {of for of in after if after[of] != before.get(of)}
+    changed = {admin for admin in after if after[admin] != before.get(admin)}
     expected = {(US, f"NovaCronRegion/{US}"), (US, f"HorizontalPodAutoscaler/{names.API_HPA}")}
     if changed != expected:
         raise CheckError(f"one number changed, and sent was {changed}")
 
 
-async def _cut_off(of: People) -> None:
-    await of.register(US, servers={US: f"https://127.0.0.1:{worker.port()}"})
+async def _check_unreachable_cluster(admin: Admin) -> None:
+    await admin.register(US, servers={US: f"https://127.0.0.1:{worker.port()}"})
 
-    async def away() -> object:
-        entry, found = (await of.cluster())["status"]["regions"][0], await of.ready()
-        return (found == ("False", "ClusterAway") and "lastSeen" in entry) or (found, entry)
+    async def is_unreachable() -> object:
+        entry, condition = (await admin.cluster())["status"]["regions"][0], await admin.ready_condition()
+        return (condition == ("False", "ClusterAway") and "lastSeen" in entry) or (condition, entry)
 
-    await eventually(away)
-    await of.apply(_with_pods(AP, 11))
+    await eventually(is_unreachable)
+    await admin.apply(_with_min_replicas(AP, 11))
 
     async def changed() -> object:
-        found = (await of.apis[AP].get(kind.REGIONS.one(AP)))["spec"]["api"]["minReplicas"]
-        return found == 11 or found
+        min_replicas = (await admin.apis[AP].get(kind.REGIONS.object_path(AP)))["spec"]["api"]["minReplicas"]
+        return min_replicas == 11 or min_replicas
 
     await eventually(changed, 30)
-    await of.register(US)
-    await eventually(lambda: _ready(of))
+    await admin.register(US)
+    await eventually(lambda: _is_ready(admin))
 
 
-async def _failing_upgrade(of: People) -> None:
-    await of.apply(platform(version="3.1.0"))
+async def _check_failing_upgrade(admin: Admin) -> None:
+    await admin.apply(cluster_manifest(version="3.1.0"))
 
-    async def second_begins() -> object:
-        found = [await _version(of, each) for each in REGIONS]
-        of.well[EU] = found[1] == "3.0.0"
-        return found == ["3.1.0", "3.1.0", "3.0.0"] or found
+    async def second_region_started() -> object:
+        versions = [await _version(admin, region) for region in REGIONS]
+        admin.healthy[EU] = versions[1] == "3.0.0"
+        return versions == ["3.1.0", "3.1.0", "3.0.0"] or versions
 
-    await eventually(second_begins)
+    await eventually(second_region_started)
     await asyncio.sleep(3)
-    status = str((await of.cluster())["status"])
-    if await _version(of, AP) != "3.0.0" or "stays at 3.0.0" not in status:
+    status = str((await admin.cluster())["status"])
+    if await _version(admin, AP) != "3.0.0" or "stays at 3.0.0" not in status:
         raise CheckError(f"the third region didn't wait: {status}")
-    await of.apply(platform())
+    await admin.apply(cluster_manifest())
 
-    async def back() -> object:
-        of.well[EU] = await _version(of, EU) == "3.0.0"
-        return await _ready(of)
+    async def is_rolled_back() -> object:
+        admin.healthy[EU] = await _version(admin, EU) == "3.0.0"
+        return await _is_ready(admin)
 
-    await eventually(back)
-    for each in REGIONS:
-        label = (await of.apis[each].get(kind.DEPLOYMENTS.one(names.API)))["metadata"]["labels"]
+    await eventually(is_rolled_back)
+    for region in REGIONS:
+        label = (await admin.apis[region].get(kind.DEPLOYMENTS.object_path(names.API)))["metadata"]["labels"]
         if label["app.kubernetes.io/version"] != "3.0.0":
-            raise CheckError(f"{each} has not gone back: {label}")
+            raise CheckError(f"{region} has not gone back: {label}")
 
 
-async def _paused(of: People) -> None:
-    still = platform()
-    still["metadata"]["annotations"] = {PAUSED: "true"}
-    await of.apply(still)
-    await eventually(lambda: _is(of, "True", "Paused"))
-    await delete(of.apis[US], kind.DEPLOYMENTS.one(names.API))
+async def _check_paused(admin: Admin) -> None:
+    paused = cluster_manifest()
+    paused["metadata"]["annotations"] = {PAUSED: "true"}
+    await admin.apply(paused)
+    await eventually(lambda: _has_condition(admin, "True", "Paused"))
+    await delete(admin.apis[US], kind.DEPLOYMENTS.object_path(names.API))
     await asyncio.sleep(3)
-    if await of.find(US, *API) is not None:
+    if await admin.find(US, *API) is not None:
         raise CheckError("something was applied while the platform was paused")
-    await of.apply(platform())
-    await eventually(lambda: _exists(of, US, *API))
+    await admin.apply(cluster_manifest())
+    await eventually(lambda: _exists(admin, US, *API))
 
 
-async def _to_git_and_back(of: People) -> None:
+async def _check_gitops_handover(admin: Admin) -> None:
     async def generations() -> dict[tuple[str, str], int]:
         return {
-            (region, each["metadata"]["name"]): each["metadata"]["generation"]
+            (region, manifest["metadata"]["name"]): manifest["metadata"]["generation"]
             for region in REGIONS
             for workloads in (kind.DEPLOYMENTS, kind.STATEFUL_SETS, kind.DAEMON_SETS)
-            for each in (await of.apis[region].get(workloads.path))["items"]
+            for manifest in (await admin.apis[region].get(workloads.path))["items"]
         }
 
     before = await generations()
-    with TemporaryDirectory() as folder:
-        (Path(folder) / f"{CLUSTER}.yaml").write_text(fleet_text(await of.cluster()))
-        (environment,) = read_fleet(Path(folder))
-    await of.apply(platform(management="GitOps"))
+    with TemporaryDirectory() as directory:
+        (Path(directory) / f"{CLUSTER}.yaml").write_text(render_fleet_file(await admin.cluster()))
+        (environment,) = read_fleet(Path(directory))
+    await admin.apply(cluster_manifest(management="GitOps"))
 
-    async def let_go() -> object:
-        return "finalizers" not in (found := await of.cluster())["metadata"] or found
+    async def is_released() -> object:
+        return "finalizers" not in (cluster := await admin.cluster())["metadata"] or cluster
 
-    await eventually(let_go)
+    await eventually(is_released)
     for region in environment.regions:
-        argocd = of.apis[region.name]
+        argocd = admin.apis[region.name]
         argocd.field_manager = "argocd-controller"
-        if left := await _marked(of, region.name):
-            raise CheckError(f"still ours: {left}")
-        for each in objects.of_region(region):
-            if each["kind"] != "NovaCronCluster":
-                path = kind.of(each)
-                await argocd.apply(path.one(each["metadata"]["name"]), each)
+        if owned := await _owned_objects(admin, region.name):
+            raise CheckError(f"still ours: {owned}")
+        for manifest in objects.region_manifests(region):
+            if manifest["kind"] != "NovaCronCluster":
+                path = kind.kind_of(manifest)
+                await argocd.apply(path.object_path(manifest["metadata"]["name"]), manifest)
     if (after := await generations()) != before:
         raise CheckError(f"restarted: {before.items() ^ after.items()}")
-    await of.apply(platform(management="Operator"))
-    await eventually(lambda: _is(of, "False", "OwnedByOthers"))
-    uid = (await of.cluster())["metadata"]["uid"]
+    await admin.apply(cluster_manifest(management="Operator"))
+    await eventually(lambda: _has_condition(admin, "False", "OwnedByOthers"))
+    uid = (await admin.cluster())["metadata"]["uid"]
     for region in REGIONS:
-        given = f"{HAND_OVER}={uid}/{region}"
-        annotate = of.clusters.planes[region].kubectl
-        await asyncio.to_thread(annotate, "annotate", "namespace", names.NAMESPACE, given)
-    await eventually(lambda: _ready(of))
+        annotation = f"{HAND_OVER}={uid}/{region}"
+        annotate = admin.clusters.planes[region].kubectl
+        await asyncio.to_thread(annotate, "annotate", "namespace", names.NAMESPACE, annotation)
+    await eventually(lambda: _is_ready(admin))
 
 
-async def _marked(of: People, region: str) -> set[ObjectId]:
+async def _owned_objects(admin: Admin, region: str) -> set[ObjectId]:
     """Everything in a region's cluster that has the operator's mark and isn't kept for ever."""
-    found: set[ObjectId] = set()
-    for listed in objects.kinds():
-        path = listed.path
+    owned: set[ObjectId] = set()
+    for resource_kind in objects.managed_kinds():
+        path = resource_kind.path
         try:
-            heads = await _heads(of.apis[region], path, f"{DELIVERED_BY}={CLUSTER}")
+            heads = await _list_metadata(admin.apis[region], path, f"{DELIVERED_BY}={CLUSTER}")
         except KubeError as error:
             if error.status != 404:
                 raise
             continue
-        found |= changes.heads(heads, listed.group, listed.kind).keys()
-    return {each for each in found if each.kind not in changes.KEPT}
+        owned |= changes.live_objects(heads, resource_kind.api_version, resource_kind.kind).keys()
+    return {each for each in owned if each.kind not in changes.NEVER_PRUNED_KINDS}
 
 
-def _deleted(policy: str) -> Work:
-    async def work(of: People) -> None:
-        path = kind.CLAIMS.one(VOLUME)
-        await of.apis[US].apply(path, claim(VOLUME))
-        await of.apply(platform(deletionPolicy=policy))
-        await delete(of.apis[HUB], kind.CLUSTERS.one(CLUSTER))
+def _deletion_step(policy: str) -> Step:
+    async def step(admin: Admin) -> None:
+        path = kind.PVCS.object_path(PVC_NAME)
+        await admin.apis[US].apply(path, consensus_pvc(PVC_NAME))
+        await admin.apply(cluster_manifest(deletionPolicy=policy))
+        await delete(admin.apis[HUB], kind.CLUSTERS.object_path(CLUSTER))
         # With what they have stored, regions go one by one.
-        with patch.object(removal_throttle, "BETWEEN_SECONDS", 1.0):
-            await eventually(lambda: _gone(of))
-        if left := {name: found for name in REGIONS if (found := await _marked(of, name))}:
-            raise CheckError(f"orphaned: {left}")
-        volume = await of.apis[US].find(path)
+        with patch.object(removal_throttle, "REMOVAL_INTERVAL_SECONDS", 1.0):
+            await eventually(lambda: _is_deleted(admin))
+        if orphans := {name: owned for name in REGIONS if (owned := await _owned_objects(admin, name))}:
+            raise CheckError(f"orphaned: {orphans}")
+        volume = await admin.apis[US].find(path)
         if (volume is None or "deletionTimestamp" in volume["metadata"]) != (policy == "Delete"):
             raise CheckError(f"with {policy} the volume claim is {volume}")
 
-    return work
+    return step
 
 
-async def _federation(of: People) -> None:
+async def _check_federation(admin: Admin) -> None:
     """Who is whose peer is a matter of the operator's decisions."""
-    hub, path = of.apis[HUB], kind.FEDERATIONS.one(CLUSTER)
+    hub, path = admin.apis[HUB], kind.FEDERATIONS.object_path(CLUSTER)
     peers = [{"region": each, "endpoint": f"dwcp.{each}.example:8888"} for each in REGIONS]
-    await hub.apply(path, kind.FEDERATIONS.made(CLUSTER, spec={"peers": peers}))
+    await hub.apply(path, kind.FEDERATIONS.manifest(CLUSTER, spec={"peers": peers}))
 
-    async def told() -> object:
+    async def has_link_status() -> object:
         status = (await hub.get(path)).get("status") or {}
         return "NotMeasured" in str(status) or status
 
-    await eventually(told)
+    await eventually(has_link_status)
     await delete(hub, path)
 
 
-async def _gone(of: People) -> object:
-    return not (found := await of.cluster()) or found
+async def _is_deleted(admin: Admin) -> object:
+    return not (cluster := await admin.cluster()) or cluster
 
 
-class Mortal:
+class CrashInjector:
     """Ends the operator's process after some more requests. The last one may be done, and its answer lost."""
 
     def __init__(self) -> None:
-        self.left: int | None = None
-        self.died = asyncio.Event()
-        self._send = Kube._send
+        self.remaining_requests: int | None = None
+        self.crashed = asyncio.Event()
+        self._send = KubeClient._send
 
-    async def send(self, speaks: Kube, *words: Any, **named: Any) -> Any:
-        if speaks.field_manager != names.DELIVERY or self.left is None:
-            return await self._send(speaks, *words, **named)
-        self.left -= 1
-        if self.left > 0:
-            return await self._send(speaks, *words, **named)
-        if self.left == 0 and random.random() < 0.5:
-            await self._send(speaks, *words, **named)
-        self.died.set()
+    async def send(self, client: KubeClient, *args: Any, **kwargs: Any) -> Any:
+        if client.field_manager != names.DELIVERY or self.remaining_requests is None:
+            return await self._send(client, *args, **kwargs)
+        self.remaining_requests -= 1
+        if self.remaining_requests > 0:
+            return await self._send(client, *args, **kwargs)
+        if self.remaining_requests == 0 and random.random() < 0.5:
+            await self._send(client, *args, **kwargs)
+        self.crashed.set()
         raise KubeError("the process was killed")
 
 
-async def _kills(found: Clusters) -> None:
-    mortal = Mortal()
-    async with _platform(found) as of:
+async def _check_crash_recovery(clusters: Clusters) -> None:
+    injector = CrashInjector()
+    async with _applied_cluster(clusters) as admin:
         with patch.object(
-            Kube, "_send", lambda speaks, *words, **named: mortal.send(speaks, *words, **named)
+            KubeClient, "_send", lambda client, *args, **kwargs: injector.send(client, *args, **kwargs)
         ):
             for round_ in range(KILLS // 10):
-                await _live_and_die(found, of, mortal, newer=f"3.1.{round_}")
+                await _crash_round(clusters, admin, injector, newer=f"3.1.{round_}")
 
 
-async def _live_and_die(found: Clusters, of: People, mortal: Mortal, newer: str) -> None:
+async def _crash_round(clusters: Clusters, admin: Admin, injector: CrashInjector, newer: str) -> None:
     """The platform changes again and again, and is deleted in the end."""
-    specs = (platform(), _with_pods(EU, 9), _with_pods(US, 30), platform(version=newer))
+    specs = (
+        cluster_manifest(),
+        _with_min_replicas(EU, 9),
+        _with_min_replicas(US, 30),
+        cluster_manifest(version=newer),
+    )
     for _ in range(8):
-        await of.apply(random.choice(specs))
-        await _life(found, mortal, random.randrange(1, 150))
-    await of.apply(platform())
-    await _converges(found, of, mortal)
-    await delete(of.apis[HUB], kind.CLUSTERS.one(CLUSTER))
+        await admin.apply(random.choice(specs))
+        await _run_until_crash(clusters, injector, random.randrange(1, 150))
+    await admin.apply(cluster_manifest())
+    await _check_converges(clusters, admin, injector)
+    await delete(admin.apis[HUB], kind.CLUSTERS.object_path(CLUSTER))
     for _ in range(2):
-        await _life(found, mortal, random.randrange(1, 120))
-    mortal.left = None
-    async with delivery(found):
-        await eventually(lambda: _gone(of))
-    if left := {name: orphans for name in REGIONS if (orphans := await _marked(of, name))}:
-        raise CheckError(f"orphaned: {left}")
+        await _run_until_crash(clusters, injector, random.randrange(1, 120))
+    injector.remaining_requests = None
+    async with running_operator(clusters):
+        await eventually(lambda: _is_deleted(admin))
+    if by_region := {name: orphans for name in REGIONS if (orphans := await _owned_objects(admin, name))}:
+        raise CheckError(f"orphaned: {by_region}")
 
 
-async def _life(found: Clusters, mortal: Mortal, requests: int) -> None:
+async def _run_until_crash(clusters: Clusters, injector: CrashInjector, requests: int) -> None:
     """One process, until it has made so many requests or has nothing left to do."""
-    mortal.left = requests
-    mortal.died.clear()
-    async with delivery(found):
+    injector.remaining_requests = requests
+    injector.crashed.clear()
+    async with running_operator(clusters):
         try:
             async with asyncio.timeout(4):
-                await mortal.died.wait()
+                await injector.crashed.wait()
         except TimeoutError:
-            mortal.left = 0
+            injector.remaining_requests = 0
 
 
-async def _converges(found: Clusters, of: People, mortal: Mortal) -> None:
-    mortal.left = None
-    async with delivery(found):
-        await eventually(lambda: _ready(of))
-    for region in regions_of(platform()):
-        possible, _ = as_possible(region, frozenset(), None)
-        wanted = {ObjectId.of(each) for each in objects.of_region(possible)}
-        wanted = {each for each in wanted if each.kind not in changes.KEPT}
-        if (there := await _marked(of, region.name)) != wanted:
-            raise CheckError(f"{region.name}: {there ^ wanted}")
+async def _check_converges(clusters: Clusters, admin: Admin, injector: CrashInjector) -> None:
+    injector.remaining_requests = None
+    async with running_operator(clusters):
+        await eventually(lambda: _is_ready(admin))
+    for region in regions_from_cluster(cluster_manifest()):
+        possible, _ = without_missing_add_ons(region, frozenset(), None)
+        desired = {ObjectId.of(each) for each in objects.region_manifests(possible)}
+        desired = {each for each in desired if each.kind not in changes.NEVER_PRUNED_KINDS}
+        if (observed := await _owned_objects(admin, region.name)) != desired:
+            raise CheckError(f"{region.name}: {observed ^ desired}")
 
 
-_STEPS: dict[str, Work] = {
-    "a hand edit is undone, and what was deleted comes back": _hand_edits,
-    "a field that somebody else applies stays his, and the status says so": _foreign_fields,
-    "only what changed is sent, and nothing while nothing changes": _only_changes,
-    "a cluster that is cut off is Degraded with its time, and the others go on": _cut_off,
-    "an upgrade that fails in the second region stops there, and goes back when asked to": _failing_upgrade,
-    "a paused platform is left alone": _paused,
+_STEPS: dict[str, Step] = {
+    "a hand edit is undone, and what was deleted comes back": _check_drift_reverted,
+    "a field that somebody else applies stays his, and the status says so": _check_foreign_fields_preserved,
+    "only what changed is sent, and nothing while nothing changes": _check_only_changes_applied,
+    "a cluster that is cut off is Degraded with its time, and the others go on": _check_unreachable_cluster,
+    "an upgrade that fails in the second region stops there, and goes back when asked to": _check_failing_upgrade,
+    "a paused platform is left alone": _check_paused,
     "Argo CD takes a platform over without a restart, and nobody takes it back in silence": (
-        _to_git_and_back
+        _check_gitops_handover
     ),
-    "a hub with the same names changes no byte of a region, also when it deletes its own": same_names,
-    "a federation is taken, and its status tells of each link": _federation,
-    "with Retain, volumes outlive a deleted platform, and nothing else does": _deleted("Retain"),
-    "with Delete, volumes go, too": _deleted("Delete"),
+    "a hub with the same names changes no byte of a region, also when it deletes its own": check_second_hub_changes_nothing,
+    "a federation is taken, and its status tells of each link": _check_federation,
+    "with Retain, volumes outlive a deleted platform, and nothing else does": _deletion_step("Retain"),
+    "with Delete, volumes go, too": _deletion_step("Delete"),
 }

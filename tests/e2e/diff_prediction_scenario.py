@@ -15,14 +15,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract.manifest import ObjectId
-from charts_py.review.fields import at
+from charts_py.review.fields import value_at
 from charts_py.review.git_tree import ChangedFile
 from charts_py.review.model import Effect
-from charts_py.review.review import verdicts
+from charts_py.review.review import review_files
 from tests.e2e.kubectl import CommandError, Kubectl, Object, as_list
 from tests.e2e.region_tree import RegionTree
 from tests.harness.report import CheckError, Report
-from tests.review.mutations import mutated, shop
+from tests.review.mutations import mutated, shop_manifests
 
 _MUTATIONS: Final = ("set", "remove", "insert", "reorder", "edit text")
 _WORKLOADS: Final = ("DaemonSet", "Deployment", "StatefulSet")
@@ -46,55 +46,55 @@ class _Region:
 
     def predicted(self, old: Object, new: Object) -> Effect:
         before, after = (json.dumps(side).encode() for side in (old, new))
-        (verdict,) = verdicts([ChangedFile(path="generated/e/r/core/c/o.json", old=before, new=after)], self)
+        (verdict,) = review_files(
+            [ChangedFile(path="generated/e/r/core/c/o.json", old=before, new=after)], self
+        )
         return verdict.effect
 
 
 def check_review(kubectl: Kubectl, tree: RegionTree, report: Report, *, needs: str) -> None:
     report.step(
         f"{tree.environment}/{tree.region}: novacron diff predicts rejected updates and restarts",
-        lambda: _with_users_objects(kubectl, tree, report),
+        lambda: _check_with_user_objects(kubectl, tree, report),
         needs=needs,
     )
 
 
-def _with_users_objects(kubectl: Kubectl, tree: RegionTree, report: Report) -> None:
+def _check_with_user_objects(kubectl: Kubectl, tree: RegionTree, report: Report) -> None:
     kinds = {file.kind for file in tree.files} | {"Job"}
-    own = [each for each in shop() if each["kind"] in kinds]
-    for each in own:
+    user_objects = [manifest for manifest in shop_manifests() if manifest["kind"] in kinds]
+    for manifest in user_objects:
         # Without Argo CD, the hook is an ordinary Job.
-        each["metadata"].pop("annotations", None)
-        each["metadata"]["name" if each["kind"] == "Namespace" else "namespace"] = _NAMESPACE
-    kubectl.apply(sorted(own, key=lambda each: each["kind"] != "Namespace"))
+        manifest["metadata"].pop("annotations", None)
+        manifest["metadata"]["name" if manifest["kind"] == "Namespace" else "namespace"] = _NAMESPACE
+    kubectl.apply(sorted(user_objects, key=lambda manifest: manifest["kind"] != "Namespace"))
     try:
-        _compare(kubectl, _Region([*(file.object for file in tree.files), *own]), report)
+        _compare(kubectl, _Region([*(file.object for file in tree.files), *user_objects]), report)
     finally:
         kubectl("delete", "namespace", _NAMESPACE, "--wait=false")
 
 
 def _edits(objects: Iterable[Object]) -> Iterator[tuple[str, str, Object, Object]]:
     """The kind of mutation, its path, and the old and the new object."""
-    chance = random.Random(0)
+    rng = random.Random(0)
     for old in objects:
         if old["kind"] == "CustomResourceDefinition":
             continue
         is_workload = old["kind"] in (*_WORKLOADS, "Job")
         kinds = (
-            _MUTATIONS * _WORKLOAD_ROUNDS
-            if is_workload
-            else (*chance.sample(_MUTATIONS[:-1], 2), "edit text")
+            _MUTATIONS * _WORKLOAD_ROUNDS if is_workload else (*rng.sample(_MUTATIONS[:-1], 2), "edit text")
         )
         fields = [key for key in old if key not in ("apiVersion", "kind", "metadata")]
         for kind in kinds if fields else ():
-            if found := mutated(old, kind, chance, below=(chance.choice(fields),)):
-                yield kind, found[1], old, found[0]
+            if mutation := mutated(old, kind, rng, prefix=(rng.choice(fields),)):
+                yield kind, mutation[1], old, mutation[0]
 
 
 def _compare(kubectl: Kubectl, region: _Region, report: Report) -> None:
     live = _by_identity(kubectl("get", "-o", "json", "-f", "-", stdin=as_list(region.objects)))
     kinds, outcomes, wrong = Counter[str](), Counter[str](), []
     for kind, path, old, new in _edits(region.objects):
-        actual, message = _try(kubectl, new, live)
+        actual, message = _dry_run_update(kubectl, new, live)
         outcomes[actual or "invalid"] += 1
         if actual is None:
             continue
@@ -108,10 +108,12 @@ def _compare(kubectl: Kubectl, region: _Region, report: Report) -> None:
     if missing := {*_MUTATIONS, Effect.REFUSED, Effect.RESTARTED, Effect.PATCHED} - {*kinds, *outcomes}:
         raise CheckError(f"no valid update covered: {', '.join(sorted(missing))}")
     for counts in (kinds, outcomes):
-        report.say(", ".join(f"{name}: {count}" for name, count in counts.items()))
+        report.log(", ".join(f"{name}: {count}" for name, count in counts.items()))
 
 
-def _try(kubectl: Kubectl, changed: Object, live: Mapping[ObjectId, Object]) -> tuple[Effect | None, str]:
+def _dry_run_update(
+    kubectl: Kubectl, changed: Object, live: Mapping[ObjectId, Object]
+) -> tuple[Effect | None, str]:
     """The effect of an update, and the API server's message if it rejects the update.
 
     The effect is None if the object is invalid in itself; `novacron synth` is responsible for those.
@@ -121,13 +123,13 @@ def _try(kubectl: Kubectl, changed: Object, live: Mapping[ObjectId, Object]) -> 
         ((identity, after),) = _by_identity(kubectl(*command, stdin=as_list([changed]))).items()
     except CommandError as error:
         return (Effect.REFUSED if _IMMUTABLE.search(error.stderr) else None), error.stderr
-    restarts = changed["kind"] in _WORKLOADS and at(after, "spec.template") != at(
+    restarts = changed["kind"] in _WORKLOADS and value_at(after, "spec.template") != value_at(
         live[identity], "spec.template"
     )
     return (Effect.RESTARTED if restarts else Effect.PATCHED), ""
 
 
 def _by_identity(response: str) -> dict[ObjectId, Object]:
-    found = json.loads(response)
-    objects = found["items"] if found["kind"] == "List" else [found]
+    document = json.loads(response)
+    objects = document["items"] if document["kind"] == "List" else [document]
     return {ObjectId.of(each): each for each in objects}

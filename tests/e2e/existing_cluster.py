@@ -13,14 +13,14 @@ from pathlib import Path
 
 from charts_py.contract.names import NAMESPACE, SYSTEM_NAMESPACE
 from tests.e2e import apply
-from tests.e2e.admission_scenario import check_refusals
+from tests.e2e.admission_scenario import check_admission
 from tests.e2e.kubectl import CommandError, Kubectl
 from tests.e2e.region_tree import RegionTree
-from tests.harness.report import CheckError, NotRunError, Report
+from tests.harness.report import CheckError, Report, StepSkippedError
 
 _NAMESPACES = (NAMESPACE, SYSTEM_NAMESPACE)
 
-_LEFT_OUT = {
+_SKIPPED_STEPS = {
     "the real Argo CD": "it is started beside a control plane of its own, so not on your cluster",
     "the guide's commands": "their answers show production's sizes and the played metrics",
     "host mode": "lifts the namespace's Pod Security level, so not on your cluster",
@@ -30,12 +30,12 @@ _LEFT_OUT = {
 """Parts of a run that are left out here -> why."""
 
 
-class UnfitClusterError(Exception):
+class UnusableClusterError(Exception):
     """The cluster can't be used; the message says why and what to do."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class UserCluster:
+class ExistingCluster:
     """A cluster that KUBECONFIG names, by its current context."""
 
     kubectl: Kubectl
@@ -43,11 +43,11 @@ class UserCluster:
     version: str
 
     @classmethod
-    def look(cls, kubeconfig: str, cache: Path) -> UserCluster:
+    def connect(cls, kubeconfig: str, cache: Path) -> ExistingCluster:
         """Reach the cluster. UnfitClusterError if nothing answers, or NovaCron is there already."""
         missing = [path for path in kubeconfig.split(os.pathsep) if path and not Path(path).is_file()]
         if missing:
-            raise UnfitClusterError(
+            raise UnusableClusterError(
                 f"KUBECONFIG: no file {', '.join(missing)}; unset it to run without a cluster of your own"
             )
         environment = {"KUBECONFIG": kubeconfig, "KUBECACHEDIR": str(cache)}
@@ -57,9 +57,9 @@ class UserCluster:
             version = str(json.loads(kubectl("get", "--raw", "/version"))["gitVersion"])
             occupied = [name for name in _NAMESPACES if kubectl.find("namespace", name)]
         except CommandError as error:
-            raise UnfitClusterError(f"KUBECONFIG: the cluster does not answer\n{error}") from None
+            raise UnusableClusterError(f"KUBECONFIG: the cluster does not answer\n{error}") from None
         if occupied:
-            raise UnfitClusterError(
+            raise UnusableClusterError(
                 f"namespace {occupied[0]} exists in the cluster of context {context}; the run would "
                 "overwrite and delete what is in it. Use a cluster without it, or unset KUBECONFIG to have "
                 "one started here"
@@ -67,49 +67,53 @@ class UserCluster:
         return cls(kubectl=kubectl, context=context, version=version)
 
 
-def run_on_user_cluster(cluster: UserCluster, trees: Sequence[RegionTree], report: Report) -> None:
+def run_on_existing_cluster(cluster: ExistingCluster, trees: Sequence[RegionTree], report: Report) -> None:
     report.real[f"the cluster of KUBECONFIG, context {cluster.context}"] = cluster.version
     for tree in trees:
         _run_region(cluster.kubectl, tree, report)
-    report.leave_out(_LEFT_OUT)
+    report.skip(_SKIPPED_STEPS)
 
 
 def _run_region(kubectl: Kubectl, tree: RegionTree, report: Report) -> None:
-    where = f"{tree.environment}/{tree.region}"
-    fits = f"{where}: your cluster has the definitions and add-ons, and none of the objects"
-    applied = f"{where}: your API server admits all {len(tree.files)} objects, in the order of waves"
-    if not report.step(fits, lambda: _fits(kubectl, tree)):
+    label = f"{tree.environment}/{tree.region}"
+    compatible_step = f"{label}: your cluster has the definitions and add-ons, and none of the objects"
+    apply_step = f"{label}: your API server admits all {len(tree.files)} objects, in the order of waves"
+    if not report.step(compatible_step, lambda: _skip_if_incompatible(kubectl, tree)):
         return
     try:
-        report.step(applied, lambda: apply.apply_tree(kubectl, tree))
+        report.step(apply_step, lambda: apply.apply_tree(kubectl, tree))
         report.step(
-            f"{where}: applying again changes nothing",
-            lambda: apply.apply_again_changes_nothing(kubectl, tree),
-            needs=applied,
+            f"{label}: applying again changes nothing",
+            lambda: apply.check_reapply_is_noop(kubectl, tree),
+            needs=apply_step,
         )
-        check_refusals(kubectl, tree, report, needs=applied)
+        check_admission(kubectl, tree, report, needs=apply_step)
     finally:
-        report.step(f"{where}: everything that was applied is removed again", lambda: _remove(kubectl, tree))
+        report.step(f"{label}: everything that was applied is removed again", lambda: _remove(kubectl, tree))
 
 
-def _fits(kubectl: Kubectl, tree: RegionTree) -> None:
-    lacking = apply.third_party_groups([tree], kubectl)
-    if lacking:
-        raise NotRunError(f"your cluster has no definitions of {', '.join(sorted(lacking))}")
-    absent = [name for name in tree.foreign_namespaces() if not kubectl.find("namespace", name)]
+def _skip_if_incompatible(kubectl: Kubectl, tree: RegionTree) -> None:
+    missing_groups = apply.third_party_groups([tree], kubectl)
+    if missing_groups:
+        raise StepSkippedError(f"your cluster has no definitions of {', '.join(sorted(missing_groups))}")
+    absent = [name for name in tree.addon_namespaces() if not kubectl.find("namespace", name)]
     if absent:
-        raise NotRunError(f"your cluster has no namespace {', '.join(absent)}, so not its add-on")
-    own = {crd.object["spec"]["group"] for crd in tree.of_kind("CustomResourceDefinition")}
-    there = [file for file in tree.files if file.group not in own and kubectl.find(*file.words)]
-    if there:
-        names = ", ".join(" ".join(file.words) for file in there)
-        raise NotRunError(f"your cluster has these already, and this run would take them over: {names}")
+        raise StepSkippedError(f"your cluster has no namespace {', '.join(absent)}, so not its add-on")
+    own_groups = {crd.object["spec"]["group"] for crd in tree.of_kind("CustomResourceDefinition")}
+    existing = [
+        file for file in tree.files if file.group not in own_groups and kubectl.find(*file.kubectl_args)
+    ]
+    if existing:
+        names = ", ".join(" ".join(file.kubectl_args) for file in existing)
+        raise StepSkippedError(f"your cluster has these already, and this run would take them over: {names}")
 
 
 def _remove(kubectl: Kubectl, tree: RegionTree) -> None:
     for _, files in reversed(list(tree.waves())):
-        names = [word for file in files for word in ("-f", str(file.path))]
-        kubectl("delete", "--ignore-not-found", "--timeout=120s", *names)
-    left = [" ".join(file.words) for file in tree.of_kind("Namespace") if kubectl.find(*file.words)]
-    if left:
-        raise CheckError(f"still there: {', '.join(left)}")
+        file_args = [arg for file in files for arg in ("-f", str(file.path))]
+        kubectl("delete", "--ignore-not-found", "--timeout=120s", *file_args)
+    remaining = [
+        " ".join(file.kubectl_args) for file in tree.of_kind("Namespace") if kubectl.find(*file.kubectl_args)
+    ]
+    if remaining:
+        raise CheckError(f"still there: {', '.join(remaining)}")

@@ -10,54 +10,54 @@ from contextlib import ExitStack
 
 from charts_py.contract.names import NAMESPACE
 from tests.e2e.control_plane import ControlPlane
-from tests.e2e.region_scenario import Site
+from tests.e2e.region_scenario import Suite
 from tests.harness.report import CheckError, Report
 from tests.harness.toolchain import CHECKOUT
 
 REGION = "example-local"
 
 
-def run_as_user(site: Site, report: Report) -> None:
-    (tree,) = (tree for tree in site.trees if tree.name == REGION)
-    up = "KUBECONFIG: a cluster that plays the user's is up"
-    with site.supervisor.scope(), ExitStack() as stack:
+def run_with_kubeconfig(suite: Suite, report: Report) -> None:
+    (tree,) = (tree for tree in suite.trees if tree.name == REGION)
+    setup_step = "KUBECONFIG: a cluster that plays the user's is up"
+    with suite.supervisor.scope(), ExitStack() as stack:
 
         def start() -> ControlPlane:
-            cluster = site.start_cluster("users-own")
-            site.furnish(cluster, tree, report, stack)
+            cluster = suite.start_cluster("users-own")
+            suite.prepare_cluster(cluster, tree, report, stack)
             return cluster
 
-        cluster = report.make(up, start)
+        cluster = report.step_with_result(setup_step, start)
         if cluster:
             report.step(
                 "KUBECONFIG: a run applies what fits, says what it left out, and leaves nothing behind",
-                lambda: _runs_and_leaves_nothing(cluster),
+                lambda: _check_run_cleans_up(cluster),
             )
             report.step(
                 f"KUBECONFIG: a cluster with a namespace {NAMESPACE} is refused",
-                lambda: _occupied_is_refused(cluster),
+                lambda: _check_occupied_cluster_refused(cluster),
             )
 
 
-def _runs_and_leaves_nothing(cluster: ControlPlane) -> None:
-    before = _everything(cluster)
-    done = _run(cluster)
-    closing = (done.stdout.splitlines() or [""])[-1]
-    if done.returncode != 0 or not re.fullmatch(r"\d+ passed, 0 failed, \d+ skipped", closing):
-        raise CheckError(f"exited with {done.returncode}\n{done.stdout[-4000:]}\n{done.stderr[-2000:]}")
-    left = sorted(_everything(cluster) - before)
-    if left:
-        raise CheckError(f"left behind: {', '.join(left)}")
+def _check_run_cleans_up(cluster: ControlPlane) -> None:
+    before = _cluster_scoped_objects(cluster)
+    result = _run_suite(cluster)
+    last_line = (result.stdout.splitlines() or [""])[-1]
+    if result.returncode != 0 or not re.fullmatch(r"\d+ passed, 0 failed, \d+ skipped", last_line):
+        raise CheckError(f"exited with {result.returncode}\n{result.stdout[-4000:]}\n{result.stderr[-2000:]}")
+    leftovers = sorted(_cluster_scoped_objects(cluster) - before)
+    if leftovers:
+        raise CheckError(f"left behind: {', '.join(leftovers)}")
 
 
-def _occupied_is_refused(cluster: ControlPlane) -> None:
+def _check_occupied_cluster_refused(cluster: ControlPlane) -> None:
     cluster.kubectl("create", "namespace", NAMESPACE)
-    done = _run(cluster)
-    if done.returncode != 2 or f"namespace {NAMESPACE} exists" not in done.stderr:
-        raise CheckError(f"exited with {done.returncode}\n{done.stdout[-2000:]}\n{done.stderr[-2000:]}")
+    result = _run_suite(cluster)
+    if result.returncode != 2 or f"namespace {NAMESPACE} exists" not in result.stderr:
+        raise CheckError(f"exited with {result.returncode}\n{result.stdout[-2000:]}\n{result.stderr[-2000:]}")
 
 
-def _run(cluster: ControlPlane) -> subprocess.CompletedProcess[str]:
+def _run_suite(cluster: ControlPlane) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [sys.executable, "-m", "tests.e2e"],
         cwd=CHECKOUT,
@@ -68,7 +68,7 @@ def _run(cluster: ControlPlane) -> subprocess.CompletedProcess[str]:
     )
 
 
-def _everything(cluster: ControlPlane) -> set[str]:
+def _cluster_scoped_objects(cluster: ControlPlane) -> set[str]:
     kinds = "namespaces,crds,clusterroles,clusterrolebindings,priorityclasses,storageclasses,"
     kinds += "validatingadmissionpolicies,validatingadmissionpolicybindings"
     return set(cluster.kubectl("get", kinds, "-o", "name").split())

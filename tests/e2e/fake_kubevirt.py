@@ -24,7 +24,7 @@ from dwcp_runtime.operator.decisions import vm_backup
 from dwcp_runtime.operator.kube.kind import Kind
 from dwcp_runtime.vms.protect.nbd import DIRTY, Extent
 from tests.e2e.control_plane import ControlPlane
-from tests.e2e.fake_metrics_api import SERVICE, registration
+from tests.e2e.fake_metrics_api import SERVICE, api_service
 from tests.e2e.json_server import JsonServer
 from tests.e2e.kubectl import Object
 from tests.fakes import kubevirt_api
@@ -35,51 +35,51 @@ from tests.harness.toolchain import CHECKOUT
 
 SUBRESOURCES = "subresources.kubevirt.io/v1"
 SNAPSHOTS = "/apis/snapshot.storage.k8s.io/v1"
-BACKUPS = f"/apis/{vm_backup.VERSION}"
-CLASS = "fast"
+BACKUPS = f"/apis/{vm_backup.API_VERSION}"
+STORAGE_CLASS = "fast"
 NO_DEFAULT_CLASS = "Failed to set default snapshot class with error cannot find default snapshot class"
 
 
-class PlayedKubeVirt:
+class FakeKubeVirt:
     def __init__(self, supervisor: Supervisor, cluster: ControlPlane, namespace: str, *, tls: Path) -> None:
         """tls: what the Secret of the pods has."""
         self.events: list[str] = []
         """What happened to guests and disks, in order: `freeze db`, `cut root`, `unfreeze db`."""
         self.stuck: set[str] = set()
         """Claims of which no snapshot is cut."""
-        self.default_snapshot_class: str | None = CLASS
+        self.default_snapshot_class: str | None = STORAGE_CLASS
         """Without a default class, the snapshot controller rejects every snapshot that names no class."""
         self.unready: set[str] = set()
         """Those whose snapshots are cut, and don't get ready."""
-        self.order: Callable[[str, str], object] = lambda name, order: None
+        self.on_guest_command: Callable[[str, str], object] = lambda name, command: None
         """What a guest does that is to `freeze` or `unfreeze`."""
-        self.folder = supervisor.folder / f"volumes-{namespace}"
-        self.folder.mkdir()
+        self.directory = supervisor.directory / f"volumes-{namespace}"
+        self.directory.mkdir()
         self._supervisor = supervisor
         self._cluster = cluster
         self._namespace = namespace
         self._tls = tls
         self._running: dict[str, Process] = {}
         self.export = KubeVirtExport()
-        self._kept: dict[str, bytes] = {}
+        self._content_by_checkpoint: dict[str, bytes] = {}
         """The disk as of each mark of a backup."""
         self._backups: dict[str, tuple[str, str]] = {}
         """Those that are served: the tracker of each, and its mark."""
 
-    def add_machine(
+    def add_vm(
         self,
         name: str,
         disks: dict[str, tuple[bytes | Path, str]],
         *,
         labels: dict[str, str],
-        notes: bool = False,
+        track_changes: bool = False,
     ) -> None:
         """One that runs, with a guest agent. disks: the content and the mode of each. A file is read when a
         snapshot is cut. notes: whether KubeVirt notes what the machine writes."""
-        claims, volumes = [], []
+        pvcs, volumes = [], []
         for disk, (content, mode) in disks.items():
-            claim = f"{name}-{disk}"
-            path = self.disk(claim, mode)
+            pvc = f"{name}-{disk}"
+            path = self.disk(pvc, mode)
             path.parent.mkdir(exist_ok=True)
             if isinstance(content, Path):
                 path.symlink_to(content)
@@ -87,66 +87,66 @@ class PlayedKubeVirt:
                 path.write_bytes(content)
             spec = {
                 "accessModes": ["ReadWriteOnce"],
-                "storageClassName": CLASS,
+                "storageClassName": STORAGE_CLASS,
                 "volumeMode": mode,
                 "resources": {"requests": {"storage": str(path.stat().st_size)}},
             }
-            claims.append(self._object("v1", "PersistentVolumeClaim", claim, spec=spec))
-            volumes.append({"name": disk, "persistentVolumeClaim": {"claimName": claim}})
+            pvcs.append(self._object("v1", "PersistentVolumeClaim", pvc, spec=spec))
+            volumes.append({"name": disk, "persistentVolumeClaim": {"claimName": pvc}})
         devices = {"disks": [{"name": disk, "disk": {"bus": "virtio"}} for disk in disks]}
         domain = {"devices": devices, "memory": {"guest": "256Mi"}, "cpu": {"cores": 1}}
         template = {"metadata": {"labels": labels}, "spec": {"domain": domain, "volumes": volumes}}
-        machine = self._object(
+        vm = self._object(
             "kubevirt.io/v1", "VirtualMachine", name, spec={"runStrategy": "Always", "template": template}
         )
-        machine["metadata"]["labels"] = labels
-        self._cluster.kubectl.apply([*claims, machine])
-        self.start(name, notes=notes)
+        vm["metadata"]["labels"] = labels
+        self._cluster.kubectl.apply([*pvcs, vm])
+        self.start(name, track_changes=track_changes)
 
-    def start(self, name: str, *, notes: bool = False) -> None:
-        machine = self._cluster.kubectl.get("virtualmachine", name, "-n", self._namespace)
+    def start(self, name: str, *, track_changes: bool = False) -> None:
+        vm = self._cluster.kubectl.get("virtualmachine", name, "-n", self._namespace)
         owner = {"apiVersion": "kubevirt.io/v1", "kind": "VirtualMachine", "name": name}
         instance = self._object(
-            "kubevirt.io/v1", "VirtualMachineInstance", name, spec=machine["spec"]["template"]["spec"]
+            "kubevirt.io/v1", "VirtualMachineInstance", name, spec=vm["spec"]["template"]["spec"]
         )
-        instance["metadata"]["ownerReferences"] = [{**owner, "uid": machine["metadata"]["uid"]}]
+        instance["metadata"]["ownerReferences"] = [{**owner, "uid": vm["metadata"]["uid"]}]
         instance["status"] = {
             "phase": "Running",
             "nodeName": "node-1",
             "conditions": [{"type": "AgentConnected", "status": "True"}],
-            **({"changedBlockTracking": {"state": "Enabled"}} if notes else {}),
+            **({"changedBlockTracking": {"state": "Enabled"}} if track_changes else {}),
         }
         self._cluster.kubectl.apply([instance])
 
-    def disk(self, claim: str, mode: str) -> Path:
-        return self.folder / claim if mode == "Block" else self.folder / claim / "disk.img"
+    def disk(self, pvc: str, mode: str) -> Path:
+        return self.directory / pvc if mode == "Block" else self.directory / pvc / "disk.img"
 
     def objects(self, path: str) -> list[Object]:
         """Of the namespace; `path` is that of a group and a plural."""
         group, _, plural = path.rpartition("/")
-        items: list[Object] = self._cluster.ask(f"{group}/namespaces/{self._namespace}/{plural}")["items"]
+        items: list[Object] = self._cluster.request(f"{group}/namespaces/{self._namespace}/{plural}")["items"]
         return items
 
     @contextmanager
-    def works(self) -> Iterator[None]:
+    def running(self) -> Iterator[None]:
         identity = self._cluster.certificate, self._cluster.key
         with (
             self.export,
-            JsonServer(self._answer, identity, kubevirt_api.rejection) as server,
-            background(self._live),
+            JsonServer(self._respond, identity, kubevirt_api.rejection) as server,
+            background(self._reconcile_loop),
         ):
             service = {"type": "ExternalName", "externalName": "localhost"}
             self._cluster.kubectl.apply(
                 [
                     {"apiVersion": "v1", "kind": "Service", "metadata": SERVICE, "spec": service},
-                    registration(SUBRESOURCES, server.port),
+                    api_service(SUBRESOURCES, server.port),
                 ]
             )
             yield
 
-    def _answer(self, path: str, _body: bytes) -> Object:
+    def _respond(self, path: str, _body: bytes) -> Object:
         """As KubeVirt does: nothing to an order."""
-        *_, name, order = path.partition("?")[0].split("/")
+        *_, name, command = path.partition("?")[0].split("/")
         if "virtualmachineinstances" not in path:
             return {
                 "kind": "APIResourceList",
@@ -154,50 +154,55 @@ class PlayedKubeVirt:
                 "groupVersion": SUBRESOURCES,
                 "resources": [],
             }
-        self.order(name, order)
-        self.events.append(f"{order} {name}")
+        self.on_guest_command(name, command)
+        self.events.append(f"{command} {name}")
         return {}
 
-    def _live(self, stop: threading.Event) -> None:
+    def _reconcile_loop(self, stop: threading.Event) -> None:
         while not stop.wait(0.1):
             # What is looked at may be deleted meanwhile.
             with suppress(urllib.error.HTTPError):
-                self._cut()
-                self._bind()
-                self._back_up()
+                self._take_snapshots()
+                self._provision_volumes()
+                self._serve_backups()
                 self._run_pods()
 
-    def _cut(self) -> None:
-        for each in self.objects(f"{SNAPSHOTS}/volumesnapshots"):
-            source, status = each["spec"]["source"]["persistentVolumeClaimName"], each.get("status") or {}
-            name, path = each["metadata"]["name"], self._path("volumesnapshots", each, SNAPSHOTS)
-            if each["spec"].get("volumeSnapshotClassName", self.default_snapshot_class) is None:
-                self._cluster.ask(f"{path}/status", {"status": {"error": {"message": NO_DEFAULT_CLASS}}})
+    def _take_snapshots(self) -> None:
+        for snapshot in self.objects(f"{SNAPSHOTS}/volumesnapshots"):
+            source, status = (
+                snapshot["spec"]["source"]["persistentVolumeClaimName"],
+                snapshot.get("status") or {},
+            )
+            name, path = snapshot["metadata"]["name"], self._path("volumesnapshots", snapshot, SNAPSHOTS)
+            if snapshot["spec"].get("volumeSnapshotClassName", self.default_snapshot_class) is None:
+                self._cluster.request(f"{path}/status", {"status": {"error": {"message": NO_DEFAULT_CLASS}}})
             elif "creationTime" not in status and source not in self.stuck:
-                shutil.copyfile(self._content(source), self.folder / f"snapshot-{name}")
+                shutil.copyfile(self._disk_file(source), self.directory / f"snapshot-{name}")
                 self.events.append(f"cut {source}")
                 now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-                self._cluster.ask(f"{path}/status", {"status": {"creationTime": now, "readyToUse": False}})
+                self._cluster.request(
+                    f"{path}/status", {"status": {"creationTime": now, "readyToUse": False}}
+                )
             elif "creationTime" in status and not status["readyToUse"] and source not in self.unready:
-                size = (self.folder / f"snapshot-{name}").stat().st_size
+                size = (self.directory / f"snapshot-{name}").stat().st_size
                 ready = {"readyToUse": True, "restoreSize": str(size)}
-                self._cluster.ask(f"{path}/status", {"status": ready})
+                self._cluster.request(f"{path}/status", {"status": ready})
 
-    def _content(self, claim: str) -> Path:
-        path = self.folder / claim
+    def _disk_file(self, pvc: str) -> Path:
+        path = self.directory / pvc
         return path / "disk.img" if path.is_dir() else path
 
-    def _bind(self) -> None:
-        for each in self.objects("/api/v1/persistentvolumeclaims"):
-            metadata, spec = each["metadata"], each["spec"]
-            if each["status"]["phase"] != "Pending" or "deletionTimestamp" in metadata:
+    def _provision_volumes(self) -> None:
+        for pvc in self.objects("/api/v1/persistentvolumeclaims"):
+            metadata, spec = pvc["metadata"], pvc["spec"]
+            if pvc["status"]["phase"] != "Pending" or "deletionTimestamp" in metadata:
                 continue
             if "dataSource" in spec:
                 path = self.disk(metadata["name"], spec["volumeMode"])
                 path.parent.mkdir(exist_ok=True)
-                shutil.copyfile(self.folder / f"snapshot-{spec['dataSource']['name']}", path)
+                shutil.copyfile(self.directory / f"snapshot-{spec['dataSource']['name']}", path)
             elif spec["volumeMode"] == "Filesystem":
-                (self.folder / metadata["name"]).mkdir(exist_ok=True)
+                (self.directory / metadata["name"]).mkdir(exist_ok=True)
             owner = {key: metadata[key] for key in ("name", "namespace", "uid")}
             volume = {
                 "apiVersion": "v1",
@@ -214,113 +219,126 @@ class PlayedKubeVirt:
             with suppress(urllib.error.HTTPError):
                 self._post("/api/v1/persistentvolumes", volume)
 
-    def _back_up(self) -> None:
+    def _serve_backups(self) -> None:
         """One disk, on the claim `MACHINE-root`."""
         backups = {
-            each["metadata"]["name"]: each for each in self.objects(f"{BACKUPS}/virtualmachinebackups")
+            item["metadata"]["name"]: item for item in self.objects(f"{BACKUPS}/virtualmachinebackups")
         }
         trackers = {
-            each["metadata"]["name"]: each for each in self.objects(f"{BACKUPS}/virtualmachinebackuptrackers")
+            item["metadata"]["name"]: item for item in self.objects(f"{BACKUPS}/virtualmachinebackuptrackers")
         }
         for name in self._backups.keys() - backups.keys():
-            tracker, mark = self._backups.pop(name)
+            tracker, checkpoint = self._backups.pop(name)
             if tracker in trackers:
                 path = self._path("virtualmachinebackuptrackers", trackers[tracker], BACKUPS)
-                self._cluster.ask(f"{path}/status", {"status": {"latestCheckpoint": {"name": mark}}})
-        for name, each in backups.items():
-            tracker = trackers[each["spec"]["source"]["name"]]
-            machine = tracker["spec"]["source"]["name"]
-            before = (tracker.get("status") or {}).get("latestCheckpoint", {}).get("name")
-            if name in self._backups or not (secret := self._secret(each["spec"]["tokenSecretRef"])):
+                self._cluster.request(
+                    f"{path}/status", {"status": {"latestCheckpoint": {"name": checkpoint}}}
+                )
+        for name, item in backups.items():
+            tracker = trackers[item["spec"]["source"]["name"]]
+            vm = tracker["spec"]["source"]["name"]
+            previous_checkpoint = (tracker.get("status") or {}).get("latestCheckpoint", {}).get("name")
+            if name in self._backups or not (secret := self._secret_token(item["spec"]["tokenSecretRef"])):
                 continue
-            self.export.token, mark = secret, f"{name}-mark"
-            content = self._content(f"{machine}-root").read_bytes()
-            self._kept[mark] = content
-            self._backups[name] = tracker["metadata"]["name"], mark
-            data, written = self.export.urls("root")
-            self.export.disks["root"] = content, _written(content, self._kept.get(before, b""))
-            volume = {"volumeName": "root", "diskTarget": "vda", "dataEndpoint": data, "mapEndpoint": written}
+            self.export.token, checkpoint = secret, f"{name}-mark"
+            content = self._disk_file(f"{vm}-root").read_bytes()
+            self._content_by_checkpoint[checkpoint] = content
+            self._backups[name] = tracker["metadata"]["name"], checkpoint
+            data_url, map_url = self.export.urls("root")
+            self.export.disks["root"] = (
+                content,
+                _dirty_extents(content, self._content_by_checkpoint.get(previous_checkpoint, b"")),
+            )
+            volume = {
+                "volumeName": "root",
+                "diskTarget": "vda",
+                "dataEndpoint": data_url,
+                "mapEndpoint": map_url,
+            }
             status = {
-                "type": "Incremental" if before else "Full",
-                "checkpointName": mark,
+                "type": "Incremental" if previous_checkpoint else "Full",
+                "checkpointName": checkpoint,
                 "endpointCert": self.export.authority,
                 "includedVolumes": [volume],
             }
-            path = self._path("virtualmachinebackups", each, BACKUPS)
-            self._cluster.ask(f"{path}/status", {"status": status})
-            self.events.append(f"back up {machine}")
+            path = self._path("virtualmachinebackups", item, BACKUPS)
+            self._cluster.request(f"{path}/status", {"status": status})
+            self.events.append(f"back up {vm}")
 
-    def _secret(self, name: str) -> str | None:
-        found = [each for each in self.objects("/api/v1/secrets") if each["metadata"]["name"] == name]
-        return b64decode(found[0]["data"]["token"]).decode() if found else None
+    def _secret_token(self, name: str) -> str | None:
+        secrets = [each for each in self.objects("/api/v1/secrets") if each["metadata"]["name"] == name]
+        return b64decode(secrets[0]["data"]["token"]).decode() if secrets else None
 
     def _run_pods(self) -> None:
-        found = {
-            each["metadata"]["name"]: each
-            for each in self.objects("/api/v1/pods")
-            if each["spec"].get("serviceAccountName") == names.VMS
+        pods = {
+            pod["metadata"]["name"]: pod
+            for pod in self.objects("/api/v1/pods")
+            if pod["spec"].get("serviceAccountName") == names.VMS
         }
-        for name in self._running.keys() - found.keys():
+        for name in self._running.keys() - pods.keys():
             self._running.pop(name).kill()
-        for name, each in found.items():
-            path = f"{self._path('pods', each, '/api/v1')}/status"
-            if name not in self._running and each["status"]["phase"] == "Pending":
-                self._running[name] = self._start(each)
-                self._cluster.ask(path, {"status": {"phase": "Running"}})
-            elif name in self._running and each["status"]["phase"] == "Running":
+        for name, pod in pods.items():
+            path = f"{self._path('pods', pod, '/api/v1')}/status"
+            if name not in self._running and pod["status"]["phase"] == "Pending":
+                self._running[name] = self._start_pod(pod)
+                self._cluster.request(path, {"status": {"phase": "Running"}})
+            elif name in self._running and pod["status"]["phase"] == "Running":
                 process = self._running[name]
                 if (code := process.handle.poll()) is None:
                     continue
-                ended = {"exitCode": code, **({"message": process.log.read_text()[-2048:]} if code else {})}
+                terminated = {
+                    "exitCode": code,
+                    **({"message": process.log.read_text()[-2048:]} if code else {}),
+                }
                 container = {
                     "name": names.VM_CONTAINER,
                     "image": "",
                     "imageID": "",
                     "ready": False,
                     "restartCount": 0,
-                    "state": {"terminated": ended},
+                    "state": {"terminated": terminated},
                 }
                 phase = "Failed" if code else "Succeeded"
-                self._cluster.ask(path, {"status": {"phase": phase, "containerStatuses": [container]}})
+                self._cluster.request(path, {"status": {"phase": phase, "containerStatuses": [container]}})
 
-    def _start(self, pod: Object) -> Process:
+    def _start_pod(self, pod: Object) -> Process:
         (container,) = pod["spec"]["containers"]
-        claims = {
+        pvcs = {
             volume["name"]: volume["persistentVolumeClaim"]["claimName"]
             for volume in pod["spec"]["volumes"]
             if "persistentVolumeClaim" in volume
         }
-        places = {"/etc/novacron-tls": self._tls}
-        for each in pod["spec"]["volumes"]:
-            if each["name"] == "token":
-                places[vm_backup.TOKEN] = self.folder / each["secret"]["secretName"]
-                places[vm_backup.TOKEN].mkdir(exist_ok=True)
-                (places[vm_backup.TOKEN] / "token").write_text(self.export.token)
+        local_paths = {"/etc/novacron-tls": self._tls}
+        for entry in pod["spec"]["volumes"]:
+            if entry["name"] == "token":
+                local_paths[vm_backup.TOKEN_DIR] = self.directory / entry["secret"]["secretName"]
+                local_paths[vm_backup.TOKEN_DIR].mkdir(exist_ok=True)
+                (local_paths[vm_backup.TOKEN_DIR] / "token").write_text(self.export.token)
         for key, field in (("volumeDevices", "devicePath"), ("volumeMounts", "mountPath")):
-            for each in container.get(key, ()):
-                if each["name"] in claims:
-                    places[each[field]] = self.folder / claims[each["name"]]
+            for entry in container.get(key, ()):
+                if entry["name"] in pvcs:
+                    local_paths[entry[field]] = self.directory / pvcs[entry["name"]]
 
-        def here(text: str) -> str:
-            for place, path in places.items():
-                text = text.replace(place, str(path))
+        def localize(text: str) -> str:
+            for mount_path, path in local_paths.items():
+                text = text.replace(mount_path, str(path))
             return text
 
         environment = {}
-        for each in container["env"]:
-            field = each["valueFrom"]["fieldRef"]["fieldPath"]
+        for entry in container["env"]:
+            field = entry["valueFrom"]["fieldRef"]["fieldPath"]
             key = field.removeprefix("metadata.annotations['").removesuffix("']")
-            environment[each["name"]] = here(pod["metadata"]["annotations"][key])
-        words = [here(each) for each in container["args"]]
-        command = [sys.executable, "-m", RUNTIME, *words]
+            environment[entry["name"]] = localize(pod["metadata"]["annotations"][key])
+        args = [localize(entry) for entry in container["args"]]
+        command = [sys.executable, "-m", RUNTIME, *args]
         environment["PYTHONPATH"] = str(CHECKOUT)
         return self._supervisor.start(pod["metadata"]["name"], command, environment=environment)
 
-    def _path(self, plural: str, of: Object, group: str) -> str:
-        return f"{group}/namespaces/{self._namespace}/{plural}/{of['metadata']['name']}"
+    def _path(self, plural: str, manifest: Object, group: str) -> str:
+        return f"{group}/namespaces/{self._namespace}/{plural}/{manifest['metadata']['name']}"
 
     def _object(self, version: str, kind: str, name: str, **body: Any) -> Object:
-        return Kind(version, kind, self._namespace).made(name, **body)
+        return Kind(version, kind, self._namespace).manifest(name, **body)
 
     def _post(self, path: str, body: Object) -> None:
         request = urllib.request.Request(
@@ -329,13 +347,17 @@ class PlayedKubeVirt:
             data=json.dumps(body).encode(),
             headers={"Authorization": f"Bearer {self._cluster.token}", "Content-Type": "application/json"},
         )
-        urllib.request.urlopen(request, timeout=30, context=self._cluster.trust).close()
+        urllib.request.urlopen(request, timeout=30, context=self._cluster.ssl_context).close()
 
 
-def _written(content: bytes, before: bytes) -> list[Extent]:
+def _dirty_extents(content: bytes, before: bytes) -> list[Extent]:
     """In parts of 64 KiB, as KubeVirt's notes are."""
-    parts = range(0, len(content), 1 << 16)
+    offsets = range(0, len(content), 1 << 16)
     return [
-        Extent(at, 1 << 16, 0 if content[at : at + (1 << 16)] == before[at : at + (1 << 16)] else DIRTY)
-        for at in parts
+        Extent(
+            offset,
+            1 << 16,
+            0 if content[offset : offset + (1 << 16)] == before[offset : offset + (1 << 16)] else DIRTY,
+        )
+        for offset in offsets
     ]

@@ -29,7 +29,7 @@ _RESOURCES = {
 """By group: name, whether it is in namespaces, kind."""
 
 
-class MetricsApi:
+class FakeMetricsApi:
     """Answers for one cluster. `cpu` is how busy each pod is said to be, as a share of its request; 0.7 is
     what the API's autoscaler aims at."""
 
@@ -39,34 +39,34 @@ class MetricsApi:
 
     @classmethod
     @contextmanager
-    def served(cls, cluster: ControlPlane) -> Iterator[MetricsApi]:
+    def serving(cls, cluster: ControlPlane) -> Iterator[FakeMetricsApi]:
         """Registered with the cluster's API server during the block."""
         api = cls(cluster)
-        with JsonServer(api._answer, (cluster.certificate, cluster.key)) as server:
+        with JsonServer(api._respond, (cluster.certificate, cluster.key)) as server:
             spec = {"type": "ExternalName", "externalName": "localhost"}
             service = {"apiVersion": "v1", "kind": "Service", "metadata": SERVICE, "spec": spec}
-            cluster.kubectl.apply([service, *(registration(group, server.port) for group in _RESOURCES)])
+            cluster.kubectl.apply([service, *(api_service(group, server.port) for group in _RESOURCES)])
             yield api
 
-    def _answer(self, path: str, _body: bytes) -> Object | None:
+    def _respond(self, path: str, _body: bytes) -> Object | None:
         url = urllib.parse.urlsplit(path)
-        words = [urllib.parse.unquote(word) for word in url.path.strip("/").split("/")]
-        group, rest = "/".join(words[1:3]), words[3:]
+        segments = [urllib.parse.unquote(segment) for segment in url.path.strip("/").split("/")]
+        group, rest = "/".join(segments[1:3]), segments[3:]
         if group not in _RESOURCES:
             return None
         match rest:
             case []:
-                return _resources(group)
+                return _resource_list(group)
             case ["nodes"]:
-                kind, items = "NodeMetricsList", map(_node, self._list("/api/v1/nodes", url.query))
+                kind, items = "NodeMetricsList", map(_node_metrics, self._list("/api/v1/nodes", url.query))
             case ["pods"]:
-                kind, items = "PodMetricsList", map(self._pod, self._list("/api/v1/pods", url.query))
+                kind, items = "PodMetricsList", map(self._pod_metrics, self._list("/api/v1/pods", url.query))
             case ["namespaces", _, "pods"]:
                 pods = self._list(f"/api/v1/{'/'.join(rest)}", url.query)
-                kind, items = "PodMetricsList", map(self._pod, pods)
+                kind, items = "PodMetricsList", map(self._pod_metrics, pods)
             case ["namespaces", namespace, "pods", "*", metric]:
                 pods = self._list(f"/api/v1/namespaces/{namespace}/pods", url.query)
-                kind, items = "MetricValueList", (_value(pod, metric) for pod in pods)
+                kind, items = "MetricValueList", (_custom_metric(pod, metric) for pod in pods)
             case _:
                 return None
         return {"kind": kind, "apiVersion": group, "metadata": {}, "items": list(items)}
@@ -74,10 +74,10 @@ class MetricsApi:
     def _list(self, path: str, query: str) -> Sequence[Object]:
         selector = urllib.parse.parse_qs(query).get("labelSelector", [""])[0]
         query = urllib.parse.urlencode({"labelSelector": selector})
-        items: list[Object] = self._cluster.ask(f"{path}?{query}")["items"]
+        items: list[Object] = self._cluster.request(f"{path}?{query}")["items"]
         return items
 
-    def _pod(self, pod: Object) -> Object:
+    def _pod_metrics(self, pod: Object) -> Object:
         containers = []
         for container in pod["spec"]["containers"]:
             requests = container.get("resources", {}).get("requests", {})
@@ -89,7 +89,7 @@ class MetricsApi:
         return {"metadata": metadata, "timestamp": _now(), "window": "15s", "containers": containers}
 
 
-def _node(node: Object) -> Object:
+def _node_metrics(node: Object) -> Object:
     return {
         "metadata": {"name": node["metadata"]["name"]},
         "timestamp": _now(),
@@ -98,10 +98,10 @@ def _node(node: Object) -> Object:
     }
 
 
-def _value(pod: Object, metric: str) -> Object:
-    where = {key: pod["metadata"][key] for key in ("name", "namespace")}
+def _custom_metric(pod: Object, metric: str) -> Object:
+    identity = {key: pod["metadata"][key] for key in ("name", "namespace")}
     return {
-        "describedObject": {"apiVersion": "v1", "kind": "Pod", **where},
+        "describedObject": {"apiVersion": "v1", "kind": "Pod", **identity},
         # One for each version.
         "metricName": metric,
         "metric": {"name": metric},
@@ -110,7 +110,7 @@ def _value(pod: Object, metric: str) -> Object:
     }
 
 
-def registration(group_version: str, port: int) -> Object:
+def api_service(group_version: str, port: int) -> Object:
     group, version = group_version.split("/")
     return {
         "apiVersion": "apiregistration.k8s.io/v1",
@@ -127,7 +127,7 @@ def registration(group_version: str, port: int) -> Object:
     }
 
 
-def _resources(group: str) -> Object:
+def _resource_list(group: str) -> Object:
     resources = [
         {"name": name, "singularName": "", "namespaced": namespaced, "kind": kind, "verbs": ["get", "list"]}
         for name, namespaced, kind in _RESOURCES[group]

@@ -12,12 +12,12 @@ BRANCH = "main"
 class GitRepository:
     """What Argo CD follows at `url`. Change files in `work`, then `push`."""
 
-    def __init__(self, folder: Path) -> None:
-        bare = folder / "novacron.git"
-        self.work = folder / "work"
+    def __init__(self, directory: Path) -> None:
+        bare = directory / "novacron.git"
+        self.work = directory / "work"
         self.url = f"file://{bare}"
-        git(folder, "init", "--quiet", "--bare", "-b", BRANCH, bare)
-        git(folder, "init", "--quiet", "-b", BRANCH, self.work)
+        git(directory, "init", "--quiet", "--bare", "-b", BRANCH, bare)
+        git(directory, "init", "--quiet", "-b", BRANCH, self.work)
         git(self.work, "remote", "add", "origin", self.url)
         (self.work / ".git" / "info" / "exclude").write_text("/schemas/\n/.novacron/\n")
 

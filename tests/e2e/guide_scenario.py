@@ -12,7 +12,7 @@ from tests.e2e.region_tree import RegionTree
 from tests.guide_examples import example
 from tests.harness.report import CheckError, Report
 
-SHOWN = {
+EXPECTED_OUTPUT = {
     "kubectl rollout status deployment/novacron-api": [
         r"(^node-\S+ +Ready +.*\n){{{nodes}}}",
         r'^deployment "novacron-api" successfully rolled out$',
@@ -42,21 +42,21 @@ _READY = {
 
 
 def check_guide(kubectl: Kubectl, tree: RegionTree, report: Report, *, needs: str) -> None:
-    report.played["NovaCronCluster status"] = "Ready, as the operator would report"
-    for words in SHOWN:
-        report.step(f"guide: {words}", partial(_check, kubectl, tree, words), needs=needs)
+    report.simulated["NovaCronCluster status"] = "Ready, as the operator would report"
+    for snippet in EXPECTED_OUTPUT:
+        report.step(f"guide: {snippet}", partial(_check_example, kubectl, tree, snippet), needs=needs)
 
 
-def _check(kubectl: Kubectl, tree: RegionTree, words: str) -> None:
+def _check_example(kubectl: Kubectl, tree: RegionTree, snippet: str) -> None:
     for file in tree.of_kind("NovaCronCluster"):
         status = json.dumps({"status": {"observedGeneration": 1, "conditions": [_READY]}})
-        kubectl("patch", *file.words, "--type=merge", "--subresource=status", "-p", status)
-    facts = {
+        kubectl("patch", *file.kubectl_args, "--type=merge", "--subresource=status", "-p", status)
+    counts = {
         "api": tree.api_replicas,
         "members": len(kubectl.items("pods", "-n", NAMESPACE, "-l", "app=novacron-consensus")),
         "nodes": len(kubectl.items("nodes")),
     }
-    answer = kubectl.shell(example(words))
-    wanted = [pattern.format(**facts) for pattern in SHOWN[words]]
-    if missing := [pattern for pattern in wanted if not re.search(pattern, answer, re.MULTILINE)]:
-        raise CheckError(f"not in the answer: {missing}\nthe answer:\n{answer[:3000]}")
+    output = kubectl.shell(example(snippet))
+    patterns = [pattern.format(**counts) for pattern in EXPECTED_OUTPUT[snippet]]
+    if missing := [pattern for pattern in patterns if not re.search(pattern, output, re.MULTILINE)]:
+        raise CheckError(f"not in the answer: {missing}\nthe answer:\n{output[:3000]}")

@@ -8,27 +8,27 @@ from pathlib import Path
 from charts_py.contract import names
 from tests.e2e import apply
 from tests.e2e.kubectl import Kubectl, run
-from tests.e2e.region_scenario import Site
+from tests.e2e.region_scenario import Suite
 from tests.e2e.region_tree import read_regions
-from tests.harness.report import CheckError, Report, check_same
+from tests.harness.report import CheckError, Report, check_equal
 from tests.harness.toolchain import BINARIES, CHECKOUT
 
 ENVIRONMENT, REGION = "example", "local"
 """It needs no definitions of others: without those Helm installs nothing."""
 
 
-def run_helm(site: Site, report: Report) -> None:
-    with site.supervisor.scope():
-        where = f"{ENVIRONMENT}/{REGION}"
+def run_helm(suite: Suite, report: Report) -> None:
+    with suite.supervisor.scope():
+        label = f"{ENVIRONMENT}/{REGION}"
         report.step(
-            f"helm: the chart of {where} is installed, and uninstalling it keeps the namespaces",
-            lambda: _install(site),
+            f"helm: the chart of {label} is installed, and uninstalling it keeps the namespaces",
+            lambda: _install(suite),
         )
 
 
-def _install(site: Site) -> None:
-    cluster = site.start_cluster("helm", controllers=False)
-    chart = _chart(site.supervisor.folder / "chart")
+def _install(suite: Suite) -> None:
+    cluster = suite.start_cluster("helm", controllers=False)
+    chart = _package_chart(suite.supervisor.directory / "chart")
     run(
         [
             *(BINARIES / "helm", "install", "novacron", chart, "--namespace", "default"),
@@ -39,9 +39,9 @@ def _install(site: Site) -> None:
     (tree,) = (
         each for each in read_regions(CHECKOUT / "generated") if each.name == f"{ENVIRONMENT}-{REGION}"
     )
-    there = apply.versions(cluster.kubectl, tree.files)
-    if len(there) != len(tree.files):
-        raise CheckError(f"{len(tree.files)} files, but {len(there)} objects in the cluster")
+    installed = apply.resource_versions(cluster.kubectl, tree.files)
+    if len(installed) != len(tree.files):
+        raise CheckError(f"{len(tree.files)} files, but {len(installed)} objects in the cluster")
     _uninstall(cluster.kubectl, cluster.kubeconfig)
 
 
@@ -51,11 +51,11 @@ def _uninstall(kubectl: Kubectl, kubeconfig: Path) -> None:
         environment={"KUBECONFIG": str(kubeconfig)},
     )
     for name in (names.NAMESPACE, names.SYSTEM_NAMESPACE):
-        check_same(f"phase of namespace {name}", "Active", kubectl.get("namespace", name)["status"]["phase"])
-    check_same("StatefulSets that remain", [], kubectl.items("statefulsets", "-n", names.NAMESPACE))
+        check_equal(f"phase of namespace {name}", "Active", kubectl.get("namespace", name)["status"]["phase"])
+    check_equal("StatefulSets that remain", [], kubectl.items("statefulsets", "-n", names.NAMESPACE))
 
 
-def _chart(folder: Path) -> Path:
-    words = ["package", "helm", f"{ENVIRONMENT}/{REGION}", "--output", folder]
-    run([sys.executable, "-m", "charts_py.cli", *words], cwd=CHECKOUT)
-    return folder
+def _package_chart(directory: Path) -> Path:
+    args = ["package", "helm", f"{ENVIRONMENT}/{REGION}", "--output", directory]
+    run([sys.executable, "-m", "charts_py.cli", *args], cwd=CHECKOUT)
+    return directory

@@ -19,7 +19,7 @@ class JsonServer:
 
     def __init__(
         self,
-        answer: Callable[[str, bytes], dict[str, Any] | None],
+        respond: Callable[[str, bytes], dict[str, Any] | None],
         certificate: tuple[Path, Path] | None = None,
         check: Callable[[str, str, Message, bytes], int | None] = lambda *_: None,
     ) -> None:
@@ -27,16 +27,18 @@ class JsonServer:
             protocol_version = "HTTP/1.1"
 
             def do_GET(self) -> None:
-                asked = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                request_body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 try:
-                    rejected = check(self.command, self.path, self.headers, asked)
-                    found = None if rejected else answer(self.path, asked)
-                    code = rejected or (404 if found is None else 200)
+                    rejected = check(self.command, self.path, self.headers, request_body)
+                    response = None if rejected else respond(self.path, request_body)
+                    code = rejected or (404 if response is None else 200)
                 except OSError:
                     # Whom the answer needs is on its way out.
-                    found, code = None, 503
-                told = {"kind": "Status", "status": "Failure", "code": code} if found is None else found
-                body = json.dumps(told).encode() if told else b""
+                    response, code = None, 503
+                payload = (
+                    {"kind": "Status", "status": "Failure", "code": code} if response is None else response
+                )
+                body = json.dumps(payload).encode() if payload else b""
                 self.send_response(code)
                 self.send_header("Content-Type", "application/json")
                 self.send_header("Content-Length", str(len(body)))

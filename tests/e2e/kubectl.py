@@ -22,14 +22,14 @@ def as_list(objects: Sequence[Object]) -> str:
     return json.dumps({"apiVersion": "v1", "kind": "List", "items": list(objects)})
 
 
-def condition(found: Object, kind: str) -> Object:
+def condition(manifest: Object, kind: str) -> Object:
     """A condition of an object's status; empty if it has none of this type."""
-    listed = found.get("status", {}).get("conditions") or ()
-    return next((each for each in listed if each["type"] == kind), {})
+    conditions = manifest.get("status", {}).get("conditions") or ()
+    return next((each for each in conditions if each["type"] == kind), {})
 
 
-def is_ready(found: Object) -> bool:
-    return bool(condition(found, "Ready").get("status") == "True")
+def is_ready(manifest: Object) -> bool:
+    return bool(condition(manifest, "Ready").get("status") == "True")
 
 
 class CommandError(Exception):
@@ -49,9 +49,9 @@ def run(
     seconds: float = TIMEOUT_SECONDS,
 ) -> str:
     """Run a command to its end and return what it printed; CommandError unless it exits with 0."""
-    words = [str(word) for word in command]
-    done = subprocess.run(
-        words,
+    argv = [str(arg) for arg in command]
+    result = subprocess.run(
+        argv,
         input=stdin if stdin is not None else "",
         capture_output=True,
         text=True,
@@ -60,9 +60,9 @@ def run(
         timeout=seconds,
         check=False,
     )
-    if done.returncode != 0:
-        raise CommandError(words, done.returncode, done.stderr or done.stdout)
-    return done.stdout
+    if result.returncode != 0:
+        raise CommandError(argv, result.returncode, result.stderr or result.stdout)
+    return result.stdout
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -72,8 +72,8 @@ class Kubectl:
 
     environment: Mapping[str, str] = field(repr=False)
 
-    def __call__(self, *words: str | Path, stdin: str | None = None, seconds: float = TIMEOUT_SECONDS) -> str:
-        return run([BINARIES / "kubectl", *words], stdin=stdin, environment=self.environment, seconds=seconds)
+    def __call__(self, *args: str | Path, stdin: str | None = None, seconds: float = TIMEOUT_SECONDS) -> str:
+        return run([BINARIES / "kubectl", *args], stdin=stdin, environment=self.environment, seconds=seconds)
 
     def shell(self, command: str) -> str:
         """A command line as the deployment guide prints it, `kubectl ...` with pipes and quotes.
@@ -84,27 +84,27 @@ class Kubectl:
             environment={**self.environment, "PATH": path},
         )
 
-    def get(self, *words: str) -> Object:
-        found: Object = json.loads(self("get", *words, "-o", "json"))
-        return found
+    def get(self, *args: str) -> Object:
+        manifest: Object = json.loads(self("get", *args, "-o", "json"))
+        return manifest
 
-    def items(self, *words: str) -> list[Object]:
-        found: list[Object] = self.get(*words)["items"]
-        return found
+    def items(self, *args: str) -> list[Object]:
+        objects: list[Object] = self.get(*args)["items"]
+        return objects
 
-    def find(self, *words: str) -> Object | None:
-        text = self("get", *words, "-o", "json", "--ignore-not-found")
+    def find(self, *args: str) -> Object | None:
+        text = self("get", *args, "-o", "json", "--ignore-not-found")
         return json.loads(text) if text.strip() else None
 
     def apply(self, objects: Sequence[Object]) -> str:
         return self("apply", "--server-side", "-f", "-", stdin=as_list(objects)) if objects else ""
 
-    def refusal(self, *words: str | Path, stdin: str | None = None) -> str:
+    def error_output(self, *args: str | Path, stdin: str | None = None) -> str:
         try:
-            self(*words, stdin=stdin)
+            self(*args, stdin=stdin)
         except CommandError as error:
             return error.stderr.strip()
         return ""
 
     def apply_files(self, files: Sequence[Path]) -> str:
-        return self("apply", "--server-side", *[word for path in files for word in ("-f", str(path))])
+        return self("apply", "--server-side", *[arg for path in files for arg in ("-f", str(path))])

@@ -1,7 +1,7 @@
 """KWOK: nodes and kubelets that are played, so that pods of the real controllers become Ready.
 
 What is played is only what a node, a storage provisioner or a third-party controller would write; each
-third-party kind that a stage answers for is listed in `PLAYED_KINDS` and named in the run's summary.
+third-party kind that a stage answers for is listed in `SIMULATED_KINDS` and named in the run's summary.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import Object, as_list, is_ready
 from tests.harness.processes import Process, Supervisor
 from tests.harness.toolchain import BINARIES
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 
 STAGES = Path(__file__).with_name("stages")
 
-PLAYED_KINDS = {
+SIMULATED_KINDS = {
     "PersistentVolume": "made for each claim, as a CSI provisioner would; the real controller binds it",
     "Certificate": "Ready=True, as cert-manager would",
     "Issuer": "Ready=True, as cert-manager would",
@@ -52,10 +52,10 @@ class LocalCommands:
                 "metadata": {"name": namespace},
                 "spec": {
                     "selector": {"matchNamespaces": [namespace]},
-                    "execs": [{"local": {"envs": [{"name": k, "value": v} for k, v in found.items()]}}],
+                    "execs": [{"local": {"envs": [{"name": k, "value": v} for k, v in variables.items()]}}],
                 },
             }
-            for namespace, found in self.variables.items()
+            for namespace, variables in self.variables.items()
         ]
 
 
@@ -84,18 +84,18 @@ def start_nodes(
         return groups - {path.partition("/")[2] for path in paths}
 
     # KWOK reads the schema of each kind, which the API server serves later than the kind itself.
-    until(
+    wait_until(
         "the schema of each kind that KWOK plays",
         lambda: not without_schemas(),
         seconds=60,
-        seen=lambda: str(without_schemas()),
+        details=lambda: str(without_schemas()),
     )
-    config = supervisor.folder / cluster.name / "kwok.yaml"
+    config = supervisor.directory / cluster.name / "kwok.yaml"
     config.write_text(yaml.safe_dump_all([*stages, *(commands.objects() if commands else ())]))
-    served_at, environment = [], {}
+    server_options, environment = [], {}
     if commands is not None:
-        served_at = [f"--node-port={commands.port}", f"--server-address=127.0.0.1:{commands.port}"]
-        served_at.append("--node-ip=127.0.0.1")
+        server_options = [f"--node-port={commands.port}", f"--server-address=127.0.0.1:{commands.port}"]
+        server_options.append("--node-ip=127.0.0.1")
         environment["PATH"] = f"{commands.programs}{os.pathsep}{os.environ.get('PATH', '')}"
         endpoint = {"daemonEndpoints": {"kubeletEndpoint": {"Port": commands.port}}}
         objects = [{**node, "status": {**node["status"], **endpoint}} for node in objects]
@@ -109,20 +109,20 @@ def start_nodes(
             # A heartbeat by lease would only load the machine; nobody here taints a silent node.
             "--node-lease-duration-seconds=0",
             "--cidr=10.0.0.1/16",
-            *served_at,
+            *server_options,
         ],
         environment=environment,
     )
     # `kubectl apply` would drop the capacity, because it is status; `create` keeps it.
     cluster.kubectl("create", "-f", "-", stdin=as_list(objects))
-    supervisor.ready(process, lambda: all(map(is_ready, cluster.kubectl.items("nodes"))))
+    supervisor.wait_ready(process, lambda: all(map(is_ready, cluster.kubectl.items("nodes"))))
     return process
 
 
 _POD_ADDRESSES = re.compile(r"PodIPsWith (?:\S+ )+?(?=}})")
 
 
-def _addresses(network: str) -> str:
+def _pod_address_template(network: str) -> str:
     ordinal = 'index .metadata.labels "apps.kubernetes.io/pod-index"'
     return f'list ( printf "{network}.%s" ( or ( {ordinal} ) "250" ) ) '
 
@@ -130,7 +130,7 @@ def _addresses(network: str) -> str:
 def _stages(network: str | None) -> list[Object]:
     texts = [path.read_text() for path in sorted(STAGES.glob("*.yaml"))]
     if network is not None:
-        texts = [_POD_ADDRESSES.sub(_addresses(network), text) for text in texts]
+        texts = [_POD_ADDRESSES.sub(_pod_address_template(network), text) for text in texts]
     return [stage for text in texts for stage in yaml.safe_load_all(text)]
 
 

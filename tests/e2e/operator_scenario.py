@@ -17,31 +17,31 @@ from copy import deepcopy
 from dataclasses import dataclass, replace
 
 from charts_py.contract import names
-from dwcp_runtime.operator.kube.kind import CLAIMS, LEASES, OWN_CONFIG_MAPS, SECRETS, Kind
+from dwcp_runtime.operator.kube.kind import LEASES, PVCS, SECRETS, SYSTEM_CONFIG_MAPS, Kind
 from tests import worker
 from tests.e2e import apply
 from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import CommandError, Kubectl, Object, as_list
 from tests.e2e.kwok import nodes, start_nodes
-from tests.e2e.region_scenario import Site
+from tests.e2e.region_scenario import Suite
 from tests.e2e.region_tree import RegionTree
 from tests.harness.background import background
 from tests.harness.processes import Process, Supervisor
-from tests.harness.report import CheckError, Report, check_same, check_says
+from tests.harness.report import CheckError, Report, check_contains, check_equal
 from tests.harness.toolchain import BINARIES
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 
 REGION = "example-local"
-NOVACRON = ("-n", names.NAMESPACE)
+NAMESPACE_ARGS = ("-n", names.NAMESPACE)
 CONSENSUS = f"statefulset/{names.CONSENSUS}"
 
 METRICS_PORT = 28081
 """Of replicas. Something else on this machine may listen on the contract's, on every address."""
 
-NEIGHBOUR = "neighbour"
+NEIGHBOR_NAMESPACE = "neighbour"
 _SECRETS = (names.OPERATOR_AUTHORITY, names.tls_secret(names.CONSENSUS), names.DWCP_TOKEN)
 
-CLASS: Object = {
+STORAGE_CLASS: Object = {
     "apiVersion": "storage.k8s.io/v1",
     "kind": "StorageClass",
     "metadata": {
@@ -54,22 +54,22 @@ CLASS: Object = {
 
 
 @dataclass(kw_only=True)
-class Stage:
-    site: Site
+class OperatorContext:
+    suite: Suite
     cluster: ControlPlane
     tree: RegionTree
     operators: dict[str, Process]
     network: str
-    neighbour: dict[str, Object]
+    neighbor_objects: dict[str, Object]
     """What somebody else has in the same cluster under our names, as it was in the beginning."""
 
     @property
     def kubectl(self) -> Kubectl:
         return self.cluster.kubectl
 
-    def start(self, name: str) -> None:
-        account = self.site.supervisor.folder / "account"
-        self.operators[name] = self.site.supervisor.start_runtime(
+    def start_replica(self, name: str) -> None:
+        account = self.suite.supervisor.directory / "account"
+        self.operators[name] = self.suite.supervisor.start_runtime(
             name,
             *("operator", "--server", self.cluster.server, "--account", account),
             *("--name", name, "--environment", "example", "--region", "local", "--log", "json"),
@@ -79,17 +79,17 @@ class Stage:
     def address(self, name: str) -> str:
         return f"{self.network}.{200 + int(name[-1])}"
 
-    def metric(self, name: str, of: str, *, but: str = "nothing") -> float:
+    def metric(self, name: str, replica: str, *, excluding: str = "nothing") -> float:
         """The sum of a metric's samples, without those that have the word `but`; 0 while the replica doesn't
         answer."""
         try:
-            url = f"http://{self.address(of)}:{METRICS_PORT}/metrics"
-            with urllib.request.urlopen(url, timeout=5) as answer:
-                text = answer.read().decode()
+            url = f"http://{self.address(replica)}:{METRICS_PORT}/metrics"
+            with urllib.request.urlopen(url, timeout=5) as response:
+                text = response.read().decode()
         except OSError:
             return 0.0
-        found = re.findall(rf"^{name}({{[^}}]*}})? (\S+)$", text, re.MULTILINE)
-        return sum(float(value) for labels, value in found if but not in labels)
+        samples = re.findall(rf"^{name}({{[^}}]*}})? (\S+)$", text, re.MULTILINE)
+        return sum(float(value) for labels, value in samples if excluding not in labels)
 
     def leader(self) -> str | None:
         leading = [name for name in self.operators if self.metric("novacron_operator_leads", name)]
@@ -98,154 +98,176 @@ class Stage:
         return leading[0] if leading else None
 
     def wait_ready(self) -> None:
-        self.kubectl("wait", "--for=condition=Ready", "novacronregion/local", *NOVACRON, "--timeout=120s")
+        self.kubectl(
+            "wait", "--for=condition=Ready", "novacronregion/local", *NAMESPACE_ARGS, "--timeout=120s"
+        )
 
-    def wants(self, voters: int) -> None:
+    def scale_to(self, voters: int) -> None:
         """Ask for so many voters, and wait until they are there."""
-        self.kubectl("scale", "novacronregion/local", f"--replicas={voters}", *NOVACRON)
+        self.kubectl("scale", "novacronregion/local", f"--replicas={voters}", *NAMESPACE_ARGS)
         self.wait_ready()
-        pods = self.kubectl.get(CONSENSUS, *NOVACRON)["spec"]["replicas"]
-        check_same("voters and pods", (voters, voters), (self.voters(), pods))
+        pods = self.kubectl.get(CONSENSUS, *NAMESPACE_ARGS)["spec"]["replicas"]
+        check_equal("voters and pods", (voters, voters), (self.voters(), pods))
 
     def voters(self) -> int:
-        region = self.kubectl.get("novacronregion", "local", *NOVACRON)
+        region = self.kubectl.get("novacronregion", "local", *NAMESPACE_ARGS)
         return int(region["status"]["consensus"]["members"])
 
 
-def run_operator(site: Site, report: Report) -> None:
-    (tree,) = (tree for tree in site.trees if tree.name == REGION)
-    with site.supervisor.scope(), ExitStack() as stack:
-        up = "operator: a region becomes ready with a real consensus member"
-        stage = report.make(up, lambda: _start(site, tree, stack))
-        if stage is None:
+def run_operator(suite: Suite, report: Report) -> None:
+    (tree,) = (tree for tree in suite.trees if tree.name == REGION)
+    with suite.supervisor.scope(), ExitStack() as stack:
+        setup_step = "operator: a region becomes ready with a real consensus member"
+        context = report.step_with_result(setup_step, lambda: _start(suite, tree, stack))
+        if context is None:
             return
-        report.played["containers, for the operator"] = (
+        report.simulated["containers, for the operator"] = (
             "consensus agents run as processes of this machine; the API's and DWCP's are played by KWOK"
         )
         steps = {
-            "nothing is written while nothing changes": _nothing_is_written,
-            "kubectl scale of the StatefulSet brings consensus from 1 to 3 voters": _pods_are_added_by_hand,
-            "kubectl scale of the region takes over the number": lambda stage: stage.wants(3),
-            "and brings it back to 1, the members before their pods": lambda stage: stage.wants(1),
-            "a StatefulSet that asks for larger volumes is accepted": _larger_volumes_are_accepted,
-            "when the leader is killed, the other replica goes on": _other_leads,
-            "it goes on after an API server that was silent for 30 s": _endures_silence,
-            "nothing of a neighbour with the same names has changed": _neighbour_is_whole,
+            "nothing is written while nothing changes": _check_no_writes_when_idle,
+            "kubectl scale of the StatefulSet brings consensus from 1 to 3 voters": _check_statefulset_scale_up,
+            "kubectl scale of the region takes over the number": lambda context: context.scale_to(3),
+            "and brings it back to 1, the members before their pods": lambda context: context.scale_to(1),
+            "a StatefulSet that asks for larger volumes is accepted": _check_larger_volumes_accepted,
+            "when the leader is killed, the other replica goes on": _check_leader_failover,
+            "it goes on after an API server that was silent for 30 s": _check_survives_api_server_pause,
+            "nothing of a neighbour with the same names has changed": _check_neighbor_unchanged,
             "its role allows all that it asked for": (
-                lambda stage: check_same("refused", set(), stage.cluster.asked(names.OPERATOR)[1])
+                lambda context: check_equal(
+                    "refused", set(), context.cluster.audited_requests(names.OPERATOR)[1]
+                )
             ),
         }
-        for name, act in steps.items():
-            report.step(f"operator: {name}", lambda act=act: act(stage))
+        for name, action in steps.items():
+            report.step(f"operator: {name}", lambda action=action: action(context))
 
 
-def _start(site: Site, tree: RegionTree, stack: ExitStack) -> Stage:
-    cluster = site.start_cluster("operator")
+def _start(suite: Suite, tree: RegionTree, stack: ExitStack) -> OperatorContext:
+    cluster = suite.start_cluster("operator")
     network = worker.network()
-    start_nodes(site.supervisor, cluster, nodes("local", ["a", "b", "c"]), network=network)
-    cluster.kubectl.apply([CLASS])
+    start_nodes(suite.supervisor, cluster, nodes("local", ["a", "b", "c"]), network=network)
+    cluster.kubectl.apply([STORAGE_CLASS])
     apply.apply_tree(cluster.kubectl, tree)
-    cluster.write_account(site.supervisor.folder / "account", names.OPERATOR, names.SYSTEM_NAMESPACE)
-    stack.enter_context(_played_members(site.supervisor, cluster.kubectl, network))
-    neighbour = _neighbour(cluster.kubectl)
-    stage = Stage(site=site, cluster=cluster, tree=tree, operators={}, network=network, neighbour=neighbour)
+    cluster.write_service_account(
+        suite.supervisor.directory / "account", names.OPERATOR, names.SYSTEM_NAMESPACE
+    )
+    stack.enter_context(_local_consensus_members(suite.supervisor, cluster.kubectl, network))
+    neighbor_objects = _create_neighbor_objects(cluster.kubectl)
+    context = OperatorContext(
+        suite=suite,
+        cluster=cluster,
+        tree=tree,
+        operators={},
+        network=network,
+        neighbor_objects=neighbor_objects,
+    )
     for name in ("operator-0", "operator-1"):
-        stage.start(name)
-    stage.wait_ready()
-    return stage
+        context.start_replica(name)
+    context.wait_ready()
+    return context
 
 
-def _neighbour(kubectl: Kubectl) -> dict[str, Object]:
+def _create_neighbor_objects(kubectl: Kubectl) -> dict[str, Object]:
     """Another program's objects, in a namespace of its own."""
-    kubectl("create", "namespace", NEIGHBOUR)
+    kubectl("create", "namespace", NEIGHBOR_NAMESPACE)
     size = {"requests": {"storage": "1Gi"}}
-    claim = {"accessModes": ["ReadWriteOnce"], "resources": size, "storageClassName": "theirs"}
-    made: list[tuple[Kind, str, Object]] = [
+    pvc_spec = {"accessModes": ["ReadWriteOnce"], "resources": size, "storageClassName": "theirs"}
+    objects: list[tuple[Kind, str, Object]] = [
         *((SECRETS, each, {}) for each in _SECRETS),
-        (OWN_CONFIG_MAPS, names.OPERATOR_KNOWN_GROUP, {}),
+        (SYSTEM_CONFIG_MAPS, names.OPERATOR_KNOWN_GROUP, {}),
         (LEASES, names.OPERATOR, {}),
-        (CLAIMS, names.consensus_claim(f"{names.CONSENSUS}-0"), {"spec": claim}),
+        (PVCS, names.consensus_claim(f"{names.CONSENSUS}-0"), {"spec": pvc_spec}),
     ]
-    marks = {"app": names.CONSENSUS}
-    kubectl.apply([replace(of, namespace=NEIGHBOUR).made(name, marks, **more) for of, name, more in made])
-    return _belongings(kubectl)
+    labels = {"app": names.CONSENSUS}
+    kubectl.apply(
+        [
+            replace(kind, namespace=NEIGHBOR_NAMESPACE).manifest(name, labels, **body)
+            for kind, name, body in objects
+        ]
+    )
+    return _neighbor_metadata(kubectl)
 
 
-def _belongings(kubectl: Kubectl) -> dict[str, Object]:
+def _neighbor_metadata(kubectl: Kubectl) -> dict[str, Object]:
     kinds = "secrets,configmaps,leases,persistentvolumeclaims"
-    found = kubectl.items(kinds, "-n", NEIGHBOUR, "-l", f"app={names.CONSENSUS}")
-    return {f"{each['kind']} {each['metadata']['name']}": each["metadata"] for each in found}
+    objects = kubectl.items(kinds, "-n", NEIGHBOR_NAMESPACE, "-l", f"app={names.CONSENSUS}")
+    return {f"{each['kind']} {each['metadata']['name']}": each["metadata"] for each in objects}
 
 
-def _neighbour_is_whole(stage: Stage) -> None:
-    now = _belongings(stage.kubectl)
-    check_same("versions of the neighbour's objects", _versions(stage.neighbour), _versions(now))
+def _check_neighbor_unchanged(context: OperatorContext) -> None:
+    current = _neighbor_metadata(context.kubectl)
+    check_equal(
+        "versions of the neighbour's objects",
+        _resource_versions(context.neighbor_objects),
+        _resource_versions(current),
+    )
 
 
-def _versions(found: dict[str, Object]) -> dict[str, str]:
-    return {name: each["resourceVersion"] for name, each in found.items()}
+def _resource_versions(metadata: dict[str, Object]) -> dict[str, str]:
+    return {name: each["resourceVersion"] for name, each in metadata.items()}
 
 
-def _nothing_is_written(stage: Stage) -> None:
-    leader = stage.leader()
+def _check_no_writes_when_idle(context: OperatorContext) -> None:
+    leader = context.leader()
     assert leader
 
     def writes() -> float:
         """All but those of the Lease."""
-        return stage.metric("novacron_operator_writes_total", leader, but="leases")
+        return context.metric("novacron_operator_writes_total", leader, excluding="leases")
 
     # The last status may still be on its way.
     time.sleep(3)
     before = writes()
     time.sleep(15)
-    check_same("writes", before, writes())
+    check_equal("writes", before, writes())
 
 
-def _pods_are_added_by_hand(stage: Stage) -> None:
-    stage.kubectl("scale", CONSENSUS, "--replicas=3", *NOVACRON)
-    until("3 voters", lambda: stage.voters() == 3, seconds=60, seen=stage.voters)
-    stage.wait_ready()
+def _check_statefulset_scale_up(context: OperatorContext) -> None:
+    context.kubectl("scale", CONSENSUS, "--replicas=3", *NAMESPACE_ARGS)
+    wait_until("3 voters", lambda: context.voters() == 3, seconds=60, details=context.voters)
+    context.wait_ready()
 
 
-def _larger_volumes_are_accepted(stage: Stage) -> None:
-    (file,) = (each for each in stage.tree.of_kind("StatefulSet") if names.CONSENSUS in each.words)
+def _check_larger_volumes_accepted(context: OperatorContext) -> None:
+    (file,) = (each for each in context.tree.of_kind("StatefulSet") if names.CONSENSUS in each.kubectl_args)
     changed = deepcopy(file.object)
-    claim = changed["spec"]["volumeClaimTemplates"][0]["spec"]
-    before = claim["resources"]["requests"]["storage"]
-    claim["resources"]["requests"]["storage"] = "20Gi"
-    stage.kubectl.apply([changed])
-    kept = stage.kubectl.get(*file.words)["spec"]["volumeClaimTemplates"][0]["spec"]
-    check_same("the template's size", before, kept["resources"]["requests"]["storage"])
-    claim["accessModes"] = ["ReadWriteMany"]
-    said = stage.kubectl.refusal("apply", "--server-side", "-f", "-", stdin=as_list([changed]))
-    check_says("spec.volumeClaimTemplates", said)
+    pvc_spec = changed["spec"]["volumeClaimTemplates"][0]["spec"]
+    before = pvc_spec["resources"]["requests"]["storage"]
+    pvc_spec["resources"]["requests"]["storage"] = "20Gi"
+    context.kubectl.apply([changed])
+    stored = context.kubectl.get(*file.kubectl_args)["spec"]["volumeClaimTemplates"][0]["spec"]
+    check_equal("the template's size", before, stored["resources"]["requests"]["storage"])
+    pvc_spec["accessModes"] = ["ReadWriteMany"]
+    stderr = context.kubectl.error_output("apply", "--server-side", "-f", "-", stdin=as_list([changed]))
+    check_contains("spec.volumeClaimTemplates", stderr)
 
 
-def _other_leads(stage: Stage) -> None:
-    first = until("a leader", stage.leader, seconds=30)
-    stage.operators.pop(first).kill()
-    second = until("another leader", stage.leader, seconds=30)
-    stage.start(first)
+def _check_leader_failover(context: OperatorContext) -> None:
+    first = wait_until("a leader", context.leader, seconds=30)
+    context.operators.pop(first).kill()
+    second = wait_until("another leader", context.leader, seconds=30)
+    context.start_replica(first)
     if second == first:
         raise CheckError(f"{first} leads again")
-    stage.wants(3)
+    context.scale_to(3)
 
 
-def _endures_silence(stage: Stage) -> None:
-    with stage.site.supervisor.paused(f"{stage.cluster.name}-apiserver"):
+def _check_survives_api_server_pause(context: OperatorContext) -> None:
+    with context.suite.supervisor.paused(f"{context.cluster.name}-apiserver"):
         time.sleep(30)
-    stage.wants(1)
+    context.scale_to(1)
 
 
 @contextmanager
-def _played_members(supervisor: Supervisor, kubectl: Kubectl, network: str) -> Iterator[None]:
+def _local_consensus_members(supervisor: Supervisor, kubectl: Kubectl, network: str) -> Iterator[None]:
     """Consensus agents as processes of this machine, which start and end as their pods come and go.
 
     Each has its pod's address, and data of its own. They use no certificates: those of the Secret are for the
     names of pods, which nobody resolves here.
     """
-    folder = supervisor.folder / "members"
-    folder.mkdir()
+    directory = supervisor.directory / "members"
+    directory.mkdir()
     running: dict[int, Process] = {}
 
     def start(ordinal: int) -> Process:
@@ -253,24 +275,24 @@ def _played_members(supervisor: Supervisor, kubectl: Kubectl, network: str) -> I
             f"consensus-{ordinal}",
             *("consensus", "--name", f"{names.CONSENSUS}-{ordinal}", "--insecure"),
             *("--peers", f"{names.CONSENSUS}-{{i}}={network}.{{i}}"),
-            *("--data", folder / f"data-{ordinal}", "--tools", BINARIES),
-            *("--founding-grant", folder / "grant", "--unsafe-no-fsync", "--log", "json"),
+            *("--data", directory / f"data-{ordinal}", "--tools", BINARIES),
+            *("--founding-grant", directory / "grant", "--unsafe-no-fsync", "--log", "json"),
         )
 
-    def live(stop: threading.Event) -> None:
+    def follow_pods(stop: threading.Event) -> None:
         while not stop.wait(1.0):
             with suppress(CommandError, OSError):
-                placed = _placed(kubectl)
-                for ordinal in placed - running.keys():
+                scheduled = _scheduled_ordinals(kubectl)
+                for ordinal in scheduled - running.keys():
                     running[ordinal] = start(ordinal)
-                for ordinal in running.keys() - placed:
+                for ordinal in running.keys() - scheduled:
                     running.pop(ordinal).kill(signal.SIGTERM)
 
-    with background(live):
+    with background(follow_pods):
         yield
 
 
-def _placed(kubectl: Kubectl) -> set[int]:
+def _scheduled_ordinals(kubectl: Kubectl) -> set[int]:
     """Ordinals of the pods that have an address."""
     if kubectl.find("secret", names.tls_secret(names.CONSENSUS), "-n", names.NAMESPACE) is None:
         # The kubelet starts no container before its Secret is there.

@@ -16,7 +16,7 @@ _VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
-class Use:
+class ResourceAccess:
     verb: str
     group: str
     resource: str
@@ -26,56 +26,58 @@ class Use:
     """Empty where it is about all objects of a kind, or about one that isn't there yet."""
 
 
-def use_of(method: str, path: str, query: Mapping[str, str]) -> Use:
-    found = _PATH.fullmatch(path)
-    assert found, path
-    reads = "watch" if query.get("watch") == "true" else "get" if found["name"] else "list"
+def access_of_request(method: str, path: str, query: Mapping[str, str]) -> ResourceAccess:
+    match = _PATH.fullmatch(path)
+    assert match, path
+    read_verb = "watch" if query.get("watch") == "true" else "get" if match["name"] else "list"
     selected = query.get("fieldSelector", "").removeprefix("metadata.name=")
-    return Use(
-        verb=_VERBS.get(method, reads),
-        group=found["group"] or "",
-        resource=found["resource"] + (f"/{found['part']}" if found["part"] else ""),
-        namespace=found["namespace"] or "",
-        name=found["name"] or selected,
+    return ResourceAccess(
+        verb=_VERBS.get(method, read_verb),
+        group=match["group"] or "",
+        resource=match["resource"] + (f"/{match['part']}" if match["part"] else ""),
+        namespace=match["namespace"] or "",
+        name=match["name"] or selected,
     )
 
 
-def audited(entry: Object) -> Use:
-    of = entry["objectRef"]
-    return Use(
+def access_of_audit_entry(entry: Object) -> ResourceAccess:
+    object_ref = entry["objectRef"]
+    return ResourceAccess(
         verb=entry["verb"],
-        group=of.get("apiGroup", ""),
-        resource="/".join(filter(None, (of["resource"], of.get("subresource")))),
-        namespace=of.get("namespace", ""),
-        name="" if entry["verb"] == "create" else of.get("name", ""),
+        group=object_ref.get("apiGroup", ""),
+        resource="/".join(filter(None, (object_ref["resource"], object_ref.get("subresource")))),
+        namespace=object_ref.get("namespace", ""),
+        name="" if entry["verb"] == "create" else object_ref.get("name", ""),
     )
 
 
-def allows(role: Object, rule: Object, use: Use) -> bool:
+def allows(role: Object, rule: Object, access: ResourceAccess) -> bool:
     return (
-        role["metadata"].get("namespace", "") in ("", use.namespace)
-        and use.group in rule["apiGroups"]
-        and use.resource in rule["resources"]
-        and use.verb in rule["verbs"]
-        and use.name in rule.get("resourceNames", [use.name])
+        role["metadata"].get("namespace", "") in ("", access.namespace)
+        and access.group in rule["apiGroups"]
+        and access.resource in rule["resources"]
+        and access.verb in rule["verbs"]
+        and access.name in rule.get("resourceNames", [access.name])
     )
 
 
-def refused(roles: Collection[Object], uses: Iterable[Use]) -> list[Use]:
+def denied_accesses(roles: Collection[Object], accesses: Iterable[ResourceAccess]) -> list[ResourceAccess]:
     return [
-        use for use in uses if not any(allows(role, rule, use) for role in roles for rule in role["rules"])
+        access
+        for access in accesses
+        if not any(allows(role, rule, access) for role in roles for rule in role["rules"])
     ]
 
 
-def unused(roles: Iterable[Object], uses: Collection[Use]) -> Iterator[str]:
+def unused_permissions(roles: Iterable[Object], accesses: Collection[ResourceAccess]) -> Iterator[str]:
     """Every verb that a rule grants on an object or a kind, and that no request needed."""
     for role in roles:
         for rule in role["rules"]:
             for resource in rule["resources"]:
                 for verb in rule["verbs"]:
                     for name in rule.get("resourceNames", [""]):
-                        part = {**rule, "resources": [resource], "verbs": [verb]}
-                        part = {**part, "resourceNames": [name]} if name else part
-                        if not any(allows(role, part, use) for use in uses):
-                            where = role["metadata"].get("namespace", "the cluster")
-                            yield f"{verb} {resource} {name} in {where}"
+                        single_rule = {**rule, "resources": [resource], "verbs": [verb]}
+                        single_rule = {**single_rule, "resourceNames": [name]} if name else single_rule
+                        if not any(allows(role, single_rule, access) for access in accesses):
+                            scope = role["metadata"].get("namespace", "the cluster")
+                            yield f"{verb} {resource} {name} in {scope}"

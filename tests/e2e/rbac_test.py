@@ -1,7 +1,9 @@
-from tests.e2e.rbac import audited, use_of
+from tests.e2e.rbac import access_of_audit_entry, access_of_request
 
 
-def test_an_entry_of_an_audit_log_tells_what_its_request_does():
+def test_audit_entry_and_http_request_map_to_same_access():
     kind = {"apiGroup": "apps", "resource": "deployments", "subresource": "scale"}
     entry = {"verb": "patch", "objectRef": {**kind, "namespace": "lab", "name": "api"}}
-    assert audited(entry) == use_of("PATCH", "/apis/apps/v1/namespaces/lab/deployments/api/scale", {})
+    assert access_of_audit_entry(entry) == access_of_request(
+        "PATCH", "/apis/apps/v1/namespaces/lab/deployments/api/scale", {}
+    )

@@ -13,39 +13,39 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.review.model import Effect
 from tests.e2e import apply
 from tests.e2e.kubectl import CommandError, Kubectl, Object, as_list
-from tests.e2e.region_scenario import Site
-from tests.harness.report import Report, check_same
+from tests.e2e.region_scenario import Suite
+from tests.harness.report import Report, check_equal
 from tests.repository import Repository, git
 
 _APPLY: Final = ("apply", "--server-side", "--force-conflicts", "--field-manager=argocd-controller")
 _WORKLOADS: Final = ("DaemonSet", "Deployment", "StatefulSet")
 
-Told = dict[str, str]
+EffectsByObject = dict[str, str]
 """What happens to which object. Those to which nothing happens are left out."""
 
 
-def run_renamed(site: Site, report: Report) -> None:
-    with site.supervisor.scope():
+def run_region_rename(suite: Suite, report: Report) -> None:
+    with suite.supervisor.scope():
         report.step(
             "a region with another name is patched as novacron diff foretells, and nothing is made anew",
-            lambda: check_renamed(
-                site.start_cluster("renamed", controllers=False).kubectl,
-                site.supervisor.folder / "renamed-fleet",
+            lambda: check_region_rename(
+                suite.start_cluster("renamed", controllers=False).kubectl,
+                suite.supervisor.directory / "renamed-fleet",
             ),
         )
 
 
-def check_renamed(kubectl: Kubectl, folder: Path) -> None:
+def check_region_rename(kubectl: Kubectl, directory: Path) -> None:
     """folder: for a fleet of its own."""
-    folder.mkdir()
-    fleet = Repository(root=folder)
+    directory.mkdir()
+    fleet = Repository(root=directory)
     fleet.novacron("init", "--environment", "lab", "--region", "old")
     fleet.synth()
-    for words in (("init", "-qb", "main"), ("add", "."), ("commit", "-qm", "start")):
-        git(folder, *words)
-    before = _objects(folder)
-    definitions = [each for each in before.values() if each["kind"] == "CustomResourceDefinition"]
-    apply.apply_definitions(kubectl, definitions)
+    for args in (("init", "-qb", "main"), ("add", "."), ("commit", "-qm", "start")):
+        git(directory, *args)
+    before = _objects(directory)
+    crds = [each for each in before.values() if each["kind"] == "CustomResourceDefinition"]
+    apply.apply_crds(kubectl, crds)
     kubectl(
         *_APPLY, "-f", "-", stdin=as_list([each for each in before.values() if each["kind"] == "Namespace"])
     )
@@ -53,37 +53,46 @@ def check_renamed(kubectl: Kubectl, folder: Path) -> None:
     fleet.change("fleet/lab.yaml", "name: old", "name: new\n    cluster: old")
     fleet.synth()
     verdicts = json.loads(fleet.novacron("diff", "--json").stdout)["verdicts"]
-    told = {each["object"]: each["effect"] for each in verdicts}
-    after = _objects(folder)
-    happened = {str(one): _applied(kubectl, one, wanted) for one, wanted in after.items()}
-    happened |= {str(one): Effect.LEFT for one in before if one not in after and _live(kubectl, one)}
-    check_same("what happens", told, {one: what for one, what in happened.items() if what})
+    predicted = {each["object"]: each["effect"] for each in verdicts}
+    after = _objects(directory)
+    actual = {
+        str(object_id): _apply_and_classify(kubectl, object_id, desired)
+        for object_id, desired in after.items()
+    }
+    actual |= {
+        str(object_id): Effect.LEFT
+        for object_id in before
+        if object_id not in after and _live_object(kubectl, object_id)
+    }
+    check_equal(
+        "what happens", predicted, {object_id: effect for object_id, effect in actual.items() if effect}
+    )
 
 
-def _objects(folder: Path) -> Mapping[ObjectId, Object]:
-    files = sorted((folder / "generated").rglob("*.yaml"))
-    found = (each for file in files for each in yaml.safe_load_all(file.read_text()))
-    return {ObjectId.of(each): each for each in found}
+def _objects(directory: Path) -> Mapping[ObjectId, Object]:
+    files = sorted((directory / "generated").rglob("*.yaml"))
+    manifests = (each for file in files for each in yaml.safe_load_all(file.read_text()))
+    return {ObjectId.of(each): each for each in manifests}
 
 
-def _applied(kubectl: Kubectl, one: ObjectId, wanted: Object) -> str:
+def _apply_and_classify(kubectl: Kubectl, object_id: ObjectId, desired: Object) -> str:
     """What applying an object does; "" for nothing."""
-    before = _live(kubectl, one)
+    before = _live_object(kubectl, object_id)
     try:
-        kubectl(*_APPLY, "-f", "-", stdin=as_list([wanted]))
+        kubectl(*_APPLY, "-f", "-", stdin=as_list([desired]))
     except CommandError:
         return Effect.REFUSED
-    after = _live(kubectl, one)
+    after = _live_object(kubectl, object_id)
     if before is None or after is None:
         return Effect.CREATED
     if before["metadata"]["uid"] != after["metadata"]["uid"]:
         return "made anew"
     if before["metadata"]["resourceVersion"] == after["metadata"]["resourceVersion"]:
         return ""
-    restarts = one.kind in _WORKLOADS and before["spec"]["template"] != after["spec"]["template"]
+    restarts = object_id.kind in _WORKLOADS and before["spec"]["template"] != after["spec"]["template"]
     return Effect.RESTARTED if restarts else Effect.PATCHED
 
 
-def _live(kubectl: Kubectl, one: ObjectId) -> Object | None:
-    kind = f"{one.kind}.{one.group}" if one.group else one.kind
-    return kubectl.find(kind, one.name, *(("-n", one.namespace) if one.namespace else ()))
+def _live_object(kubectl: Kubectl, object_id: ObjectId) -> Object | None:
+    kind = f"{object_id.kind}.{object_id.group}" if object_id.group else object_id.kind
+    return kubectl.find(kind, object_id.name, *(("-n", object_id.namespace) if object_id.namespace else ()))

@@ -9,162 +9,170 @@ from pathlib import Path
 
 from charts_py.contract import names
 from tests.e2e import apply
-from tests.e2e.admission_scenario import check_host_network, check_refusals, check_scaling
+from tests.e2e.admission_scenario import check_admission, check_host_network, check_scaling
 from tests.e2e.control_plane import ControlPlane, start_control_plane
-from tests.e2e.crds import Definitions, third_party
+from tests.e2e.crds import CrdSet, load_third_party_crds
 from tests.e2e.diff_prediction_scenario import check_review
-from tests.e2e.fake_metrics_api import MetricsApi
+from tests.e2e.fake_metrics_api import FakeMetricsApi
 from tests.e2e.guide_scenario import check_guide
 from tests.e2e.kubectl import Kubectl
-from tests.e2e.kwok import PLAYED_KINDS, nodes, start_nodes
-from tests.e2e.region_tree import RegionTree, issued, read_regions
+from tests.e2e.kwok import SIMULATED_KINDS, nodes, start_nodes
+from tests.e2e.region_tree import RegionTree, certificate_secrets, read_regions
 from tests.guide_examples import example
 from tests.harness.processes import Supervisor
 from tests.harness.report import CheckError, Report
-from tests.harness.toolchain import CHECKOUT, Machine
+from tests.harness.toolchain import CHECKOUT, Toolchain
 from tests.repository import Repository
 
 
 @dataclass(kw_only=True)
-class Site:
+class Suite:
     """Where a run's clusters come from. `etcd` is the URL of one for all of them."""
 
     supervisor: Supervisor
-    machine: Machine
+    toolchain: Toolchain
     etcd: str
     mirror: Path | None
     trees: list[RegionTree]
-    _definitions: Definitions | None = field(default=None, init=False)
+    _crds: CrdSet | None = field(default=None, init=False)
 
     def start_cluster(self, name: str, *, controllers: bool = True) -> ControlPlane:
         return start_control_plane(self.supervisor, self.etcd, name, controllers=controllers)
 
-    def third_party(self, groups: Collection[str]) -> Definitions:
-        return third_party(groups, mirror=self.mirror, go=self.machine.go)
+    def load_crds(self, groups: Collection[str]) -> CrdSet:
+        return load_third_party_crds(groups, mirror=self.mirror, go=self.toolchain.go)
 
-    def definitions(self, cluster: ControlPlane, report: Report) -> Definitions:
+    def all_crds(self, cluster: ControlPlane, report: Report) -> CrdSet:
         """Third-party CRDs of every kind in the trees and of Argo CD's own; read once."""
-        if self._definitions is None:
+        if self._crds is None:
             groups = apply.third_party_groups(self.trees, cluster.kubectl) | {"argoproj.io"}
-            self._definitions = self.third_party(groups)
-            report.real[f"{len(self._definitions.objects)} third-party CRDs"] = self._definitions.source
-        return self._definitions
+            self._crds = self.load_crds(groups)
+            report.real[f"{len(self._crds.objects)} third-party CRDs"] = self._crds.source
+        return self._crds
 
-    def furnish(
+    def prepare_cluster(
         self, cluster: ControlPlane, tree: RegionTree, report: Report, stack: ExitStack
-    ) -> MetricsApi:
+    ) -> FakeMetricsApi:
         """Give a cluster what a region's tree expects to find: definitions, nodes, metrics."""
-        definitions = self.definitions(cluster, report)
-        own = [file.object for file in tree.of_kind("CustomResourceDefinition")]
-        apply.apply_definitions(cluster.kubectl, [*definitions.of_groups(tree.groups()), *own])
-        for namespace in apply.make_foreign_namespaces(cluster.kubectl, tree):
-            report.played[f"Namespace {namespace}"] = "empty, where a cluster add-on would be installed"
+        crds = self.all_crds(cluster, report)
+        own_crds = [file.object for file in tree.of_kind("CustomResourceDefinition")]
+        apply.apply_crds(cluster.kubectl, [*crds.in_groups(tree.groups()), *own_crds])
+        for namespace in apply.create_addon_namespaces(cluster.kubectl, tree):
+            report.simulated[f"Namespace {namespace}"] = "empty, where a cluster add-on would be installed"
         zones = [f"{tree.region}{letter}" for letter in "abc"]
         start_nodes(self.supervisor, cluster, nodes(tree.region, zones))
         kinds = {"PersistentVolume", *(file.kind for file in tree.files)}
-        report.played.update({kind: how for kind, how in PLAYED_KINDS.items() if kind in kinds})
-        report.played["Node, Pod status"] = (
+        report.simulated.update(
+            {kind: description for kind, description in SIMULATED_KINDS.items() if kind in kinds}
+        )
+        report.simulated["Node, Pod status"] = (
             "by KWOK: pods are scheduled and Ready, their containers don't run"
         )
-        report.played["metrics.k8s.io, custom.metrics.k8s.io"] = (
+        report.simulated["metrics.k8s.io, custom.metrics.k8s.io"] = (
             "a fixed load per pod, for HPA and kubectl top"
         )
-        return stack.enter_context(MetricsApi.served(cluster))
+        return stack.enter_context(FakeMetricsApi.serving(cluster))
 
 
-BUSIEST = "production-us-east-1"
+LARGEST_REGION = "production-us-east-1"
 """The region on which everything is asked that need be asked only once."""
 
-BY_HAND = "example-local"
+KUBECTL_REGION = "example-local"
 """The region that is delivered and removed as the deployment guide does it without Argo CD."""
 
 
-def run_regions(site: Site, report: Report) -> None:
-    for tree in site.trees:
-        with site.supervisor.scope(), ExitStack() as stack:
-            _run_region(site, report, tree, stack)
+def run_regions(suite: Suite, report: Report) -> None:
+    for tree in suite.trees:
+        with suite.supervisor.scope(), ExitStack() as stack:
+            _run_region(suite, report, tree, stack)
 
 
-def run_review(site: Site, report: Report) -> None:
-    (tree,) = (each for each in site.trees if each.name == BUSIEST)
-    with site.supervisor.scope(), ExitStack() as stack:
-        up = f"{BUSIEST} is rolled out"
-        cluster = report.make(up, lambda: _rolled_out(site, report, tree.name, tree, stack))
+def run_review(suite: Suite, report: Report) -> None:
+    (tree,) = (each for each in suite.trees if each.name == LARGEST_REGION)
+    with suite.supervisor.scope(), ExitStack() as stack:
+        setup_step = f"{LARGEST_REGION} is rolled out"
+        cluster = report.step_with_result(
+            setup_step, lambda: _start_and_roll_out(suite, report, tree.name, tree, stack)
+        )
         if cluster:
-            check_review(cluster.kubectl, tree, report, needs=up)
+            check_review(cluster.kubectl, tree, report, needs=setup_step)
 
 
-def _run_region(site: Site, report: Report, tree: RegionTree, stack: ExitStack) -> None:
-    where = f"{tree.environment}/{tree.region}"
-    up = f"{where}: a cluster with definitions and nodes is up"
-    applied = f"{where}: the API server admits all {len(tree.files)} objects, in the order of waves"
-    rolled_out = f"{where}: API ({tree.api_replicas}), consensus ({tree.consensus_members}) and DWCP roll out"
+def _run_region(suite: Suite, report: Report, tree: RegionTree, stack: ExitStack) -> None:
+    label = f"{tree.environment}/{tree.region}"
+    setup_step = f"{label}: a cluster with definitions and nodes is up"
+    apply_step = f"{label}: the API server admits all {len(tree.files)} objects, in the order of waves"
+    rollout_step = (
+        f"{label}: API ({tree.api_replicas}), consensus ({tree.consensus_members}) and DWCP roll out"
+    )
 
     def start() -> Kubectl:
-        cluster = site.start_cluster(tree.name)
-        site.furnish(cluster, tree, report, stack)
+        cluster = suite.start_cluster(tree.name)
+        suite.prepare_cluster(cluster, tree, report, stack)
         return cluster.kubectl
 
     def roll_out() -> None:
-        kubectl.apply(issued(tree))
-        report.played["Secret of each certificate"] = (
+        kubectl.apply(certificate_secrets(tree))
+        report.simulated["Secret of each certificate"] = (
             "empty, where cert-manager or the operator would issue it"
         )
         apply.roll_out(kubectl, tree)
 
-    kubectl = report.make(up, start)
+    kubectl = report.step_with_result(setup_step, start)
     if kubectl is None:
         return
-    report.step(applied, lambda: _deliver(kubectl, tree), needs=up)
-    report.step(rolled_out, roll_out, needs=applied)
+    report.step(apply_step, lambda: _apply_region(kubectl, tree), needs=setup_step)
+    report.step(rollout_step, roll_out, needs=apply_step)
     report.step(
-        f"{where}: applying again changes nothing",
-        lambda: apply.apply_again_changes_nothing(kubectl, tree),
-        needs=applied,
+        f"{label}: applying again changes nothing",
+        lambda: apply.check_reapply_is_noop(kubectl, tree),
+        needs=apply_step,
     )
-    check_refusals(kubectl, tree, report, needs=applied)
-    if tree.name == BUSIEST:
-        check_guide(kubectl, tree, report, needs=rolled_out)
-        check_review(kubectl, tree, report, needs=rolled_out)
-        check_scaling(kubectl, report, where=where, needs=rolled_out)
-    if tree.name == BY_HAND:
-        report.step("guide: kubectl delete namespace", lambda: _remove(kubectl), needs=rolled_out)
+    check_admission(kubectl, tree, report, needs=apply_step)
+    if tree.name == LARGEST_REGION:
+        check_guide(kubectl, tree, report, needs=rollout_step)
+        check_review(kubectl, tree, report, needs=rollout_step)
+        check_scaling(kubectl, report, label=label, needs=rollout_step)
+    if tree.name == KUBECTL_REGION:
+        report.step("guide: kubectl delete namespace", lambda: _uninstall(kubectl), needs=rollout_step)
 
 
-def _rolled_out(site: Site, report: Report, name: str, tree: RegionTree, stack: ExitStack) -> ControlPlane:
-    cluster = site.start_cluster(name)
-    site.furnish(cluster, tree, report, stack)
+def _start_and_roll_out(
+    suite: Suite, report: Report, name: str, tree: RegionTree, stack: ExitStack
+) -> ControlPlane:
+    cluster = suite.start_cluster(name)
+    suite.prepare_cluster(cluster, tree, report, stack)
     apply.apply_tree(cluster.kubectl, tree)
-    cluster.kubectl.apply(issued(tree))
+    cluster.kubectl.apply(certificate_secrets(tree))
     apply.roll_out(cluster.kubectl, tree)
     return cluster
 
 
-def _deliver(kubectl: Kubectl, tree: RegionTree) -> None:
-    if tree.name == BY_HAND:
+def _apply_region(kubectl: Kubectl, tree: RegionTree) -> None:
+    if tree.name == KUBECTL_REGION:
         kubectl.shell(f"cd '{CHECKOUT}'\n{example('tree=generated/example/local')}")
     else:
         apply.apply_tree(kubectl, tree)
 
 
-def _remove(kubectl: Kubectl) -> None:
+def _uninstall(kubectl: Kubectl) -> None:
     kubectl.shell(example("kubectl delete namespace"))
     if kubectl.find("namespace", names.NAMESPACE) is not None:
         raise CheckError("the namespace is still there")
 
 
-def run_host_mode(site: Site, report: Report) -> None:
-    where = "lab with hostNetwork"
-    up = f"{where}: synth, a cluster, and every object admitted"
-    with site.supervisor.scope(), ExitStack() as stack:
+def run_host_mode(suite: Suite, report: Report) -> None:
+    label = "lab with hostNetwork"
+    setup_step = f"{label}: synth, a cluster, and every object admitted"
+    with suite.supervisor.scope(), ExitStack() as stack:
 
         def start() -> ControlPlane:
-            lab = Repository.copy(site.supervisor.folder / "host-mode", published=False, only="example")
+            lab = Repository.copy(suite.supervisor.directory / "host-mode", published=False, only="example")
             lab.change("fleet/example.yaml", "dwcp:\n", "dwcp:\n      networking: {hostNetwork: true}\n")
             lab.synth()
             (tree,) = read_regions(lab.root / "generated")
-            return _rolled_out(site, report, "host-network", tree, stack)
+            return _start_and_roll_out(suite, report, "host-network", tree, stack)
 
-        cluster = report.make(up, start)
+        cluster = report.step_with_result(setup_step, start)
         if cluster:
-            check_host_network(cluster.kubectl, report, needs=up)
+            check_host_network(cluster.kubectl, report, needs=setup_step)

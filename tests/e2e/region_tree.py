@@ -12,21 +12,21 @@ import yaml
 from charts_py.contract.names import ALL_PARTS
 from tests.e2e.kubectl import Object
 
-WAVE = "argocd.argoproj.io/sync-wave"
+WAVE_ANNOTATION = "argocd.argoproj.io/sync-wave"
 
 
-EARLY = ("Namespace", "CustomResourceDefinition")
+EARLY_KINDS = ("Namespace", "CustomResourceDefinition")
 """Kinds that others of their wave need."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class File:
+class ManifestFile:
     path: Path
     object: Object
 
     @property
     def wave(self) -> int:
-        return int(self.object["metadata"].get("annotations", {}).get(WAVE, "0"))
+        return int(self.object["metadata"].get("annotations", {}).get(WAVE_ANNOTATION, "0"))
 
     @property
     def kind(self) -> str:
@@ -40,7 +40,7 @@ class File:
         return group if version else ""
 
     @property
-    def words(self) -> tuple[str, ...]:
+    def kubectl_args(self) -> tuple[str, ...]:
         """What `kubectl get` needs to find it."""
         metadata = self.object["metadata"]
         kind = f"{self.kind}.{self.group}" if self.group else self.kind
@@ -52,25 +52,25 @@ class File:
 class RegionTree:
     environment: str
     region: str
-    files: Sequence[File]
+    files: Sequence[ManifestFile]
 
     @property
     def name(self) -> str:
         return f"{self.environment}-{self.region}"
 
-    def waves(self) -> Iterator[tuple[int, list[File]]]:
+    def waves(self) -> Iterator[tuple[int, list[ManifestFile]]]:
         """What is applied at once, each with its wave. In it namespaces come first, then definitions."""
 
-        def turn(file: File) -> tuple[int, int]:
-            return file.wave, EARLY.index(file.kind) if file.kind in EARLY else len(EARLY)
+        def sort_key(file: ManifestFile) -> tuple[int, int]:
+            return file.wave, EARLY_KINDS.index(file.kind) if file.kind in EARLY_KINDS else len(EARLY_KINDS)
 
-        for (wave, _), files in groupby(sorted(self.files, key=turn), key=turn):
+        for (wave, _), files in groupby(sorted(self.files, key=sort_key), key=sort_key):
             yield wave, list(files)
 
-    def of_kind(self, kind: str) -> list[File]:
+    def of_kind(self, kind: str) -> list[ManifestFile]:
         return [file for file in self.files if file.kind == kind]
 
-    def foreign_namespaces(self) -> list[str]:
+    def addon_namespaces(self) -> list[str]:
         """Namespaces that objects are in and that the tree doesn't make: those of the cluster's add-ons."""
         used = {file.object["metadata"].get("namespace") for file in self.files} - {None}
         return sorted(used - {file.object["metadata"]["name"] for file in self.of_kind("Namespace")})
@@ -85,8 +85,8 @@ class RegionTree:
     @property
     def api_replicas(self) -> int:
         (region,) = self.of_kind("NovaCronRegion")
-        least: int = region.object["spec"]["api"]["minReplicas"]
-        return least
+        min_replicas: int = region.object["spec"]["api"]["minReplicas"]
+        return min_replicas
 
     def groups(self) -> set[str]:
         return {file.group for file in self.files}
@@ -94,20 +94,20 @@ class RegionTree:
 
 def read_regions(generated: Path) -> list[RegionTree]:
     """Read `generated/<environment>/<region>/<part>/...`; regions sorted by environment and name."""
-    return [read_region(folder) for folder in sorted(generated.glob("*/*/"))]
+    return [read_region(directory) for directory in sorted(generated.glob("*/*/"))]
 
 
-def read_region(folder: Path) -> RegionTree:
-    return RegionTree(environment=folder.parent.name, region=folder.name, files=_files(folder))
+def read_region(directory: Path) -> RegionTree:
+    return RegionTree(environment=directory.parent.name, region=directory.name, files=_read_files(directory))
 
 
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet")
 _KEYS = ("ca.crt", "tls.crt", "tls.key")
 
 
-def issued(tree: RegionTree) -> list[Object]:
+def certificate_secrets(tree: RegionTree) -> list[Object]:
     """The certificates' Secrets, as cert-manager or the operator would issue them, with nothing in them."""
-    made = {_identity(file.object) for file in tree.of_kind("Secret")}
+    generated = {_identity(file.object) for file in tree.of_kind("Secret")}
     return [
         {
             "apiVersion": "v1",
@@ -116,11 +116,11 @@ def issued(tree: RegionTree) -> list[Object]:
             "metadata": {"namespace": namespace, "name": name},
             "stringData": dict.fromkeys(_KEYS, "played"),
         }
-        for namespace, name in sorted(set(_mounted(tree)) - made)
+        for namespace, name in sorted(set(_mounted_secrets(tree)) - generated)
     ]
 
 
-def _mounted(tree: RegionTree) -> Iterator[tuple[str, str]]:
+def _mounted_secrets(tree: RegionTree) -> Iterator[tuple[str, str]]:
     for workload in (file.object for kind in _WORKLOADS for file in tree.of_kind(kind)):
         for volume in workload["spec"]["template"]["spec"].get("volumes", []):
             if "secret" in volume and not volume["secret"].get("optional"):
@@ -131,11 +131,11 @@ def _identity(secret: Object) -> tuple[str, str]:
     return secret["metadata"]["namespace"], secret["metadata"]["name"]
 
 
-def _files(folder: Path) -> list[File]:
+def _read_files(directory: Path) -> list[ManifestFile]:
     return [
-        File(path=path, object=yaml.load(path.read_bytes(), Loader=_LOADER))
-        for part in ALL_PARTS
-        for path in sorted((folder / part).rglob("*.yaml"))
+        ManifestFile(path=path, object=yaml.load(path.read_bytes(), Loader=_LOADER))
+        for layer in ALL_PARTS
+        for path in sorted((directory / layer).rglob("*.yaml"))
     ]
 
 

@@ -14,8 +14,8 @@ from typing import Any
 from charts_py.contract import names
 from charts_py.contract.region import RegionSettings
 from charts_py.contract.schema.json_schema import field_types, strip_optional
-from charts_py.contract.schema.load import broken_rules, load
-from charts_py.contract.schema.setting import key_of
+from charts_py.contract.schema.load import load, rule_violations
+from charts_py.contract.schema.setting import setting_key
 from charts_py.contract.settings.cluster_region import ClusterRegion
 from charts_py.contract.settings.crds import DWCPFederationSpec, NovaCronClusterSpec, NovaCronRegionSpec
 from charts_py.contract.settings.databases import Postgresql
@@ -171,7 +171,7 @@ class Sample:
     """An object for the API server, and what the contract says of it: messages of the rules it breaks."""
 
     object: Object
-    broken: frozenset[str]
+    violations: frozenset[str]
 
     @property
     def name(self) -> str:
@@ -181,19 +181,21 @@ class Sample:
 
 def samples() -> list[Sample]:
     """Each sample in each place of each custom resource where its class occurs."""
-    found: list[Sample] = []
-    for kind, (cls, smallest) in SPECS.items():
-        for inner, path in places(cls):
+    result: list[Sample] = []
+    for kind, (cls, minimal_spec) in SPECS.items():
+        for inner, path in settings_paths(cls):
             for data in SAMPLES.get(inner, ()):
-                spec = _with(smallest, path, data)
-                metadata = {"name": f"sample-{len(found)}", "namespace": names.NAMESPACE}
+                spec = _spec_with(minimal_spec, path, data)
+                metadata = {"name": f"sample-{len(result)}", "namespace": names.NAMESPACE}
                 head = {"apiVersion": names.API_VERSION, "kind": kind, "metadata": metadata}
-                broken = frozenset(rule.message for rule in broken_rules(load(cls, spec)))
-                found.append(Sample(object={**head, "spec": spec}, broken=broken))
-    return found
+                violations = frozenset(rule.message for rule in rule_violations(load(cls, spec)))
+                result.append(Sample(object={**head, "spec": spec}, violations=violations))
+    return result
 
 
-def places(cls: Any, path: tuple[str | int, ...] = ()) -> Iterator[tuple[type[Any], tuple[str | int, ...]]]:
+def settings_paths(
+    cls: Any, path: tuple[str | int, ...] = ()
+) -> Iterator[tuple[type[Any], tuple[str | int, ...]]]:
     """Every settings class in this one and where it is: keys, and 0 for a list. Base classes count too."""
     for base in cls.__mro__:
         if "RULES" in vars(base):
@@ -201,19 +203,21 @@ def places(cls: Any, path: tuple[str | int, ...] = ()) -> Iterator[tuple[type[An
     hints = field_types(cls)
     for declared in dataclasses.fields(cls):
         inner, _ = strip_optional(hints[declared.name])
-        below: tuple[str | int, ...] = (*path, key_of(declared))
+        child_path: tuple[str | int, ...] = (*path, setting_key(declared))
         if getattr(inner, "__origin__", None) is tuple:
-            inner, below = inner.__args__[0], (*below, 0)
+            inner, child_path = inner.__args__[0], (*child_path, 0)
         if dataclasses.is_dataclass(inner):
-            yield from places(inner, below)
+            yield from settings_paths(inner, child_path)
 
 
-def _with(smallest: dict[str, Any], path: tuple[str | int, ...], data: dict[str, Any]) -> dict[str, Any]:
-    spec = copy.deepcopy(smallest)
+def _spec_with(
+    minimal_spec: dict[str, Any], path: tuple[str | int, ...], data: dict[str, Any]
+) -> dict[str, Any]:
+    spec = copy.deepcopy(minimal_spec)
     if not path:
         return {**spec, **data}
-    place: Any = spec
+    parent: Any = spec
     for key in path[:-1]:
-        place = place.setdefault(key, {}) if isinstance(key, str) else place[key]
-    place[path[-1]] = data
+        parent = parent.setdefault(key, {}) if isinstance(key, str) else parent[key]
+    parent[path[-1]] = data
     return spec

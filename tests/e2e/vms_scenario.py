@@ -15,7 +15,7 @@ from urllib.error import HTTPError
 import trustme
 
 from charts_py.contract import labels, names
-from charts_py.contract.access.certificates import agent_name, of_vms
+from charts_py.contract.access.certificates import agent_name, vm_sender_certificate
 from charts_py.contract.region import Region
 from charts_py.fleet.read import read_fleet
 from charts_py.resources import region_layers
@@ -26,18 +26,18 @@ from dwcp_runtime.vms.recovery_points.store_layout import disk_file
 from tests import worker
 from tests.e2e import apply
 from tests.e2e.control_plane import ControlPlane
-from tests.e2e.fake_kubevirt import BACKUPS, CLASS, SNAPSHOTS, PlayedKubeVirt
+from tests.e2e.fake_kubevirt import BACKUPS, SNAPSHOTS, STORAGE_CLASS, FakeKubeVirt
 from tests.e2e.kubectl import Object
-from tests.e2e.rbac import Use, allows, unused
-from tests.e2e.region_scenario import Site
+from tests.e2e.rbac import ResourceAccess, allows, unused_permissions
+from tests.e2e.region_scenario import Suite
 from tests.harness.processes import Process
-from tests.harness.report import Report, check_same, check_says
-from tests.harness.wait import answers, until
+from tests.harness.report import Report, check_contains, check_equal
+from tests.harness.wait import responds_ok, wait_until
 
-SHOP = "shop"
-GOLD = {"tier": "gold"}
-THEIRS = f"{names.VMS}-theirs"
-PROTECTED = f"/apis/{names.API_VERSION}/protectedvms"
+VM_NAMESPACE = "shop"
+PROTECTED_LABELS = {"tier": "gold"}
+NEIGHBOR_NAME = f"{names.VMS}-theirs"
+PROTECTED_VMS = f"/apis/{names.API_VERSION}/protectedvms"
 DISKS = {"root": b"root" * 4096 * 256, "data": b"data" * 4096 * 64}
 
 _KINDS = (
@@ -48,18 +48,18 @@ _KINDS = (
 
 
 @dataclass(kw_only=True)
-class Stage:
-    site: Site
+class VmContext:
+    suite: Suite
     cluster: ControlPlane
-    kubevirt: PlayedKubeVirt
+    kubevirt: FakeKubeVirt
     store: Path
-    neighbour: list[Object]
+    neighbor_objects: list[Object]
     """What somebody else has beside the machines, with our labels."""
     operator: Process | None = None
 
     def start_operator(self) -> None:
-        account = self.site.supervisor.folder / "account"
-        self.operator = self.site.supervisor.start_runtime(
+        account = self.suite.supervisor.directory / "account"
+        self.operator = self.suite.supervisor.start_runtime(
             "vms-operator",
             *("operator", "--server", self.cluster.server, "--account", account, "--name", "operator-0"),
             *("--environment", "lab", "--region", "here", "--log", "json"),
@@ -73,309 +73,340 @@ class Stage:
         self.cluster.kubectl("delete", "lease", names.OPERATOR, "-n", names.SYSTEM_NAMESPACE)
 
     def status(self, name: str = "db") -> Object:
-        found = [each for each in self.kubevirt.objects(PROTECTED) if each["metadata"]["name"] == name]
-        return found[0].get("status") or {} if found else {}
+        matches = [each for each in self.kubevirt.objects(PROTECTED_VMS) if each["metadata"]["name"] == name]
+        return matches[0].get("status") or {} if matches else {}
 
-    def made(self) -> list[str]:
+    def temporary_objects(self) -> list[str]:
         """What lies in the namespace for copies."""
         paths = (
             *(f"{SNAPSHOTS}/volumesnapshots", f"{BACKUPS}/virtualmachinebackups"),
             *("/api/v1/persistentvolumeclaims", "/api/v1/pods"),
         )
-        found = [each["metadata"] for path in paths for each in self.kubevirt.objects(path)]
-        ours = [each["name"] for each in found if labels.VM_COPY in each.get("labels", {})]
-        return [each for each in ours if each != THEIRS]
+        metadata = [each["metadata"] for path in paths for each in self.kubevirt.objects(path)]
+        labeled = [each["name"] for each in metadata if labels.VM_COPY in each.get("labels", {})]
+        return [each for each in labeled if each != NEIGHBOR_NAME]
 
-    def points(self, name: str = "db") -> int:
-        found = stored_vms.find(self.store, name)
-        return len(found.points) if found else 0
+    def point_count(self, name: str = "db") -> int:
+        vm = stored_vms.find_vm(self.store, name)
+        return len(vm.points) if vm else 0
 
-    def order_copy(self, *machines: str) -> None:
+    def trigger_replication(self, *vm_names: str) -> None:
         """Have one of each be due now."""
-        for name in machines or ("db",):
-            path = f"/apis/{names.API_VERSION}/namespaces/{SHOP}/protectedvms/{name}/status"
-            self.cluster.ask(path, {"status": {"tried": None}})
-        self.look()
+        for name in vm_names or ("db",):
+            path = f"/apis/{names.API_VERSION}/namespaces/{VM_NAMESPACE}/protectedvms/{name}/status"
+            self.cluster.request(path, {"status": {"tried": None}})
+        self.trigger_reconcile()
 
-    def look(self) -> None:
+    def trigger_reconcile(self) -> None:
         """Have the operator look now."""
         path = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions/here"
-        self.cluster.ask(path, {"metadata": {"annotations": {"looked-at": str(time.time())}}})
+        self.cluster.request(path, {"metadata": {"annotations": {"looked-at": str(time.time())}}})
 
-    def seen(self) -> str:
+    def details(self) -> str:
         assert self.operator is not None
-        return json.dumps([self.status(), self.made(), self.kubevirt.events[-9:]]) + self.operator.log_end()
+        return (
+            json.dumps([self.status(), self.temporary_objects(), self.kubevirt.events[-9:]])
+            + self.operator.log_tail()
+        )
 
-    def wait(self, what: str, look: Callable[[], object], *, seconds: float = 180) -> None:
-        def looked() -> bool:
+    def wait(self, description: str, probe: Callable[[], object], *, seconds: float = 180) -> None:
+        def safe_probe() -> bool:
             # A kind that was defined just now answers 429.
             with suppress(HTTPError):
-                return bool(look())
+                return bool(probe())
             return False
 
-        until(what, looked, seconds=seconds, seen=self.seen)
+        wait_until(description, safe_probe, seconds=seconds, details=self.details)
 
 
-def run_vms(site: Site, report: Report) -> None:
-    with site.supervisor.scope(), ExitStack() as stack:
-        up = "vms: an operator, a store of another region, and a machine with two disks are up"
-        stage = report.make(up, lambda: start(site, stack))
-        if stage is None:
+def run_vms(suite: Suite, report: Report) -> None:
+    with suite.supervisor.scope(), ExitStack() as stack:
+        setup_step = "vms: an operator, a store of another region, and a machine with two disks are up"
+        context = report.step_with_result(setup_step, lambda: start(suite, stack))
+        if context is None:
             return
-        report.played["KubeVirt, storage and kubelet, for copies of machines"] = (
+        report.simulated["KubeVirt, storage and kubelet, for copies of machines"] = (
             "disks are files, and the pod runs as a process of this machine"
         )
         steps = {
-            "the other region has a copy of all disks as of one instant": _is_copied,
-            "kubectl get lists the machine with the age of its newest copy": _is_listed,
-            "a disk of which no snapshot is cut in time is named, and the guest thawed": _is_late,
-            "it waits for a snapshot that isn't ready yet": _waits,
-            "an operator that is killed anywhere leaves nothing, and the next copy comes": _is_killed,
-            "nothing of a neighbour with the same labels has changed": _neighbour_is_whole,
-            "a machine is copied as long as its labels say so": _is_selected,
-            "only what was written is read where KubeVirt notes that": _is_noted,
-            "each rule of the operator's role beside the machines is needed": _needs_each_rule,
-            "the operator gets at no Secret beside the machines": _reads_no_secrets,
-            "nothing stays when the tree no longer has the namespace": _leaves,
+            "the other region has a copy of all disks as of one instant": _check_replicated,
+            "kubectl get lists the machine with the age of its newest copy": _check_kubectl_columns,
+            "a disk of which no snapshot is cut in time is named, and the guest thawed": _check_snapshot_timeout,
+            "it waits for a snapshot that isn't ready yet": _check_waits_for_snapshot,
+            "an operator that is killed anywhere leaves nothing, and the next copy comes": _check_crash_recovery,
+            "nothing of a neighbour with the same labels has changed": _check_neighbor_unchanged,
+            "a machine is copied as long as its labels say so": _check_label_selection,
+            "only what was written is read where KubeVirt notes that": _check_changed_block_tracking,
+            "each rule of the operator's role beside the machines is needed": _check_role_is_minimal,
+            "the operator gets at no Secret beside the machines": _check_no_secret_access,
+            "nothing stays when the tree no longer has the namespace": _check_cleanup,
         }
-        for name, act in steps.items():
-            report.step(f"vms: {name}", lambda act=act: act(stage))
+        for name, action in steps.items():
+            report.step(f"vms: {name}", lambda action=action: action(context))
 
 
-def start(site: Site, stack: ExitStack) -> Stage:
-    folder = site.supervisor.folder / "copies"
-    folder.mkdir()
+def start(suite: Suite, stack: ExitStack) -> VmContext:
+    directory = suite.supervisor.directory / "copies"
+    directory.mkdir()
     port = worker.port()
-    here, there = _regions(folder, f"127.0.0.1:{port}")
-    cluster = site.start_cluster("vms")
-    definitions = site.third_party({"kubevirt.io", "backup.kubevirt.io", "snapshot.storage.k8s.io"})
-    core = region_layers.manifests(here)["core"]
-    made = [
+    source, target = _regions(directory, f"127.0.0.1:{port}")
+    cluster = suite.start_cluster("vms")
+    third_party_crds = suite.load_crds({"kubevirt.io", "backup.kubevirt.io", "snapshot.storage.k8s.io"})
+    core = region_layers.manifests(source)["core"]
+    manifests = [
         each for name in ("namespaces", "operator", "vms") for each in core[name] if each["kind"] in _KINDS
     ]
-    own = [each for each in made if each["kind"] == "CustomResourceDefinition"]
-    apply.apply_definitions(cluster.kubectl, [*definitions.objects.values(), *own])
-    cluster.kubectl("create", "namespace", SHOP)
-    cluster.kubectl.apply([each for each in made if each not in own])
-    cluster.write_account(site.supervisor.folder / "account", names.OPERATOR, names.SYSTEM_NAMESPACE)
-    authority = trustme.CA()
-    pods = _tls(folder / "pods", authority, of_vms(here, SHOP).dns_names)
-    store = _start_store(site, folder, authority, there, port)
-    kubevirt = PlayedKubeVirt(site.supervisor, cluster, SHOP, tls=pods)
-    kubevirt.stuck.add(THEIRS)
-    stack.enter_context(kubevirt.works())
-    kubevirt.add_machine(
-        "db", {"root": (DISKS["root"], "Block"), "data": (DISKS["data"], "Filesystem")}, labels=GOLD
+    own_crds = [each for each in manifests if each["kind"] == "CustomResourceDefinition"]
+    apply.apply_crds(cluster.kubectl, [*third_party_crds.objects.values(), *own_crds])
+    cluster.kubectl("create", "namespace", VM_NAMESPACE)
+    cluster.kubectl.apply([each for each in manifests if each not in own_crds])
+    cluster.write_service_account(
+        suite.supervisor.directory / "account", names.OPERATOR, names.SYSTEM_NAMESPACE
     )
-    neighbour = _neighbour(cluster)
-    stage = Stage(site=site, cluster=cluster, kubevirt=kubevirt, store=store, neighbour=neighbour)
-    stage.start_operator()
-    return stage
+    ca = trustme.CA()
+    pod_tls = _write_tls_files(directory / "pods", ca, vm_sender_certificate(source, VM_NAMESPACE).dns_names)
+    store = _start_store(suite, directory, ca, target, port)
+    kubevirt = FakeKubeVirt(suite.supervisor, cluster, VM_NAMESPACE, tls=pod_tls)
+    kubevirt.stuck.add(NEIGHBOR_NAME)
+    stack.enter_context(kubevirt.running())
+    kubevirt.add_vm(
+        "db",
+        {"root": (DISKS["root"], "Block"), "data": (DISKS["data"], "Filesystem")},
+        labels=PROTECTED_LABELS,
+    )
+    neighbor_objects = _create_neighbor_objects(cluster)
+    context = VmContext(
+        suite=suite, cluster=cluster, kubevirt=kubevirt, store=store, neighbor_objects=neighbor_objects
+    )
+    context.start_operator()
+    return context
 
 
-def _regions(folder: Path, endpoint: str) -> tuple[Region, Region]:
+def _regions(directory: Path, endpoint: str) -> tuple[Region, Region]:
     """As a fleet file has them."""
     security = {"certificates": "cert-manager", "issuer": {"name": "ca"}}
-    vms = [{"select": {"namespace": SHOP, "labels": GOLD}, "to": "there"}]
+    vms = [{"select": {"namespace": VM_NAMESPACE, "labels": PROTECTED_LABELS}, "to": "there"}]
     regions = [{"name": "here", "vms": vms}, {"name": "there", "network": {"dwcpEndpoint": endpoint}}]
     fleet = {"environment": "lab", "version": "3.0.0", "defaults": {"security": security}, "regions": regions}
-    (folder / "fleet").mkdir()
-    (folder / "fleet" / "lab.yaml").write_text(json.dumps(fleet))
-    (environment,) = read_fleet(folder / "fleet")
-    here, there = environment.regions
-    return here, there
+    (directory / "fleet").mkdir()
+    (directory / "fleet" / "lab.yaml").write_text(json.dumps(fleet))
+    (environment,) = read_fleet(directory / "fleet")
+    source, target = environment.regions
+    return source, target
 
 
-def _tls(folder: Path, authority: trustme.CA, dns_names: tuple[str, ...]) -> Path:
-    folder.mkdir()
-    made = authority.issue_cert(*dns_names)
-    made.private_key_pem.write_to_path(folder / "tls.key")
-    (folder / "tls.crt").write_bytes(b"".join(each.bytes() for each in made.cert_chain_pems))
-    authority.cert_pem.write_to_path(folder / "ca.crt")
-    return folder
+def _write_tls_files(directory: Path, ca: trustme.CA, dns_names: tuple[str, ...]) -> Path:
+    directory.mkdir()
+    certificate = ca.issue_cert(*dns_names)
+    certificate.private_key_pem.write_to_path(directory / "tls.key")
+    (directory / "tls.crt").write_bytes(b"".join(each.bytes() for each in certificate.cert_chain_pems))
+    ca.cert_pem.write_to_path(directory / "ca.crt")
+    return directory
 
 
-def _start_store(site: Site, folder: Path, authority: trustme.CA, there: Region, port: int) -> Path:
+def _start_store(suite: Suite, directory: Path, ca: trustme.CA, target: Region, port: int) -> Path:
     """The store as the other region's tree sets it up."""
-    (config,) = (each for each in dwcp.manifests(there) if each["kind"] == "ConfigMap")
-    (folder / "store.yaml").write_text(config["data"][names.DWCP_CONFIG_FILE])
-    tls = _tls(folder / "store-tls", authority, (agent_name("lab", "there"), "127.0.0.1"))
+    (config,) = (each for each in dwcp.manifests(target) if each["kind"] == "ConfigMap")
+    (directory / "store.yaml").write_text(config["data"][names.DWCP_CONFIG_FILE])
+    tls = _write_tls_files(directory / "store-tls", ca, (agent_name("lab", "there"), "127.0.0.1"))
     admin = f"127.0.0.1:{worker.port()}"
-    words = ("network", "--config", folder / "store.yaml", "--tls", tls, "--data", folder / "store")
-    store = site.supervisor.start_runtime(
-        "vms-store", *words, "--listen", f"127.0.0.1:{port}", "--admin", admin
+    args = ("network", "--config", directory / "store.yaml", "--tls", tls, "--data", directory / "store")
+    store = suite.supervisor.start_runtime(
+        "vms-store", *args, "--listen", f"127.0.0.1:{port}", "--admin", admin
     )
-    site.supervisor.ready(store, lambda: answers(f"http://{admin}/ready"))
-    return folder / "store"
+    suite.supervisor.wait_ready(store, lambda: responds_ok(f"http://{admin}/ready"))
+    return directory / "store"
 
 
-def _is_copied(stage: Stage) -> None:
-    stage.wait("a copy", lambda: stage.status().get("newestCopy"))
-    stage.wait("nothing is left of it", lambda: not stage.made())
-    found = stored_vms.find(stage.store, "db")
-    assert found is not None
-    assert found.newest is not None
+def _check_replicated(context: VmContext) -> None:
+    context.wait("a copy", lambda: context.status().get("newestCopy"))
+    context.wait("nothing is left of it", lambda: not context.temporary_objects())
+    vm = stored_vms.find_vm(context.store, "db")
+    assert vm is not None
+    assert vm.newest is not None
     disks = {
-        each.name: (found.newest.path / disk_file(each.name)).read_bytes()
-        for each in found.newest.record.disks
+        each.name: (vm.newest.path / disk_file(each.name)).read_bytes() for each in vm.newest.record.disks
     }
-    check_same("disks", DISKS, disks)
-    check_same(
-        "in order", ["freeze db", "unfreeze db"], [stage.kubevirt.events[0], stage.kubevirt.events[-1]]
+    check_equal("disks", DISKS, disks)
+    check_equal(
+        "in order", ["freeze db", "unfreeze db"], [context.kubevirt.events[0], context.kubevirt.events[-1]]
     )
-    check_same("cut", {"cut db-root", "cut db-data"}, set(stage.kubevirt.events[1:-1]))
+    check_equal("cut", {"cut db-root", "cut db-data"}, set(context.kubevirt.events[1:-1]))
 
 
-def _is_listed(stage: Stage) -> None:
-    head, line = stage.cluster.kubectl("get", "protectedvms", "-n", SHOP).splitlines()
-    check_same("columns", ["NAME", "TO", "LATEST RECOVERY POINT", "MESSAGE"], re.split(r"  +", head.strip()))
-    check_same("line", True, re.fullmatch(r"db +there +\d+[ms]\S* *", line) is not None)
+def _check_kubectl_columns(context: VmContext) -> None:
+    head, line = context.cluster.kubectl("get", "protectedvms", "-n", VM_NAMESPACE).splitlines()
+    check_equal("columns", ["NAME", "TO", "LATEST RECOVERY POINT", "MESSAGE"], re.split(r"  +", head.strip()))
+    check_equal("line", True, re.fullmatch(r"db +there +\d+[ms]\S* *", line) is not None)
 
 
-def _is_late(stage: Stage) -> None:
+def _check_snapshot_timeout(context: VmContext) -> None:
     """One disk is cut, and the other one isn't."""
-    kubevirt, before = stage.kubevirt, stage.points()
+    kubevirt, before = context.kubevirt, context.point_count()
     kubevirt.stuck.add("db-data")
-    stage.order_copy()
-    stage.wait("it says which disk", lambda: "to snapshot data" in stage.status().get("message", ""))
-    check_same("last", "unfreeze db", kubevirt.events[-1])
-    stage.wait("nothing is left of it", lambda: not stage.made())
+    context.trigger_replication()
+    context.wait("it says which disk", lambda: "to snapshot data" in context.status().get("message", ""))
+    check_equal("last", "unfreeze db", kubevirt.events[-1])
+    context.wait("nothing is left of it", lambda: not context.temporary_objects())
     kubevirt.stuck.remove("db-data")
-    check_same("copies", before, stage.points())
+    check_equal("copies", before, context.point_count())
     kubevirt.default_snapshot_class = None
-    stage.order_copy()
-    stage.wait(
-        "the status names the cause", lambda: "default snapshot class" in stage.status().get("message", "")
+    context.trigger_replication()
+    context.wait(
+        "the status names the cause", lambda: "default snapshot class" in context.status().get("message", "")
     )
-    check_same("last", "unfreeze db", kubevirt.events[-1])
-    stage.wait("the failed snapshots are deleted", lambda: not stage.made())
-    kubevirt.default_snapshot_class = CLASS
+    check_equal("last", "unfreeze db", kubevirt.events[-1])
+    context.wait("the failed snapshots are deleted", lambda: not context.temporary_objects())
+    kubevirt.default_snapshot_class = STORAGE_CLASS
 
 
-def _waits(stage: Stage) -> None:
-    before = stage.points()
-    stage.kubevirt.unready.add("db-root")
-    stage.order_copy()
-    stage.wait("it says so", lambda: stage.status().get("message") == "root: its snapshot is not ready")
-    check_same("thawed", "unfreeze db", stage.kubevirt.events[-1])
-    stage.kubevirt.unready.clear()
-    stage.wait("a copy", lambda: stage.points() > before and not stage.made())
+def _check_waits_for_snapshot(context: VmContext) -> None:
+    before = context.point_count()
+    context.kubevirt.unready.add("db-root")
+    context.trigger_replication()
+    context.wait("it says so", lambda: context.status().get("message") == "root: its snapshot is not ready")
+    check_equal("thawed", "unfreeze db", context.kubevirt.events[-1])
+    context.kubevirt.unready.clear()
+    context.wait("a copy", lambda: context.point_count() > before and not context.temporary_objects())
 
 
-def _is_killed(stage: Stage) -> None:
+def _check_crash_recovery(context: VmContext) -> None:
     """After each thing that it does for a copy."""
-    kubevirt = stage.kubevirt
+    kubevirt = context.kubevirt
     moments: dict[str, Callable[[], object]] = {
         "the guest is frozen": lambda: kubevirt.events[-1] == "freeze db",
-        "a snapshot is there": lambda: stage.made(),
-        "the copy is named": lambda: "copy" in stage.status(),
-        "a claim is there": lambda: len(stage.made()) > len(DISKS),
-        "the pod is there": lambda: len(stage.made()) > 2 * len(DISKS),
-        "the pod has ended": lambda: stage.points() > before,
+        "a snapshot is there": lambda: context.temporary_objects(),
+        "the copy is named": lambda: "copy" in context.status(),
+        "a claim is there": lambda: len(context.temporary_objects()) > len(DISKS),
+        "the pod is there": lambda: len(context.temporary_objects()) > 2 * len(DISKS),
+        "the pod has ended": lambda: context.point_count() > before,
     }
-    for moment, is_now in moments.items():
-        before, newest = stage.points(), stage.status()["newestCopy"]
+    for moment, has_reached in moments.items():
+        before, newest = context.point_count(), context.status()["newestCopy"]
         # Copies are told apart by whole seconds.
         time.sleep(1)
-        stage.order_copy()
-        until(moment, is_now, seconds=60, seen=stage.seen, interval=0.01)
-        stage.kill_operator()
-        stage.start_operator()
-        if "copy" not in stage.status():
-            stage.order_copy()
-        stage.wait(
+        context.trigger_replication()
+        wait_until(moment, has_reached, seconds=60, details=context.details, interval=0.01)
+        context.kill_operator()
+        context.start_operator()
+        if "copy" not in context.status():
+            context.trigger_replication()
+        context.wait(
             f"a copy, and nothing is left, after it was killed when {moment}",
-            lambda newest=newest: stage.status()["newestCopy"] > newest and not stage.made(),
+            lambda newest=newest: context.status()["newestCopy"] > newest and not context.temporary_objects(),
         )
 
 
-def _neighbour(cluster: ControlPlane) -> list[Object]:
+def _create_neighbor_objects(cluster: ControlPlane) -> list[Object]:
     """Objects that look like ours, as those that a backup brought back, and belong to nobody."""
-    marks = {labels.APP: names.VMS, labels.VM_COPY: "20260101000000000"}
+    copied_labels = {labels.APP: names.VMS, labels.VM_COPY: "20260101000000000"}
     size = {"requests": {"storage": "1Gi"}}
-    claim = {"accessModes": ["ReadWriteOnce"], "storageClassName": CLASS, "resources": size}
-    source = {"source": {"persistentVolumeClaimName": THEIRS}}
-    snapshots = Kind(SNAPSHOTS.removeprefix("/apis/"), "VolumeSnapshot", SHOP)
-    claims = Kind("v1", "PersistentVolumeClaim", SHOP)
+    pvc_spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": STORAGE_CLASS, "resources": size}
+    source = {"source": {"persistentVolumeClaimName": NEIGHBOR_NAME}}
+    snapshots = Kind(SNAPSHOTS.removeprefix("/apis/"), "VolumeSnapshot", VM_NAMESPACE)
+    pvcs = Kind("v1", "PersistentVolumeClaim", VM_NAMESPACE)
     cluster.kubectl.apply(
-        [claims.made(THEIRS, marks, spec=claim), snapshots.made(THEIRS, marks, spec=source)]
+        [
+            pvcs.manifest(NEIGHBOR_NAME, copied_labels, spec=pvc_spec),
+            snapshots.manifest(NEIGHBOR_NAME, copied_labels, spec=source),
+        ]
     )
-    return _theirs(cluster)
+    return _neighbor_objects(cluster)
 
 
-def _theirs(cluster: ControlPlane) -> list[Object]:
-    found = cluster.kubectl.items("persistentvolumeclaims,volumesnapshots", "-n", SHOP)
-    theirs = [each for each in found if each["metadata"]["name"] == THEIRS]
-    return [{"kind": each["kind"], "uid": each["metadata"]["uid"], "spec": each["spec"]} for each in theirs]
+def _neighbor_objects(cluster: ControlPlane) -> list[Object]:
+    objects = cluster.kubectl.items("persistentvolumeclaims,volumesnapshots", "-n", VM_NAMESPACE)
+    neighbors = [each for each in objects if each["metadata"]["name"] == NEIGHBOR_NAME]
+    return [
+        {"kind": each["kind"], "uid": each["metadata"]["uid"], "spec": each["spec"]} for each in neighbors
+    ]
 
 
-def _neighbour_is_whole(stage: Stage) -> None:
-    check_same("their objects", stage.neighbour, _theirs(stage.cluster))
+def _check_neighbor_unchanged(context: VmContext) -> None:
+    check_equal("their objects", context.neighbor_objects, _neighbor_objects(context.cluster))
 
 
-def _is_selected(stage: Stage) -> None:
+def _check_label_selection(context: VmContext) -> None:
     """By its labels alone."""
 
     def label(tier: str) -> None:
-        stage.cluster.kubectl("label", "virtualmachine", "db", "-n", SHOP, f"tier={tier}", "--overwrite")
-        stage.look()
+        context.cluster.kubectl(
+            "label", "virtualmachine", "db", "-n", VM_NAMESPACE, f"tier={tier}", "--overwrite"
+        )
+        context.trigger_reconcile()
 
     label("none")
-    stage.wait("it is no longer protected", lambda: not stage.kubevirt.objects(PROTECTED))
+    context.wait("it is no longer protected", lambda: not context.kubevirt.objects(PROTECTED_VMS))
     label("gold")
-    stage.wait("it is protected again", lambda: stage.status().get("newestCopy") and not stage.made())
+    context.wait(
+        "it is protected again",
+        lambda: context.status().get("newestCopy") and not context.temporary_objects(),
+    )
 
 
-def _is_noted(stage: Stage) -> None:
-    kubevirt, content = stage.kubevirt, bytearray(os.urandom(24 << 20))
-    kubevirt.add_machine("web", {"root": (bytes(content), "Block")}, labels=GOLD, notes=True)
-    stage.look()
-    stage.wait("a first copy", lambda: stage.points("web") == 1 and not stage.made())
-    read = kubevirt.export.sent
+def _check_changed_block_tracking(context: VmContext) -> None:
+    kubevirt, content = context.kubevirt, bytearray(os.urandom(24 << 20))
+    kubevirt.add_vm("web", {"root": (bytes(content), "Block")}, labels=PROTECTED_LABELS, track_changes=True)
+    context.trigger_reconcile()
+    context.wait("a first copy", lambda: context.point_count("web") == 1 and not context.temporary_objects())
+    sent_before = kubevirt.export.sent
     content[5 << 20 : 5 << 20 | 7] = b"written"
     kubevirt.disk("web-root", "Block").write_bytes(content)
-    stage.order_copy("web")
-    stage.wait("a second copy", lambda: stage.points("web") == 2 and not stage.made())
-    found = stored_vms.find(stage.store, "web")
-    assert found is not None
-    assert found.newest is not None
-    check_same("disk", True, (found.newest.path / disk_file("root")).read_bytes() == content)
-    check_same("few bytes are read", True, kubevirt.export.sent - read <= 4 << 20)
-    check_same("no snapshot", [], [each for each in kubevirt.events if each == "cut web-root"])
+    context.trigger_replication("web")
+    context.wait("a second copy", lambda: context.point_count("web") == 2 and not context.temporary_objects())
+    vm = stored_vms.find_vm(context.store, "web")
+    assert vm is not None
+    assert vm.newest is not None
+    check_equal("disk", True, (vm.newest.path / disk_file("root")).read_bytes() == content)
+    check_equal("few bytes are read", True, kubevirt.export.sent - sent_before <= 4 << 20)
+    check_equal("no snapshot", [], [each for each in kubevirt.events if each == "cut web-root"])
 
 
-def _needs_each_rule(stage: Stage) -> None:
+def _check_role_is_minimal(context: VmContext) -> None:
     """All that it asks for is allowed, all that is allowed is asked for, and without a rule it is stuck."""
-    kubectl, where = stage.cluster.kubectl, ("role", names.VMS, "-n", SHOP)
-    role = kubectl.get(*where)
+    kubectl, role_args = context.cluster.kubectl, ("role", names.VMS, "-n", VM_NAMESPACE)
+    role = kubectl.get(*role_args)
     head = {key: role["metadata"][key] for key in ("name", "namespace")}
 
-    def refused() -> set[Use]:
-        return {each for each in stage.cluster.asked(names.OPERATOR)[1] if each.namespace == SHOP}
+    def forbidden() -> set[ResourceAccess]:
+        return {
+            each
+            for each in context.cluster.audited_requests(names.OPERATOR)[1]
+            if each.namespace == VM_NAMESPACE
+        }
 
-    check_same("refused", set(), refused())
-    check_same("never used", [], list(unused([role], stage.cluster.asked(names.OPERATOR)[0])))
+    check_equal("refused", set(), forbidden())
+    check_equal(
+        "never used",
+        [],
+        list(unused_permissions([role], context.cluster.audited_requests(names.OPERATOR)[0])),
+    )
     for rule in role["rules"]:
-        before = refused()
+        before = forbidden()
         kubectl.apply([{**role, "metadata": head, "rules": [each for each in role["rules"] if each != rule]}])
-        stage.order_copy("db", "web")
-        stage.wait(
+        context.trigger_replication("db", "web")
+        context.wait(
             f"something is refused without {rule['verbs']} of {rule['resources']}",
-            lambda before=before, rule=rule: any(allows(role, rule, each) for each in refused() - before),
+            lambda before=before, rule=rule: any(allows(role, rule, each) for each in forbidden() - before),
         )
         kubectl.apply([{**role, "metadata": head}])
-        stage.order_copy("db", "web")
-        stage.wait(
+        context.trigger_replication("db", "web")
+        context.wait(
             "it recovers",
-            lambda: not any("copy" in stage.status(each) for each in ("db", "web")) and not stage.made(),
+            lambda: (
+                not any("copy" in context.status(each) for each in ("db", "web"))
+                and not context.temporary_objects()
+            ),
         )
 
 
-def _reads_no_secrets(stage: Stage) -> None:
+def _check_no_secret_access(context: VmContext) -> None:
     """It may make pods, and a pod could have them."""
-    template = stage.cluster.kubectl.get("podtemplate", names.vm_pods("there"), "-n", SHOP)["template"]
+    template = context.cluster.kubectl.get("podtemplate", names.vm_pods("there"), "-n", VM_NAMESPACE)[
+        "template"
+    ]
     (container,) = template["spec"]["containers"]
-    head = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "spy", "namespace": SHOP}}
+    head = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "spy", "namespace": VM_NAMESPACE}}
     secret = {"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "theirs", "key": "password"}}}
     volume = {"name": "theirs", "secret": {"secretName": "theirs"}}
     driver = {"name": "theirs", "csi": {"driver": "secrets-store.csi.k8s.io", "readOnly": True}}
@@ -390,16 +421,20 @@ def _reads_no_secrets(stage: Stage) -> None:
     ):
         pod = {**head, "spec": {**template["spec"], **change}}
         user = names.service_account_user(names.SYSTEM_NAMESPACE, names.OPERATOR)
-        said = stage.cluster.kubectl.refusal("create", "--as", user, "-f", "-", stdin=json.dumps(pod))
-        check_says("may only create replication pods", said)
+        stderr = context.cluster.kubectl.error_output(
+            "create", "--as", user, "-f", "-", stdin=json.dumps(pod)
+        )
+        check_contains("may only create replication pods", stderr)
 
 
-def _leaves(stage: Stage) -> None:
+def _check_cleanup(context: VmContext) -> None:
     """The tree's objects go, and with them the operator's rights."""
-    stage.kubevirt.unready.add("db-root")
-    stage.order_copy()
-    stage.wait("a copy is on its way", lambda: "copy" in stage.status())
+    context.kubevirt.unready.add("db-root")
+    context.trigger_replication()
+    context.wait("a copy is on its way", lambda: "copy" in context.status())
     for kind in ("rolebinding", "role", "podtemplate"):
-        stage.cluster.kubectl("delete", kind, "-n", SHOP, "-l", f"{labels.APP}={names.VMS}")
-    stage.wait("all is gone", lambda: not stage.made() and not stage.kubevirt.objects(PROTECTED))
-    _neighbour_is_whole(stage)
+        context.cluster.kubectl("delete", kind, "-n", VM_NAMESPACE, "-l", f"{labels.APP}={names.VMS}")
+    context.wait(
+        "all is gone", lambda: not context.temporary_objects() and not context.kubevirt.objects(PROTECTED_VMS)
+    )
+    _check_neighbor_unchanged(context)

@@ -11,28 +11,28 @@ import aiohttp
 from prometheus_client import CollectorRegistry
 
 from charts_py.contract.settings.dwcp import AgentConfig, Peer
-from dwcp_runtime.node_agent.admin import Admin
-from dwcp_runtime.node_agent.admin_access import Access
+from dwcp_runtime.node_agent.admin import AdminServer
+from dwcp_runtime.node_agent.admin_access import AccessPolicy
 from dwcp_runtime.node_agent.peers import Peers
 from dwcp_runtime.node_agent.request_store import RequestStore
-from dwcp_runtime.node_agent.transfers import Transfers
+from dwcp_runtime.node_agent.transfers import TransferManager
 from tests.fakes.transfer_engine import FakeEngine
 
-PEERS = Peers.of(
+PEERS = Peers.from_config(
     AgentConfig(environment="lab", region="lab-1", peers=(Peer(region="lab-2", endpoint="two:8888"),))
 )
-ORDER = {"path": "disk.img", "name": "disk.img", "peer": "lab-2"}
+TRANSFER_BODY = {"path": "disk.img", "name": "disk.img", "peer": "lab-2"}
 
 
-class Place:
+class AdminHarness:
     """It has one file, and takes orders from its own machine unless `access` says otherwise."""
 
     def __init__(self, root: Path) -> None:
         (root / "disk.img").write_bytes(b"x")
         self.engine = FakeEngine()
-        self.transfers = Transfers(self.engine, RequestStore(root))
-        self.access = Access()
-        self.admin = Admin(
+        self.transfers = TransferManager(self.engine, RequestStore(root))
+        self.access = AccessPolicy()
+        self.admin = AdminServer(
             self.transfers,
             CollectorRegistry(),
             root,
@@ -41,24 +41,26 @@ class Place:
             links=lambda: [{"region": "lab-2"}],
         )
 
-    async def ask(self, method: str, path: str, **options: Any) -> tuple[int, Any]:
-        async with self.client.request(method, path, **options) as answer:
-            self.headers = answer.headers
-            return answer.status, await (answer.json() if "json" in answer.content_type else answer.text())
+    async def request(self, method: str, path: str, **options: Any) -> tuple[int, Any]:
+        async with self.client.request(method, path, **options) as response:
+            self.headers = response.headers
+            return response.status, await (
+                response.json() if "json" in response.content_type else response.text()
+            )
 
     async def start(self) -> str:
-        status, entry = await self.ask("POST", "/transfers", json=ORDER)
+        status, entry = await self.request("POST", "/transfers", json=TRANSFER_BODY)
         assert status == 201
         return str(entry["id"])
 
 
 @asynccontextmanager
-async def opened(root: Path) -> AsyncIterator[Place]:
-    place = Place(root)
-    await place.admin.open("127.0.0.1", 0)
-    async with aiohttp.ClientSession(f"http://127.0.0.1:{place.admin.port}") as place.client:
+async def running_admin(root: Path) -> AsyncIterator[AdminHarness]:
+    harness = AdminHarness(root)
+    await harness.admin.open("127.0.0.1", 0)
+    async with aiohttp.ClientSession(f"http://127.0.0.1:{harness.admin.port}") as harness.client:
         try:
-            yield place
+            yield harness
         finally:
-            await place.transfers.cut(timeout=1)
-            await place.admin.close()
+            await harness.transfers.interrupt(timeout=1)
+            await harness.admin.close()

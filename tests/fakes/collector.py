@@ -11,7 +11,7 @@ from threading import Thread
 
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
-FAILED = 2
+STATUS_CODE_ERROR = 2
 """Code of a status."""
 
 
@@ -39,28 +39,29 @@ class Collector:
 
     def named(self, name: str) -> Span:
         """The only one of this name."""
-        (found,) = [each for each in self.spans if each.name == name]
-        return found
+        (span,) = [each for each in self.spans if each.name == name]
+        return span
 
-    def take(self, body: bytes) -> None:
+    def ingest(self, body: bytes) -> None:
         """One request of OTLP."""
-        for of in ExportTraceServiceRequest.FromString(body).resource_spans:
-            about = {each.key: each.value.string_value for each in of.resource.attributes}
-            for scope in of.scope_spans:
-                for each in scope.spans:
+        for resource_spans in ExportTraceServiceRequest.FromString(body).resource_spans:
+            resource = {item.key: item.value.string_value for item in resource_spans.resource.attributes}
+            for scope in resource_spans.scope_spans:
+                for item in scope.spans:
                     attributes = {
-                        one.key: getattr(one.value, one.value.WhichOneof("value")) for one in each.attributes
+                        attribute.key: getattr(attribute.value, attribute.value.WhichOneof("value"))
+                        for attribute in item.attributes
                     }
-                    failed = each.status.message if each.status.code == FAILED else None
+                    failed = item.status.message if item.status.code == STATUS_CODE_ERROR else None
                     self.spans.append(
                         Span(
-                            service=about["service.name"],
-                            region=about.get("cloud.region", ""),
-                            name=each.name,
-                            trace=each.trace_id.hex(),
-                            id=each.span_id.hex(),
-                            parent=each.parent_span_id.hex(),
-                            seconds=(each.end_time_unix_nano - each.start_time_unix_nano) / 1e9,
+                            service=resource["service.name"],
+                            region=resource.get("cloud.region", ""),
+                            name=item.name,
+                            trace=item.trace_id.hex(),
+                            id=item.span_id.hex(),
+                            parent=item.parent_span_id.hex(),
+                            seconds=(item.end_time_unix_nano - item.start_time_unix_nano) / 1e9,
                             failed=failed,
                             attributes=attributes,
                         )
@@ -70,12 +71,14 @@ class Collector:
 @contextmanager
 def collecting() -> Iterator[Collector]:
     """A collector on a free port."""
-    found = Collector()
+    collector = Collector()
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             body = self.rfile.read(int(self.headers["Content-Length"]))
-            found.take(gzip.decompress(body) if self.headers.get("Content-Encoding") == "gzip" else body)
+            collector.ingest(
+                gzip.decompress(body) if self.headers.get("Content-Encoding") == "gzip" else body
+            )
             self.send_response(200)
             self.send_header("Content-Length", "0")
             self.end_headers()
@@ -84,11 +87,11 @@ def collecting() -> Iterator[Collector]:
             pass
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    found.url = f"http://127.0.0.1:{server.server_port}"
+    collector.url = f"http://127.0.0.1:{server.server_port}"
     thread = Thread(target=server.serve_forever, daemon=True)
     thread.start()
     try:
-        yield found
+        yield collector
     finally:
         server.shutdown()
         thread.join()

@@ -11,15 +11,15 @@ from yarl import URL
 
 from dwcp_runtime.consensus.api.routes import HttpApi
 from dwcp_runtime.consensus.etcd.client import EtcdClient
-from dwcp_runtime.consensus_client.status import GroupStatus
-from tests.fakes.consensus_agent import Agent
+from dwcp_runtime.consensus_client.status import ClusterStatus
+from tests.fakes.consensus_agent import FakeAgent
 
 
-class Client:
+class ConsensusApiHarness:
     """One client of an API, with its server and agent."""
 
     def __init__(
-        self, session: aiohttp.ClientSession, server: HttpApi, port: int, metrics_port: int, agent: Agent
+        self, session: aiohttp.ClientSession, server: HttpApi, port: int, metrics_port: int, agent: FakeAgent
     ) -> None:
         self.session = session
         self.server = server
@@ -28,38 +28,40 @@ class Client:
         self.metrics = f"http://127.0.0.1:{metrics_port}/metrics"
         self.agent = agent
 
-    async def ask(
+    async def request(
         self, method: str, path: str, body: bytes | None = None, **headers: str
     ) -> tuple[int, Any, Any]:
         """Status, headers, and the body: parsed where it is JSON."""
-        names = {name.replace("_", "-"): value for name, value in headers.items()}
+        http_headers = {name.replace("_", "-"): value for name, value in headers.items()}
         url = URL(self.base + path, encoded=True)
-        async with self.session.request(method, url, data=body, headers=names) as answer:
-            content = await answer.read()
-            told = json.loads(content) if answer.content_type == "application/json" and content else content
-            return answer.status, answer.headers, told
+        async with self.session.request(method, url, data=body, headers=http_headers) as response:
+            content = await response.read()
+            parsed = (
+                json.loads(content) if response.content_type == "application/json" and content else content
+            )
+            return response.status, response.headers, parsed
 
-    async def known(self, status: GroupStatus) -> None:
+    async def set_status(self, status: ClusterStatus) -> None:
         """Let the agent say so, and the API see it."""
-        self.agent.now = status
+        self.agent.current_status = status
         await asyncio.sleep(0.12)
 
 
 def routes() -> set[tuple[str, str]]:
     """Method and path of each that the API serves."""
-    app = HttpApi(Agent(EtcdClient("http://127.0.0.1:1"))).application()
-    found = {(route.method, route.resource.canonical) for route in app.router.routes() if route.resource}
-    return {(method, path) for method, path in found if method != "HEAD"}
+    app = HttpApi(FakeAgent(EtcdClient("http://127.0.0.1:1"))).application()
+    pairs = {(route.method, route.resource.canonical) for route in app.router.routes() if route.resource}
+    return {(method, path) for method, path in pairs if method != "HEAD"}
 
 
 @asynccontextmanager
-async def serving(url: str, *, timeout: float = 5.0, **options: float) -> AsyncIterator[Client]:
+async def serving(url: str, *, timeout: float = 5.0, **options: float) -> AsyncIterator[ConsensusApiHarness]:
     async with EtcdClient(url, timeout=timeout) as client:
-        agent = Agent(client)
-        served = HttpApi(agent, **options)
-        ports = await served.open("127.0.0.1", 0, 0)
+        agent = FakeAgent(client)
+        server = HttpApi(agent, **options)
+        ports = await server.open("127.0.0.1", 0, 0)
         try:
             async with aiohttp.ClientSession() as session:
-                yield Client(session, served, *ports, agent)
+                yield ConsensusApiHarness(session, server, *ports, agent)
         finally:
-            await served.close()
+            await server.close()

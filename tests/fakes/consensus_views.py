@@ -18,7 +18,7 @@ def url(ordinal: int) -> str:
     return f"https://c-{ordinal}:2380"
 
 
-def voter(ordinal: int, /, **differences: Any) -> Member:
+def voter(ordinal: int, /, **overrides: Any) -> Member:
     """A healthy voter, member 100 + its ordinal."""
     healthy = Member(
         id=100 + ordinal,
@@ -30,12 +30,12 @@ def voter(ordinal: int, /, **differences: Any) -> Member:
         instance=f"disk-{ordinal}",
         raft_index=INDEX,
     )
-    return replace(healthy, **differences)
+    return replace(healthy, **overrides)
 
 
-def learner(ordinal: int, /, *, behind: int = 0, **differences: Any) -> Member:
+def learner(ordinal: int, /, *, behind: int = 0, **overrides: Any) -> Member:
     """A learner that answers, so many log entries behind."""
-    return voter(ordinal, **{"learner": True, "raft_index": INDEX - behind, **differences})
+    return voter(ordinal, **{"learner": True, "raft_index": INDEX - behind, **overrides})
 
 
 def down(member: Member, *, seconds: float = 10.0) -> Member:
@@ -43,9 +43,9 @@ def down(member: Member, *, seconds: float = 10.0) -> Member:
     return replace(member, reachable=False, unreachable_since=NOW - seconds, raft_index=None)
 
 
-def unstarted(ordinal: int, /, **differences: Any) -> Member:
+def unstarted(ordinal: int, /, **overrides: Any) -> Member:
     """A learner that was added and has never started."""
-    return down(learner(ordinal, **{"name": "", **differences}))
+    return down(learner(ordinal, **{"name": "", **overrides}))
 
 
 def joiner(ordinal: int | None, instance: str | None = None) -> Joiner:
@@ -55,7 +55,7 @@ def joiner(ordinal: int | None, instance: str | None = None) -> Joiner:
     return Joiner(name=f"c-{ordinal}", peer_url=url(ordinal), instance=instance or f"disk-{ordinal}")
 
 
-def view(*members: Member, leader: int = 0, joiners: Iterable[Joiner] = (), **differences: Any) -> View:
+def view(*members: Member, leader: int = 0, joiners: Iterable[Joiner] = (), **overrides: Any) -> View:
     base = View(
         now=NOW,
         me=100 + leader,
@@ -65,7 +65,7 @@ def view(*members: Member, leader: int = 0, joiners: Iterable[Joiner] = (), **di
         joiners=tuple(joiners),
         snapshot_age=0.0,
     )
-    return replace(base, **differences)
+    return replace(base, **overrides)
 
 
 def observation(leader: int) -> Observation:

@@ -96,8 +96,8 @@ def _allocate(vmid: str, config: dict[str, str], slot: str, value: str) -> str:
     properties = dict(each.split("=", 1) for each in rest)
     _require(storage in STORAGES, f"storage '{storage}' does not exist")
     _require(len(properties) == len(rest), "duplicate key in comma-separated list property")
-    for key, given in properties.items():
-        _require(re.fullmatch(_DRIVES[slot].get(key, "(?!)"), given), f"{slot}.{key}: invalid format")
+    for key, setting in properties.items():
+        _require(re.fullmatch(_DRIVES[slot].get(key, "(?!)"), setting), f"{slot}.{key}: invalid format")
     if source := properties.pop("import-from", None):
         _require(
             size == "0", "'import-from' requires special syntax - use <storage ID>:0,import-from=<source>"

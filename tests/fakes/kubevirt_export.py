@@ -20,19 +20,21 @@ class KubeVirtExport:
         self.token = token
         self.sent = 0
         """Bytes of disks."""
-        export, authority = self, trustme.CA()
-        self.authority = authority.cert_pem.bytes().decode()
+        export, ca = self, trustme.CA()
+        self.authority = ca.cert_pem.bytes().decode()
 
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
 
             def do_GET(self) -> None:
-                asked = {key: int(value) for key, (value,) in parse_qs(urlsplit(self.path).query).items()}
-                _, name, what = urlsplit(self.path).path.split("/")
+                query = {key: int(value) for key, (value,) in parse_qs(urlsplit(self.path).query).items()}
+                _, name, endpoint = urlsplit(self.path).path.split("/")
                 status, body = 401, b""
                 if self.headers["x-kubevirt-export-token"] == export.token:
-                    is_beyond = asked["offset"] >= len(export.disks[name][0])
-                    status, body = (500, b"") if is_beyond else (200, export.answer(name, what, **asked))
+                    past_end = query["offset"] >= len(export.disks[name][0])
+                    status, body = (
+                        (500, b"") if past_end else (200, export.response_body(name, endpoint, **query))
+                    )
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(body)))
                 self.end_headers()
@@ -43,7 +45,7 @@ class KubeVirtExport:
 
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        authority.issue_cert("127.0.0.1").configure_cert(tls)
+        ca.issue_cert("127.0.0.1").configure_cert(tls)
         self._server.socket = tls.wrap_socket(self._server.socket, server_side=True)
 
     def urls(self, name: str) -> tuple[str, str]:
@@ -51,15 +53,17 @@ class KubeVirtExport:
         root = f"https://127.0.0.1:{self._server.server_address[1]}/{name}"
         return f"{root}/data", f"{root}/map"
 
-    def answer(self, name: str, what: str, *, offset: int, length: int = 0, page_size: int = 0) -> bytes:
+    def response_body(
+        self, name: str, endpoint: str, *, offset: int, length: int = 0, page_size: int = 0
+    ) -> bytes:
         content, extents = self.disks[name]
-        if what == "data":
+        if endpoint == "data":
             self.sent += length
             return content[offset : offset + length]
-        left = [each for each in extents if each.start + each.length > offset]
-        told = [{"offset": each.start, "length": each.length, "type": each.flags} for each in left]
+        remaining = [each for each in extents if each.start + each.length > offset]
+        entries = [{"offset": each.start, "length": each.length, "type": each.flags} for each in remaining]
         # As KubeVirt 1.9 does where the lists are long: it leaves some out, and doesn't say so.
-        return json.dumps({"extents": told[:1] + told[2:3], "next_offset": None}).encode()
+        return json.dumps({"extents": entries[:1] + entries[2:3], "next_offset": None}).encode()
 
     def __enter__(self) -> KubeVirtExport:
         threading.Thread(target=self._server.serve_forever, daemon=True).start()

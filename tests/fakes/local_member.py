@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap
-from dwcp_runtime.consensus.member.local_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.options import MemberOptions
 from tests import worker
 
@@ -16,18 +16,18 @@ def address(ordinal=0, **ports):
     return PeerAddress(name=f"lab-{ordinal}", ordinal=ordinal, host="127.0.0.1", **{**free, **ports})
 
 
-def options_of(folder, me=None, **changes):
+def options_of(data_dir, me=None, **changes):
     me = me or address()
-    defaults = {"data": folder, "tls": None, "synced": False, "peers": PeerMap(members=(me,))}
+    defaults = {"data": data_dir, "tls": None, "synced": False, "peers": PeerMap(members=(me,))}
     return MemberOptions(me=me, **{**defaults, **changes})
 
 
 @asynccontextmanager
-async def own_member(options: MemberOptions) -> AsyncIterator[OwnMember]:
+async def open_member(options: MemberOptions) -> AsyncIterator[LocalMember]:
     """One whose folder is open, and whose etcd is what the test makes of it."""
-    own = OwnMember(options)
-    own.data.open()
+    member = LocalMember(options)
+    member.data.open()
     try:
-        yield own
+        yield member
     finally:
-        await own.close()
+        await member.close()

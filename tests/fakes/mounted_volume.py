@@ -7,15 +7,15 @@ from pathlib import Path
 from uuid import uuid4
 
 
-def publish(mount: Path, files: Mapping[str, str]) -> None:
+def update_volume(mount: Path, files: Mapping[str, str]) -> None:
     """Have these files and no others from now on: in a new folder, to which one link is turned."""
-    new = mount / f"..{uuid4().hex}"
-    new.mkdir(parents=True)
+    data_dir = mount / f"..{uuid4().hex}"
+    data_dir.mkdir(parents=True)
     for name, text in files.items():
-        (new / name).write_text(text)
+        (data_dir / name).write_text(text)
         if not (mount / name).is_symlink():
             (mount / name).symlink_to(f"..data/{name}")
-    (mount / "..new").symlink_to(new.name)
+    (mount / "..new").symlink_to(data_dir.name)
     (mount / "..new").rename(mount / "..data")
     for link in mount.iterdir():
         if not link.name.startswith(".") and link.name not in files:

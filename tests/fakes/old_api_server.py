@@ -19,30 +19,28 @@ from dwcp_runtime.process.api_server import ApiServer
 from tests.fakes import http_server
 
 
-def _certified(folder: Path) -> tuple[Path, Path]:
+def _write_certificates(directory: Path) -> tuple[Path, Path]:
     """Writes an authority as old clusters have it, without key identifiers, to `ca.crt`; the API server's
     certificate and key. A Common Name and one address are all that they say."""
     keys = ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
-    authority, own = (
+    ca_name, server_name = (
         x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)]) for name in ("kubernetes", "api")
     )
     now = datetime.now(UTC)
-    made = []
-    for name, key in zip((authority, own), keys, strict=True):
-        building = x509.CertificateBuilder(
-            issuer_name=authority, subject_name=name, public_key=key.public_key()
-        )
-        building = building.serial_number(x509.random_serial_number())
-        building = building.not_valid_before(now - timedelta(days=1)).not_valid_after(now + timedelta(days=1))
-        if name is authority:
-            building = building.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+    certificates = []
+    for name, key in zip((ca_name, server_name), keys, strict=True):
+        builder = x509.CertificateBuilder(issuer_name=ca_name, subject_name=name, public_key=key.public_key())
+        builder = builder.serial_number(x509.random_serial_number())
+        builder = builder.not_valid_before(now - timedelta(days=1)).not_valid_after(now + timedelta(days=1))
+        if name is ca_name:
+            builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         else:
             address = x509.SubjectAlternativeName([x509.IPAddress(IPv4Address("127.0.0.1"))])
-            building = building.add_extension(address, critical=False)
-        made.append(building.sign(keys[0], SHA256()).public_bytes(Encoding.PEM))
-    (folder / "ca.crt").write_bytes(made[0])
-    chain, private = folder / "api.crt", folder / "api.key"
-    chain.write_bytes(made[1])
+            builder = builder.add_extension(address, critical=False)
+        certificates.append(builder.sign(keys[0], SHA256()).public_bytes(Encoding.PEM))
+    (directory / "ca.crt").write_bytes(certificates[0])
+    chain, private = directory / "api.crt", directory / "api.key"
+    chain.write_bytes(certificates[1])
     private.write_bytes(keys[1].private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
     return chain, private
 
@@ -52,13 +50,13 @@ async def served(account: Path) -> AsyncIterator[ApiServer]:
     """The API server of an old cluster, which answers everything with 404. account: an empty folder, for what
     a pod has there."""
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    context.load_cert_chain(*_certified(account))
+    context.load_cert_chain(*_write_certificates(account))
     (account / "token").write_text("token\n")
     app = web.Application()
-    app.router.add_route("*", "/{path:.*}", _nothing)
-    async with http_server.served(app, context=context) as port:
+    app.router.add_route("*", "/{path:.*}", _not_found)
+    async with http_server.serve_app(app, context=context) as port:
         yield ApiServer(url=f"https://127.0.0.1:{port}", account=account)
 
 
-async def _nothing(_: web.Request) -> web.Response:
+async def _not_found(_: web.Request) -> web.Response:
     return web.json_response({"kind": "Status", "reason": "NotFound"}, status=404)

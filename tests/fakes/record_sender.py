@@ -11,13 +11,13 @@ from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.recovery_points.store_layout import name_to_send
-from tests.fakes.transfer_ends import Ends, image
+from tests.fakes.transfer_ends import TransferEnds, image
 
 
 class RecordSender:
     """Sends to `ends`, and keeps its own files in the new directory `scratch`."""
 
-    def __init__(self, ends: Ends, scratch: Path) -> None:
+    def __init__(self, ends: TransferEnds, scratch: Path) -> None:
         scratch.mkdir()
         self._ends, self._scratch = ends, scratch
         self._disk = image(scratch / "vda", 512)

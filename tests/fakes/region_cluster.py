@@ -18,9 +18,9 @@ from aiohttp import web
 
 from charts_py.contract import names
 from dwcp_runtime.operator import certificate_issuer
-from dwcp_runtime.operator.decisions.conditions import stamp
-from tests.fakes.http_server import served
-from tests.fakes.kubernetes import merged, refusal
+from dwcp_runtime.operator.decisions.conditions import format_time
+from tests.fakes.http_server import serve_app
+from tests.fakes.kubernetes import error_response, merge_patch
 
 GROUPS = (
     "apps",
@@ -36,10 +36,10 @@ GROUPS = (
 _PATH = re.compile(
     r"/apis?/(?:[^/]+/)?v\d\w*(?:/namespaces/(?P<inside>[^/]+)(?=/))?/(?P<kind>[^/]+)(?:/(?P<name>.+))?"
 )
-_NOT_OF_THE_OBJECT = ("resourceVersion", "uid")
+_SERVER_FIELDS = ("resourceVersion", "uid")
 
 
-class RegionCluster:
+class FakeRegionCluster:
     """Objects by their paths."""
 
     def __init__(self) -> None:
@@ -50,41 +50,41 @@ class RegionCluster:
         """By which objects are made."""
         self._version = 100
 
-    def put(self, path: str, found: dict[str, Any]) -> dict[str, Any]:
+    def put(self, path: str, obj: dict[str, Any]) -> dict[str, Any]:
         """Make or change an object, as others do."""
         self._version += 1
         before = self.objects.get(path, {}).get("metadata", {})
-        inside = re.search("/namespaces/([^/]+)/", path)
+        namespace = re.search("/namespaces/([^/]+)/", path)
         metadata = {
-            **({"namespace": inside[1]} if inside else {}),
+            **({"namespace": namespace[1]} if namespace else {}),
             "uid": f"uid-{self._version}",
-            "creationTimestamp": stamp(self.clock),
+            "creationTimestamp": format_time(self.clock),
             **{key: before[key] for key in ("uid", "creationTimestamp") if key in before},
-            **{key: each for key, each in found["metadata"].items() if key not in _NOT_OF_THE_OBJECT},
+            **{key: each for key, each in obj["metadata"].items() if key not in _SERVER_FIELDS},
             "resourceVersion": str(self._version),
             "generation": before.get("generation", 0) + 1,
         }
-        self.objects[path] = {**deepcopy(found), "metadata": metadata}
+        self.objects[path] = {**deepcopy(obj), "metadata": metadata}
         return self.objects[path]
 
     def content(self) -> dict[str, str]:
         """Every byte of it."""
-        return {path: json.dumps(found, sort_keys=True) for path, found in self.objects.items()}
+        return {path: json.dumps(obj, sort_keys=True) for path, obj in self.objects.items()}
 
     @asynccontextmanager
-    async def served(self, folder: Path) -> AsyncIterator[dict[str, str]]:
+    async def served(self, directory: Path) -> AsyncIterator[dict[str, str]]:
         """What a Secret says that leads here."""
-        authority = certificate_issuer.authority("played", "played", time.time())
-        own = certificate_issuer.certificate(authority, ["127.0.0.1"], time.time())
-        pair = folder / f"{id(self)}.pem"
-        pair.write_bytes(own.certificate + own.key)
+        ca = certificate_issuer.create_ca("played", "played", time.time())
+        leaf = certificate_issuer.issue_certificate(ca, ["127.0.0.1"], time.time())
+        pair = directory / f"{id(self)}.pem"
+        pair.write_bytes(leaf.certificate + leaf.key)
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         context.load_cert_chain(pair)
         app = web.Application(client_max_size=1 << 24)
         app.router.add_route("*", "/{path:.*}", self._handle)
-        async with served(app, context=context) as port:
-            url, trusted = f"https://127.0.0.1:{port}", authority.certificate.decode()
-            yield {"server": url, "token": "t", "ca.crt": trusted}
+        async with serve_app(app, context=context) as port:
+            url, ca_pem = f"https://127.0.0.1:{port}", ca.certificate.decode()
+            yield {"server": url, "token": "t", "ca.crt": ca_pem}
 
     async def _handle(self, request: web.Request) -> web.StreamResponse:
         if request.path == "/apis":
@@ -93,95 +93,95 @@ class RegionCluster:
         assert parts is not None, request.path
         if request.method == "GET":
             return self._read(request, is_list=parts["name"] is None)
-        found = self.objects.get(request.path)
+        obj = self.objects.get(request.path)
         body = await request.json()
         if request.method == "DELETE":
-            answer = self._delete(request.path, found, body)
+            response = self._delete(request.path, obj, body)
         elif "merge-patch" in request.content_type:
-            answer = self._merge(request.path, found, body)
+            response = self._merge(request.path, obj, body)
         else:
-            answer = self._apply(request.path, found, body)
-        if found is not None and self.objects.get(request.path) is not found:
-            who = request.headers["Authorization"].removeprefix("Bearer ")
-            self.changes.append((who, request.path, found["metadata"]))
-        return answer
+            response = self._apply(request.path, obj, body)
+        if obj is not None and self.objects.get(request.path) is not obj:
+            token = request.headers["Authorization"].removeprefix("Bearer ")
+            self.changes.append((token, request.path, obj["metadata"]))
+        return response
 
     def _read(self, request: web.Request, *, is_list: bool) -> web.Response:
         if not is_list:
-            found = self.objects.get(request.path)
-            return web.json_response(found) if found else refusal(404, "not found")
+            obj = self.objects.get(request.path)
+            return web.json_response(obj) if obj else error_response(404, "not found")
         if request.query.get("watch"):
             # It ends at once, and whoever watches reads the list.
             return web.Response()
-        items = [each for each in self._listed(request.path) if _selected(request.query, each)]
+        items = [each for each in self._listed(request.path) if _matches_selectors(request.query, each)]
         head = {"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": str(self._version)}}
         return web.json_response({**head, "items": items})
 
     def _listed(self, path: str) -> Iterable[dict[str, Any]]:
         """Of one namespace or of all."""
-        for at, found in self.objects.items():
-            above = at.rpartition("/")[0]
-            if path in (above, re.sub(r"/namespaces/[^/]+(?=/)", "", above)):
-                yield found
+        for object_path, obj in self.objects.items():
+            collection = object_path.rpartition("/")[0]
+            if path in (collection, re.sub(r"/namespaces/[^/]+(?=/)", "", collection)):
+                yield obj
 
-    def _delete(self, path: str, found: dict[str, Any] | None, options: dict[str, Any]) -> web.Response:
-        if found is None:
-            return refusal(404, "not found")
-        if any(found["metadata"][key] != value for key, value in options["preconditions"].items()):
-            return refusal(409, "another one is there")
+    def _delete(self, path: str, obj: dict[str, Any] | None, options: dict[str, Any]) -> web.Response:
+        if obj is None:
+            return error_response(404, "not found")
+        if any(obj["metadata"][key] != value for key, value in options["preconditions"].items()):
+            return error_response(409, "another one is there")
         del self.objects[path]
         return web.json_response({"kind": "Status"})
 
-    def _merge(self, path: str, found: dict[str, Any] | None, patch: dict[str, Any]) -> web.Response:
-        if found is None:
-            return refusal(404, "not found")
-        if patch["metadata"].pop("resourceVersion") != found["metadata"]["resourceVersion"]:
-            return refusal(409, "a newer version exists")
-        changed = merged(found, patch)
+    def _merge(self, path: str, obj: dict[str, Any] | None, patch: dict[str, Any]) -> web.Response:
+        if obj is None:
+            return error_response(404, "not found")
+        if patch["metadata"].pop("resourceVersion") != obj["metadata"]["resourceVersion"]:
+            return error_response(409, "a newer version exists")
+        changed = merge_patch(obj, patch)
         # One empty entry means that nobody has any field.
         changed["metadata"]["managedFields"] = [
             each for each in changed["metadata"].get("managedFields") or () if each
         ]
         return web.json_response(self.put(path, changed))
 
-    def _apply(self, path: str, found: dict[str, Any] | None, body: dict[str, Any]) -> web.Response:
+    def _apply(self, path: str, obj: dict[str, Any] | None, body: dict[str, Any]) -> web.Response:
         """All fields of an object are those of the one applier that there is here."""
-        known = {key: body["metadata"].pop(key) for key in _NOT_OF_THE_OBJECT if key in body["metadata"]}
-        own = found["metadata"] if found else {}
-        if any(own.get(key) != value for key, value in known.items() if found or key == "uid"):
-            return refusal(409, "another one is there")
+        preconditions = {key: body["metadata"].pop(key) for key in _SERVER_FIELDS if key in body["metadata"]}
+        current = obj["metadata"] if obj else {}
+        if any(current.get(key) != value for key, value in preconditions.items() if obj or key == "uid"):
+            return error_response(409, "another one is there")
         namespace = re.search("/namespaces/([^/]+)/", path)
         if namespace is not None and f"/api/v1/namespaces/{namespace[1]}" not in self.objects:
-            return refusal(404, "no such namespace")
+            return error_response(404, "no such namespace")
         digest = hashlib.sha256(json.dumps(body, sort_keys=True).encode()).hexdigest()
         applied = {"manager": names.DELIVERY, "operation": "Apply", "fieldsV1": {digest: {}}}
-        if own.get("managedFields") == [applied]:
-            return web.json_response(found)
+        if current.get("managedFields") == [applied]:
+            return web.json_response(obj)
         metadata = {**body["metadata"], "managedFields": [applied]}
-        made = self.put(path, {**(found or {}), **body, "metadata": metadata})
+        stored = self.put(path, {**(obj or {}), **body, "metadata": metadata})
         if body["kind"] == "NovaCronRegion":
-            made["status"] = _ready(made)
-        return web.json_response(made)
+            stored["status"] = _ready_status(stored)
+        return web.json_response(stored)
 
 
-def _ready(region: dict[str, Any]) -> dict[str, Any]:
+def _ready_status(region: dict[str, Any]) -> dict[str, Any]:
     """What the region's own operator would say."""
     condition = {"type": "Ready", "status": "True", "reason": "AllReady", "message": "played"}
     return {
         "observedGeneration": region["metadata"]["generation"],
         "version": region["spec"]["version"],
-        "conditions": [{**condition, "lastTransitionTime": stamp(0)}],
+        "conditions": [{**condition, "lastTransitionTime": format_time(0)}],
     }
 
 
-def _selected(query: Any, found: dict[str, Any]) -> bool:
-    own = found["metadata"].get("labels") or {}
+def _matches_selectors(query: Any, obj: dict[str, Any]) -> bool:
+    labels = obj["metadata"].get("labels") or {}
     selector = query.get("labelSelector", "")
-    if within := re.fullmatch(r"(\S+) in \((.*)\)", selector):
-        return own.get(within[1]) in within[2].split(",")
-    wanted = dict(each.split("=") for each in filter(None, selector.split(",")))
+    if set_selector := re.fullmatch(r"(\S+) in \((.*)\)", selector):
+        return labels.get(set_selector[1]) in set_selector[2].split(",")
+    required = dict(each.split("=") for each in filter(None, selector.split(",")))
     name = query.get("fieldSelector", "").removeprefix("metadata.name=")
-    return all(own.get(key) == value for key, value in wanted.items()) and name in (
+    return all(labels.get(key) == value for key, value in required.items()) and name in (
         "",
-        found["metadata"]["name"],
+        obj["metadata"]["name"],
     )

@@ -12,55 +12,55 @@ from prometheus_client import CollectorRegistry
 from charts_py.contract.settings.dwcp import Recovery
 from dwcp_runtime.consensus.api.routes import HttpApi
 from dwcp_runtime.consensus.etcd.client import EtcdClient
-from dwcp_runtime.consensus_client.status import GroupStatus
-from dwcp_runtime.node_agent.admin import Admin
-from dwcp_runtime.node_agent.admin_access import Access
-from dwcp_runtime.node_agent.links import links
+from dwcp_runtime.consensus_client.status import ClusterStatus
+from dwcp_runtime.node_agent.admin import AdminServer
+from dwcp_runtime.node_agent.admin_access import AccessPolicy
+from dwcp_runtime.node_agent.links import describe_links
 from dwcp_runtime.node_agent.request_store import RequestStore
 from dwcp_runtime.node_agent.transfer_request import TransferRequest
-from dwcp_runtime.node_agent.transfer_stats import Ledger
-from dwcp_runtime.node_agent.transfers import Transfers
+from dwcp_runtime.node_agent.transfer_stats import TransferStats
+from dwcp_runtime.node_agent.transfers import TransferManager
 from tests.fakes.agent_admin import PEERS
-from tests.fakes.consensus_agent import Agent
-from tests.fakes.http_server import served as served
+from tests.fakes.consensus_agent import FakeAgent
+from tests.fakes.http_server import serve_app as serve_app
 from tests.fakes.transfer_engine import FakeEngine
 from tests.worker import port
 
-NO_ORDER = Recovery()
+DEFAULT_RECOVERY = Recovery()
 
 
 @asynccontextmanager
-async def member(status: GroupStatus) -> AsyncIterator[int]:
+async def member(status: ClusterStatus) -> AsyncIterator[int]:
     """A member with this status; its port."""
     # Its etcd is never asked: a status needs none.
-    async with EtcdClient(f"http://127.0.0.1:{port()}", timeout=1.0) as nobody:
-        agent = Agent(nobody)
-        agent.now = status
-        async with served(HttpApi(agent).application()) as number:
+    async with EtcdClient(f"http://127.0.0.1:{port()}", timeout=1.0) as unused_etcd:
+        agent = FakeAgent(unused_etcd)
+        agent.current_status = status
+        async with serve_app(HttpApi(agent).application()) as number:
             yield number
 
 
 @asynccontextmanager
 async def node_agent(
-    folder: Path,
+    directory: Path,
     *names: str,
     host: str = "127.0.0.1",
     number: int = 0,
     token: str | None = None,
     engine: FakeEngine | None = None,
-    recovery: Recovery = NO_ORDER,
+    recovery: Recovery = DEFAULT_RECOVERY,
 ) -> AsyncIterator[int]:
     """An agent that sends files of these names to lab-2; the port of its HTTP. It takes orders from its own
     machine, or by the token."""
     engine = engine or FakeEngine()
-    transfers = Transfers(engine, RequestStore(folder))
-    server = Admin(
+    transfers = TransferManager(engine, RequestStore(directory))
+    server = AdminServer(
         transfers,
         CollectorRegistry(),
-        folder,
+        directory,
         peers=lambda: PEERS,
-        access=lambda: Access(token=token),
-        links=lambda: links(PEERS, {}, {}, Ledger(regions={"two:8888": "lab-2"}), 1500),
+        access=lambda: AccessPolicy(token=token),
+        links=lambda: describe_links(PEERS, {}, {}, TransferStats(regions={"two:8888": "lab-2"}), 1500),
         recovery=lambda: recovery,
     )
     await server.open(host, number)
@@ -68,20 +68,20 @@ async def node_agent(
         for name in names:
             transfers.start(
                 TransferRequest(
-                    path=folder / name, name=name, endpoint="two:8888", names=frozenset(), region="lab-2"
+                    path=directory / name, name=name, endpoint="two:8888", names=frozenset(), region="lab-2"
                 )
             )
         yield server.port
     finally:
-        await transfers.cut(timeout=1)
+        await transfers.interrupt(timeout=1)
         await server.close()
 
 
-def answering(answer: Callable[[], web.Response]) -> web.Application:
+def catch_all_app(make_response: Callable[[], web.Response]) -> web.Application:
     """Says the same to every request."""
 
     async def handler(_request: web.Request) -> web.Response:
-        return answer()
+        return make_response()
 
     app = web.Application()
     app.router.add_route("*", "/{path:.*}", handler)

@@ -14,18 +14,18 @@ import aiohttp
 from yarl import URL
 
 from charts_py.contract.settings.workloads import SignOn
-from dwcp_runtime.api.application import application
+from dwcp_runtime.api.application import build_routes
 from dwcp_runtime.api.auth.guard import Guard
-from dwcp_runtime.api.auth.refused_requests import Refused
-from dwcp_runtime.api.auth.tokens import Role, make, parse
-from dwcp_runtime.api.http.bodies import Forms
-from dwcp_runtime.api.replica_store import Store
-from dwcp_runtime.api.replication.job_store import ReplicationStore
+from dwcp_runtime.api.auth.refused_requests import RefusedRequest
+from dwcp_runtime.api.auth.tokens import Role, issue_token, parse_record
+from dwcp_runtime.api.http.bodies import Representations
+from dwcp_runtime.api.replica_store import ReplicaStoreClient
+from dwcp_runtime.api.replication.job_store import JobStore
 from dwcp_runtime.api.replication.replication_worker import ReplicationWorker
-from dwcp_runtime.api.server import Leaving, ServerOptions, answer_until
-from dwcp_runtime.api.serving.middleware import Front
-from dwcp_runtime.api.serving.processes import listening
-from dwcp_runtime.api.serving.shared_metrics import Board
+from dwcp_runtime.api.server import ServerOptions, ShutdownEvent, serve_until_shutdown
+from dwcp_runtime.api.serving.middleware import Middleware
+from dwcp_runtime.api.serving.processes import listen_sockets
+from dwcp_runtime.api.serving.shared_metrics import SharedMetrics
 from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.options import Address
 from tests.fakes.consensus_api import serving
@@ -34,14 +34,14 @@ from tests.fakes.region_services import node_agent
 from tests.fakes.transfer_engine import FakeEngine
 from tests.worker import port
 
-READER, ADMIN = make("ci", Role.READER), make("ann", Role.ADMIN)
-KNOWN = {"ci": parse(READER.line), "ann": parse(ADMIN.line)}
+READER, ADMIN = issue_token("ci", Role.READER), issue_token("ann", Role.ADMIN)
+KNOWN_TOKENS = {"ci": parse_record(READER.line), "ann": parse_record(ADMIN.line)}
 SIGN_ON = SignOn(proxy="sign-on", readers=("staff",), admins=("on-call",))
 OPTIONS = ServerOptions(region="lab-1", environment="lab", leave_seconds=0, drain_seconds=2)
 NOWHERE = Path("/nowhere/token")
 
 
-class Place:
+class ApiHarness:
     """A real server on a free port, and a client of it."""
 
     def __init__(
@@ -50,33 +50,35 @@ class Place:
         store_token: Path,
         store_seconds: float,
         member: int | None,
-        ahead: float,
+        clock_offset: float,
     ) -> None:
-        self.board = Board(1)
-        self.refused: list[Refused] = []
-        self.forms: Callable[[], Forms] = lambda: Forms({"region": "lab-1"}, "lab-1\n")
-        where = None if store is None else Address(host="127.0.0.1", port=store)
-        self.clocks = Clocks("this server", own=lambda: time.time() + ahead)
-        self.store = Store(where, token=store_token, clocks=self.clocks, seconds=store_seconds)
-        self.known = dict(KNOWN)
+        self.board = SharedMetrics(1)
+        self.refused: list[RefusedRequest] = []
+        self.forms: Callable[[], Representations] = lambda: Representations({"region": "lab-1"}, "lab-1\n")
+        store_address = None if store is None else Address(host="127.0.0.1", port=store)
+        self.clocks = Clocks("this server", local_clock=lambda: time.time() + clock_offset)
+        self.store = ReplicaStoreClient(
+            store_address, token_file=store_token, clocks=self.clocks, timeout_seconds=store_seconds
+        )
+        self.known = dict(KNOWN_TOKENS)
         consensus = Address(host="127.0.0.1", port=member or port())
         seconds = 0.3 if member is None else 5.0
-        self.orders = ReplicationStore(consensus, tls=NOWHERE, clocks=self.clocks, seconds=seconds)
-        routes = application(self._region, self.store, self.orders, name=OPTIONS.region)
+        self.orders = JobStore(consensus, tls=NOWHERE, clocks=self.clocks, timeout_seconds=seconds)
+        routes = build_routes(self._region, self.store, self.orders, region_name=OPTIONS.region)
         guard = Guard(
             lambda: self.known,
             self.refused.append,
-            now=self.clocks.moment,
+            now=self.clocks.now_datetime,
             store_token=store_token,
             sign_on=SIGN_ON,
         )
-        self.leaving = Leaving()
-        self.front = Front(routes, guard, self.board.part(0), self.leaving.is_set)
+        self.leaving = ShutdownEvent()
+        self.front = Middleware(routes, guard, self.board.for_process(0), self.leaving.is_set)
 
-    async def _region(self) -> Forms:
+    async def _region(self) -> Representations:
         return self.forms()
 
-    async def ask(
+    async def request(
         self,
         path: str,
         method: str = "GET",
@@ -85,57 +87,57 @@ class Place:
         **headers: str,
     ) -> tuple[int, Any, Any]:
         """Status, headers and content of the answer. A path is sent as it is written."""
-        given = headers if token is None else {"Authorization": f"Bearer {token}", **headers}
+        all_headers = headers if token is None else {"Authorization": f"Bearer {token}", **headers}
         async with self.client.request(
-            method, URL(f"{self.base}{path}", encoded=True), headers=given, json=body
-        ) as answer:
-            text = await answer.text()
+            method, URL(f"{self.base}{path}", encoded=True), headers=all_headers, json=body
+        ) as response:
+            text = await response.text()
             return (
-                answer.status,
-                answer.headers,
-                json.loads(text) if answer.content_type == "application/json" else text,
+                response.status,
+                response.headers,
+                json.loads(text) if response.content_type == "application/json" else text,
             )
 
 
 @asynccontextmanager
-async def opened(
+async def running_api(
     store: int | None = None,
     store_token: Path = NOWHERE,
     *,
     store_seconds: float = 20.0,
     member: int | None = None,
-    works: bool = True,
-    ahead: float = 0.0,
-) -> AsyncIterator[Place]:
+    run_worker: bool = True,
+    clock_offset: float = 0.0,
+) -> AsyncIterator[ApiHarness]:
     """A server whose store has its HTTP on this port, and whose consensus has a member on that one. Then it
     does orders, too, unless `works` is False. Its clock is so many seconds `ahead`."""
-    place = Place(store, store_token, store_seconds, member, ahead)
-    worker = ReplicationWorker(place.orders, place.store, place.clocks, name="test", turn_seconds=0.05)
-    working = asyncio.create_task(worker.run() if works and member is not None else asyncio.sleep(0))
-    (socket,) = listening("127.0.0.1", 0, 1)
-    place.base = f"http://127.0.0.1:{socket.getsockname()[1]}"
-    serving = asyncio.create_task(answer_until(place.leaving, place.front, socket, OPTIONS))
+    harness = ApiHarness(store, store_token, store_seconds, member, clock_offset)
+    worker = ReplicationWorker(harness.orders, harness.store, harness.clocks, name="test", poll_seconds=0.05)
+    worker_task = asyncio.create_task(worker.run() if run_worker and member is not None else asyncio.sleep(0))
+    (socket,) = listen_sockets("127.0.0.1", 0, 1)
+    harness.base = f"http://127.0.0.1:{socket.getsockname()[1]}"
+    server_task = asyncio.create_task(serve_until_shutdown(harness.leaving, harness.front, socket, OPTIONS))
     try:
-        async with aiohttp.ClientSession() as place.client:
-            yield place
+        async with aiohttp.ClientSession() as harness.client:
+            yield harness
     finally:
-        place.leaving.set()
-        await serving
-        working.cancel()
-        await asyncio.wait([working])
-        await place.orders.close()
-        await place.store.close()
+        harness.leaving.set()
+        await server_task
+        worker_task.cancel()
+        await asyncio.wait([worker_task])
+        await harness.orders.close()
+        await harness.store.close()
 
 
 @asynccontextmanager
-async def region(
-    folder: Path, etcd: Etcd | None = None, engine: FakeEngine | None = None, *, works: bool = True
-) -> AsyncIterator[Place]:
+async def running_region(
+    directory: Path, etcd: Etcd | None = None, engine: FakeEngine | None = None, *, run_worker: bool = True
+) -> AsyncIterator[ApiHarness]:
     """A region whose store may send two images to lab-2. Without an etcd its consensus is away."""
-    (folder / "vm").mkdir()
+    (directory / "vm").mkdir()
     for image in ("disk.img", "vm/a b.img"):
-        (folder / image).touch()
-    async with AsyncExitStack() as ending, asyncio.timeout(120):
-        member = None if etcd is None else (await ending.enter_async_context(serving(etcd.client_url))).port
-        store = await ending.enter_async_context(node_agent(folder, engine=engine))
-        yield await ending.enter_async_context(opened(store, member=member, works=works))
+        (directory / image).touch()
+    async with AsyncExitStack() as stack, asyncio.timeout(120):
+        member = None if etcd is None else (await stack.enter_async_context(serving(etcd.client_url))).port
+        store = await stack.enter_async_context(node_agent(directory, engine=engine))
+        yield await stack.enter_async_context(running_api(store, member=member, run_worker=run_worker))

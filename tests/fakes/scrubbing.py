@@ -10,17 +10,17 @@ from dwcp_runtime.vms.recovery_points.scrub import Scrubber, ScrubPolicy
 WEEK = timedelta(days=7)
 
 
-def scrubber(folder: Path, *, later: timedelta = timedelta(), bytes_per_second: int = 1 << 50) -> Scrubber:
+def scrubber(directory: Path, *, later: timedelta = timedelta(), bytes_per_second: int = 1 << 50) -> Scrubber:
     """Return a scrubber whose clock is `later` ahead, with its work planned."""
     policy = ScrubPolicy(bytes_per_second=bytes_per_second, interval=WEEK)
-    planned = Scrubber(folder, policy, now=lambda: datetime.now(UTC) + later)
+    planned = Scrubber(directory, policy, now=lambda: datetime.now(UTC) + later)
     planned.plan()
     return planned
 
 
-def scrub(folder: Path, *, later: timedelta = timedelta(), bytes_per_second: int = 1 << 50) -> int:
+def scrub(directory: Path, *, later: timedelta = timedelta(), bytes_per_second: int = 1 << 50) -> int:
     """Do all work that is due, and return the number of bytes read."""
-    running = scrubber(folder, later=later, bytes_per_second=bytes_per_second)
+    running = scrubber(directory, later=later, bytes_per_second=bytes_per_second)
     while running.step():
         pass
     return running.bytes_read

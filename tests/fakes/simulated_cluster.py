@@ -1,7 +1,7 @@
 """A group of pods, disks, agents and one Raft log, without processes and without waiting.
 
 It stands for etcd and Kubernetes where the decisions of this package meet them, and refuses nothing that a
-decision should have refused itself: what must never happen raises `BrokenError`.
+decision should have refused itself: what must never happen raises `InvariantError`.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from random import Random
 
 from dwcp_runtime.consensus.decisions import bootstrap, cluster_identity
 from dwcp_runtime.consensus.decisions.policy import decide
-from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS, timings_to_take_up
+from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS, timings_for_restart
 from dwcp_runtime.consensus.decisions.view import (
     Action,
     AddLearner,
@@ -38,7 +38,7 @@ QUOTA = 1 << 30
 """A store of this size takes no more writes."""
 
 
-class BrokenError(AssertionError):
+class InvariantError(AssertionError):
     """Something happened that must never happen."""
 
 
@@ -55,7 +55,7 @@ class Pod:
     has_data: bool = False
     started: bool = False
     member_id: int | None = None
-    log_of: int | None = None
+    log_member_id: int | None = None
     """The member whose log lies there. Another one than `member_id` after people have put it there."""
     epoch: int | None = None
     mark: str | None = None
@@ -73,7 +73,7 @@ class Pod:
 
 
 @dataclass(kw_only=True)
-class Entry:
+class MemberEntry:
     """A member as the group lists it, with what its log holds."""
 
     id: int
@@ -85,31 +85,31 @@ class Entry:
 
 
 @dataclass(kw_only=True)
-class Decided:
+class PendingDecision:
     """A decision together with what it was made from."""
 
     term: int
     action: Action
     voters: int
     healthy: int
-    wanted_voters: int | None
+    desired_voters: int | None
     failures: int
     """Of the whole run until then."""
 
 
 @dataclass(kw_only=True)
-class SimulatedGroup:
+class SimulatedCluster:
     """Everything there is. `failures` counts members that went away for reasons of their own."""
 
     random: Random
     pods: list[Pod]
     now: float = 1000.0
-    entries: dict[int, Entry] = field(default_factory=dict)
+    entries: dict[int, MemberEntry] = field(default_factory=dict)
     next_id: int = 1
-    place: int = 1
+    location: int = 1
     """Where its pods are on the network: a group at another place has other addresses. Ids of etcd groups
     begin with it."""
-    neighbour: SimulatedGroup | None = None
+    neighbour: SimulatedCluster | None = None
     """Another group that answers at the addresses of this one's peers."""
     epoch: int = 1
     mark: str | None = None
@@ -119,13 +119,13 @@ class SimulatedGroup:
     """Whether its agents know of marks. Those of earlier versions don't."""
     instances: int = 0
     grant: bootstrap.Grant = field(default_factory=lambda: bootstrap.Grant(state=bootstrap.GrantState.ABSENT))
-    founded: int = 0
+    bootstrap_count: int = 0
     leader: int | None = None
     term: int = 0
     committed: int = 0
-    wanted_voters: int | None = None
+    desired_voters: int | None = None
     joining: dict[str, tuple[Joiner, float]] = field(default_factory=dict)
-    wanted_timings: Timings | None = None
+    desired_timings: Timings | None = None
     generation: int = 0
     restarting: str | None = None
     ca: int = 0
@@ -133,7 +133,7 @@ class SimulatedGroup:
     no_space: set[int] = field(default_factory=set)
     """Members whose alarm is raised. While there are any, etcd refuses every write but a deletion."""
     memory: Memory = field(default_factory=Memory)
-    missed: dict[int, float] = field(default_factory=dict)
+    unreachable_since: dict[int, float] = field(default_factory=dict)
     decider: int | None = None
     failures: int = 0
     reasons: tuple[str, ...] = ()
@@ -147,18 +147,18 @@ class SimulatedGroup:
         """Whether the pod's agent runs."""
         return pod.exists and pod.down_until <= self.now
 
-    def alive(self, entry: Entry) -> bool:
+    def alive(self, entry: MemberEntry) -> bool:
         """Whether the member's etcd runs."""
         pod = entry.pod
         return pod.etcd_up and pod.member_id == entry.id and self.up(pod)
 
-    def voters(self) -> list[Entry]:
+    def voters(self) -> list[MemberEntry]:
         return [entry for entry in self.entries.values() if not entry.learner]
 
     def quorum(self) -> int:
         return len(self.voters()) // 2 + 1
 
-    def healthy(self, side: int) -> list[Entry]:
+    def healthy(self, side: int) -> list[MemberEntry]:
         """Voters that run on one side of a partition."""
         return [entry for entry in self.voters() if entry.pod.side == side and self.alive(entry)]
 
@@ -166,7 +166,7 @@ class SimulatedGroup:
         """How many of them will still run in the next moment: the one that may restart now may not."""
         return sum(entry.pod.name != self.restarting for entry in self.healthy(side))
 
-    def leads(self) -> Entry | None:
+    def current_leader(self) -> MemberEntry | None:
         """The leader, if a quorum follows it."""
         entry = self.entries.get(self.leader) if self.leader is not None else None
         if entry is None or entry.learner or not self.alive(entry):
@@ -177,7 +177,7 @@ class SimulatedGroup:
 
     def elect(self) -> None:
         """Lets the newest log among a quorum lead. Acknowledged entries must be in it."""
-        if self.leads() is not None:
+        if self.current_leader() is not None:
             return
         self.leader = None
         for side in (0, 1):
@@ -185,28 +185,28 @@ class SimulatedGroup:
             if electors and len(electors) >= self.quorum():
                 newest = max(entry.index for entry in electors)
                 if newest < self.committed:
-                    raise BrokenError(
+                    raise InvariantError(
                         f"entries up to {self.committed} were acknowledged, {newest} is left of them"
                     )
-                fit = [entry for entry in electors if entry.index == newest]
-                self.leader = self.random.choice(fit).id
+                candidates = [entry for entry in electors if entry.index == newest]
+                self.leader = self.random.choice(candidates).id
                 self.term += 1
 
     def write(self) -> None:
         """Commits some entries on a quorum, often not on more."""
-        leader = self.leads()
+        leader = self.current_leader()
         if leader is None:
             return
         # Each voter compares its own store with the quota when a client writes to it.
         self.no_space |= {e.id for e in self.healthy(leader.pod.side) if e.pod.db_size >= QUOTA}
         self.committed += 0 if self.no_space else self.random.choice((0, 5, 900))
         leader.index = self.committed
-        informers = [entry for entry in self.healthy(leader.pod.side) if entry is not leader]
-        self.random.shuffle(informers)
+        followers = [entry for entry in self.healthy(leader.pod.side) if entry is not leader]
+        self.random.shuffle(followers)
         needed = self.quorum() - 1
-        for count, informer in enumerate(informers):
+        for count, follower in enumerate(followers):
             if count < needed or self.random.random() < 0.7:
-                informer.index = self.committed
+                follower.index = self.committed
         for entry in self.entries.values():
             if entry.learner and self.alive(entry) and entry.pod.side == leader.pod.side:
                 behind = self.committed - entry.index
@@ -214,9 +214,9 @@ class SimulatedGroup:
 
     # What agents do.
 
-    def view(self, leader: Entry) -> View:
+    def view(self, leader: MemberEntry) -> View:
         if self.decider != leader.id:
-            self.decider, self.missed, self.memory = leader.id, {}, Memory()
+            self.decider, self.unreachable_since, self.memory = leader.id, {}, Memory()
         self.moves = [at for at in self.moves if self.now - at < HOUR]
         return View(
             now=self.now,
@@ -225,8 +225,8 @@ class SimulatedGroup:
             term=self.term,
             members=tuple(self.member(entry, leader) for entry in self.entries.values()),
             joiners=tuple(joiner for joiner, _ in self.joining.values()),
-            wanted_voters=self.wanted_voters,
-            wanted_timings=self.wanted_timings,
+            desired_voters=self.desired_voters,
+            desired_timings=self.desired_timings,
             timings_generation=self.generation,
             restarting=self.restarting,
             placement_moves=len(self.moves),
@@ -235,13 +235,13 @@ class SimulatedGroup:
             removed_without_space=tuple(sorted(self.no_space - self.entries.keys())),
         )
 
-    def member(self, entry: Entry, leader: Entry) -> Member:
+    def member(self, entry: MemberEntry, leader: MemberEntry) -> Member:
         pod = entry.pod
         reachable = self.alive(entry) and pod.side == leader.pod.side
         if reachable:
-            self.missed.pop(entry.id, None)
+            self.unreachable_since.pop(entry.id, None)
         else:
-            self.missed.setdefault(entry.id, self.now)
+            self.unreachable_since.setdefault(entry.id, self.now)
         trips = {}
         if reachable:
             others = (other.pod for other in self.entries.values() if other is not entry)
@@ -253,7 +253,7 @@ class SimulatedGroup:
             peer_url=pod.url,
             learner=entry.learner,
             reachable=reachable,
-            unreachable_since=self.missed.get(entry.id),
+            unreachable_since=self.unreachable_since.get(entry.id),
             instance=entry.instance,
             raft_index=entry.index if reachable else None,
             round_trips=trips,
@@ -271,27 +271,27 @@ class SimulatedGroup:
             if self.up(pod):
                 self.agent(pod)
         self.listed = None
-        self.joining = {name: asked for name, asked in self.joining.items() if asked[1] > self.now}
+        self.joining = {name: request for name, request in self.joining.items() if request[1] > self.now}
         self.elect()
         self.write()
-        leader = self.leads()
+        leader = self.current_leader()
         if leader is None or not self.grant.founded:
             return
         decision = decide(self.view(leader), self.memory)
         self.memory, self.reasons = decision.memory, decision.reasons
         if decision.action is None:
             return
-        decided = Decided(
+        decided = PendingDecision(
             term=self.term,
             action=decision.action,
             voters=len(self.voters()),
             healthy=self.steady(leader.pod.side),
-            wanted_voters=self.wanted_voters,
+            desired_voters=self.desired_voters,
             failures=self.failures,
         )
         between()
         self.elect()
-        if self.leads() is leader and self.term == decided.term:
+        if self.current_leader() is leader and self.term == decided.term:
             self.history.append(f"{self.now:.0f} {decision.action}")
             self.act(decided, leader)
 
@@ -309,22 +309,26 @@ class SimulatedGroup:
             member_id=pod.member_id,
             member_name=pod.name,
             log_cluster_id=pod.cluster_id if pod.has_data else None,
-            log_member_id=pod.log_of,
+            log_member_id=pod.log_member_id,
         )
         grant = self.grant
         if self.random.random() < 0.05:
             grant = bootstrap.Grant(state=bootstrap.GrantState.UNKNOWN)
-        own = self.answering(pod)
-        theirs = self.neighbour.answering(None) if self.neighbour is not None else None
-        found = cluster_identity.sort_out([each for each in (theirs, own) if each is not None], disk, grant)
-        if theirs is not None and found.own is theirs:
-            raise BrokenError(f"{pod.name} takes another group for its own")
-        start = bootstrap.decide_start(pod.name, disk, cluster_identity.of_this_group(grant, disk), found)
-        self.follow(pod, start, killed=self.random.random() < 0.05)
+        local = self.reported_cluster(pod)
+        foreign = self.neighbour.reported_cluster(None) if self.neighbour is not None else None
+        responders = cluster_identity.classify_clusters(
+            [each for each in (foreign, local) if each is not None], disk, grant
+        )
+        if foreign is not None and responders.own is foreign:
+            raise InvariantError(f"{pod.name} takes another group for its own")
+        start = bootstrap.decide_start(
+            pod.name, disk, cluster_identity.grant_for_disk(grant, disk), responders
+        )
+        self.apply_start(pod, start, killed=self.random.random() < 0.05)
 
-    def answering(self, pod: Pod | None) -> bootstrap.Group | None:
+    def reported_cluster(self, pod: Pod | None) -> bootstrap.Cluster | None:
         """What the group says to one of its pods, or to one of a neighbour's (None)."""
-        leader = self.leads()
+        leader = self.current_leader()
         if leader is None or (pod is not None and leader.pod.side != pod.side):
             return None
         if self.listed is None:
@@ -332,23 +336,23 @@ class SimulatedGroup:
                 bootstrap.ListedMember(id=e.id, name=e.pod.name, peer_url=e.pod.url)
                 for e in self.entries.values()
             )
-        return bootstrap.Group(
+        return bootstrap.Cluster(
             cluster_id=self.cluster_id,
             epoch=self.epoch,
             mark=self.mark,
             members=self.listed,
             admitted={e.id: e.instance for e in self.entries.values() if e.instance is not None},
-            wanted_voters=self.wanted_voters,
-            in_place=pod is not None or self.readdressed,
+            desired_voters=self.desired_voters,
+            matches_peers=pod is not None or self.readdressed,
         )
 
     @property
     def cluster_id(self) -> int:
-        return 100 * self.place + self.epoch
+        return 100 * self.location + self.epoch
 
     def supervise(self, pod: Pod) -> None:
         """A running etcd: restarts when it may, ends when its member was removed, publishes its name."""
-        leader = self.leads()
+        leader = self.current_leader()
         entry = self.entries.get(pod.member_id) if pod.member_id is not None else None
         if leader is None or leader.pod.side != pod.side:
             return
@@ -366,105 +370,107 @@ class SimulatedGroup:
             self.restart(pod, None if entry.learner else replace(self.view(leader), me=entry.id))
 
     def restart(self, pod: Pod, view: View | None) -> None:
-        timings = timings_to_take_up(
+        timings = timings_for_restart(
             name=pod.name,
             restarting=self.restarting,
-            wanted=self.wanted_timings,
+            desired=self.desired_timings,
             view=view,
             running=pod.timings,
-            same_trust=pod.ca == self.ca,
+            trust_current=pod.ca == self.ca,
         )
         if timings is not None:
             pod.timings, pod.ca = timings, self.ca
             pod.etcd_up = False
             pod.down_until = self.now + self.random.choice((0.5, 3.0))
 
-    def follow(self, pod: Pod, start: bootstrap.Start, *, killed: bool) -> None:
+    def apply_start(self, pod: Pod, start: bootstrap.StartAction, *, killed: bool) -> None:
         """Carries out one start decision, or the first half of it."""
         match start:
-            case bootstrap.NameDisk():
+            case bootstrap.AssignDiskId():
                 self.instances += 1
-                pod.instance = f"disk-{self.place}-{self.instances}"
+                pod.instance = f"disk-{self.location}-{self.instances}"
             case bootstrap.TakeGrant(instance=instance):
                 if self.grant.state is bootstrap.GrantState.ABSENT:
                     mark = instance if self.marks else None
                     self.grant = bootstrap.Grant(state=bootstrap.GrantState.GIVEN, holder=instance, mark=mark)
-            case bootstrap.StartNewGroup(mark=mark):
+            case bootstrap.StartNewCluster(mark=mark):
                 pod.mark = mark if self.marks else None
-                self.found(pod, killed=killed)
+                self.bootstrap_cluster(pod, killed=killed)
             case bootstrap.Restart():
                 self.run(pod)
-            case bootstrap.AskToJoin(instance=instance) if not self.no_space:
+            case bootstrap.RequestJoin(instance=instance) if not self.no_space:
                 joiner = Joiner(name=pod.name, peer_url=pod.url, instance=instance)
                 self.joining[pod.name] = (joiner, self.now + LEASE_SECONDS)
             case bootstrap.StartAdmitted(member_id=member_id):
                 pod.started = True
                 if not killed:
                     self.start_admitted(pod, member_id)
-            case bootstrap.SetAside(why=why):
-                self.check_set_aside(pod, why)
-                empty(pod)
-            case bootstrap.Wait() | bootstrap.AskToJoin():
+            case bootstrap.SetAside(reason=reason):
+                self.check_set_aside(pod, reason)
+                wipe_disk(pod)
+            case bootstrap.Wait() | bootstrap.RequestJoin():
                 pass
 
-    def found(self, pod: Pod, *, killed: bool) -> None:
+    def bootstrap_cluster(self, pod: Pod, *, killed: bool) -> None:
         if killed:
             return
-        self.founded, self.listed = self.founded + 1, None
-        if self.founded > 1:
-            raise BrokenError(f"{pod.name} founded a second group")
-        entry = Entry(id=self.next_id, pod=pod, learner=False, instance=None)
+        self.bootstrap_count, self.listed = self.bootstrap_count + 1, None
+        if self.bootstrap_count > 1:
+            raise InvariantError(f"{pod.name} founded a second group")
+        entry = MemberEntry(id=self.next_id, pod=pod, learner=False, instance=None)
         self.entries[entry.id] = entry
         self.next_id += 1
-        pod.has_data, pod.member_id, pod.log_of = True, entry.id, entry.id
+        pod.has_data, pod.member_id, pod.log_member_id = True, entry.id, entry.id
         pod.epoch, pod.cluster_id = self.epoch, self.cluster_id
         self.run(pod)
 
-    def check_set_aside(self, pod: Pod, why: str) -> None:
+    def check_set_aside(self, pod: Pod, reason: str) -> None:
         """What a member of the group has is set aside only if it isn't what the member had."""
         entry = self.entries.get(pod.member_id) if pod.member_id is not None else None
-        current = pod.has_data and pod.cluster_id == self.cluster_id and pod.log_of == pod.member_id
+        current = pod.has_data and pod.cluster_id == self.cluster_id and pod.log_member_id == pod.member_id
         if entry is not None and entry.pod is pod and current:
-            raise BrokenError(f"{pod.name} sets the data of a member aside: {why}")
+            raise InvariantError(f"{pod.name} sets the data of a member aside: {reason}")
 
-    def make_anew(self, pod: Pod, index: int) -> None:
+    def recover_from(self, pod: Pod, index: int) -> None:
         """People make a new group of what this pod has, or of a snapshot: all up to an entry of the log."""
         self.epoch += 1
         self.committed, self.leader, self.listed = index, None, None
         self.joining.clear()
         self.no_space.clear()
         self.restarting = None
-        self.grant = replace(self.grant, epoch=self.epoch, holder=f"recovery-{self.place}-{self.epoch}")
-        entry = Entry(id=self.next_id, pod=pod, learner=False, instance=None, index=index)
+        self.grant = replace(self.grant, epoch=self.epoch, holder=f"recovery-{self.location}-{self.epoch}")
+        entry = MemberEntry(id=self.next_id, pod=pod, learner=False, instance=None, index=index)
         self.entries = {entry.id: entry}
         self.next_id += 1
         mark = pod.mark if pod.has_data else None
-        pod.instance = pod.instance or f"disk-{self.place}-of-{self.epoch}"
+        pod.instance = pod.instance or f"disk-{self.location}-of-{self.epoch}"
         pod.mark, self.mark = (mark or self.grant.mark) if self.marks else None, None
-        pod.has_data, pod.member_id, pod.log_of = True, entry.id, entry.id
+        pod.has_data, pod.member_id, pod.log_member_id = True, entry.id, entry.id
         pod.epoch, pod.cluster_id, pod.etcd_up = self.epoch, self.cluster_id, False
         self.history.append(f"{self.now:.0f} {pod.name} is made a group of epoch {self.epoch}")
 
     def start_admitted(self, pod: Pod, member_id: int) -> None:
         entry = self.entries[member_id]
         if entry.ever_started:
-            raise BrokenError(f"{pod.name} went on as member {member_id} without the log that this one had")
+            raise InvariantError(
+                f"{pod.name} went on as member {member_id} without the log that this one had"
+            )
         if entry.pod is not pod:
-            raise BrokenError(f"{pod.name} started as a member of {entry.pod.name}")
+            raise InvariantError(f"{pod.name} started as a member of {entry.pod.name}")
         entry.ever_started = True
-        pod.has_data, pod.member_id, pod.log_of = True, member_id, member_id
+        pod.has_data, pod.member_id, pod.log_member_id = True, member_id, member_id
         pod.epoch, pod.cluster_id, pod.mark = self.epoch, self.cluster_id, self.mark
         self.run(pod)
 
     def run(self, pod: Pod) -> None:
-        if pod.log_of != pod.member_id:
-            raise BrokenError(f"{pod.name} started with the log of member {pod.log_of}")
+        if pod.log_member_id != pod.member_id:
+            raise InvariantError(f"{pod.name} started with the log of member {pod.log_member_id}")
         pod.etcd_up = True
-        pod.timings, pod.ca = self.wanted_timings or DEFAULT_TIMINGS, self.ca
+        pod.timings, pod.ca = self.desired_timings or DEFAULT_TIMINGS, self.ca
 
     # What the leader does.
 
-    def act(self, decided: Decided, leader: Entry) -> None:
+    def act(self, decided: PendingDecision, leader: MemberEntry) -> None:
         """Carries out an action, after checking that it may be, unless etcd refuses it."""
         writes = isinstance(decided.action, SetWantedTimings | AllowRestart)
         if self.no_space and (writes or getattr(decided.action, "for_placement", False)):
@@ -480,10 +486,10 @@ class SimulatedGroup:
                 self.move(decided, self.entries[member_id], leader, for_placement)
             case SetWantedTimings(timings=timings, generation=generation):
                 if generation <= self.generation:
-                    raise BrokenError(f"generation {generation} after {self.generation}")
-                self.wanted_timings, self.generation = timings, generation
+                    raise InvariantError(f"generation {generation} after {self.generation}")
+                self.desired_timings, self.generation = timings, generation
             case AllowRestart(name=name):
-                self.allow(decided, name, leader)
+                self.allow_restart(decided, name, leader)
             case ClearRestart():
                 self.restarting = None
             case Defragment(id=member_id):
@@ -497,42 +503,42 @@ class SimulatedGroup:
         """etcd adds a learner; the agent may die before it records for whom."""
         pod = next(pod for pod in self.pods if pod.name == name)
         if any(entry.pod is pod for entry in self.entries.values()):
-            raise BrokenError(f"{name} is a member already")
+            raise InvariantError(f"{name} is a member already")
         recorded = self.random.random() > 0.1 and not self.no_space
-        entry = Entry(id=self.next_id, pod=pod, learner=True, instance=instance if recorded else None)
+        entry = MemberEntry(id=self.next_id, pod=pod, learner=True, instance=instance if recorded else None)
         self.entries[entry.id] = entry
         self.next_id += 1
 
-    def promote(self, decided: Decided, entry: Entry, leader: Entry) -> None:
+    def promote(self, decided: PendingDecision, entry: MemberEntry, leader: MemberEntry) -> None:
         if not entry.learner:
-            raise BrokenError("a voter is promoted")
+            raise InvariantError("a voter is promoted")
         if decided.failures == self.failures and self.committed - entry.index > 1000:
-            raise BrokenError(f"{entry.pod.name} votes {self.committed - entry.index} entries behind")
+            raise InvariantError(f"{entry.pod.name} votes {self.committed - entry.index} entries behind")
         entry.learner = False
         self.check_step(decided, leader, f"promoting {entry.pod.name}")
 
-    def remove(self, decided: Decided, entry: Entry, leader: Entry) -> None:
+    def remove(self, decided: PendingDecision, entry: MemberEntry, leader: MemberEntry) -> None:
         if entry is leader:
-            raise BrokenError("the leader is removed")
+            raise InvariantError("the leader is removed")
         if not entry.learner and decided.failures == self.failures:
-            self.check_reason(decided, entry, leader)
+            self.check_removal_reason(decided, entry, leader)
         del self.entries[entry.id]
         if not entry.learner:
             self.check_step(decided, leader, f"removing {entry.pod.name}")
 
-    def check_reason(self, decided: Decided, entry: Entry, leader: Entry) -> None:
+    def check_removal_reason(self, decided: PendingDecision, entry: MemberEntry, leader: MemberEntry) -> None:
         """A voter goes only for a lost disk, because fewer are wanted, or to make an even number odd
         again."""
         voters = len(self.voters())
         lost = entry.pod.instance is None or entry.pod.member_id != entry.id
-        surplus = decided.wanted_voters is not None and entry.pod.ordinal >= decided.wanted_voters
+        surplus = decided.desired_voters is not None and entry.pod.ordinal >= decided.desired_voters
         if not (lost or surplus or voters % 2 == 0):
-            raise BrokenError(f"{entry.pod.name} is removed without need")
+            raise InvariantError(f"{entry.pod.name} is removed without need")
         if not lost and not surplus:
             if voters == 2:
-                raise BrokenError("two voters became one, and nobody wanted that")
+                raise InvariantError("two voters became one, and nobody wanted that")
             if len(self.entries) > voters or self.joining:
-                raise BrokenError(f"{entry.pod.name} is taken back while another one is on the way")
+                raise InvariantError(f"{entry.pod.name} is taken back while another one is on the way")
         if surplus and not lost:
             higher = [
                 e
@@ -540,66 +546,70 @@ class SimulatedGroup:
                 if e.pod.ordinal > entry.pod.ordinal and self.alive(e) and e is not leader
             ]
             if higher and self.alive(entry) and entry.pod.side == leader.pod.side:
-                raise BrokenError(f"{entry.pod.name} goes before {higher[0].pod.name}")
+                raise InvariantError(f"{entry.pod.name} goes before {higher[0].pod.name}")
 
-    def check_step(self, decided: Decided, leader: Entry, what: str) -> None:
+    def check_step(self, decided: PendingDecision, leader: MemberEntry, description: str) -> None:
         """The group survives its own step, and one failure that came in between, where it could before."""
         if decided.healthy < decided.voters // 2 + 1:
-            raise BrokenError(f"{what} without a quorum")
+            raise InvariantError(f"{description} without a quorum")
         failed = self.failures - decided.failures
         spare = self.steady(leader.pod.side) - self.quorum()
-        had = decided.healthy - (decided.voters // 2 + 1)
-        keeps = 1 if had >= 1 and decided.wanted_voters != 1 else 0
-        if spare + failed < keeps:
-            raise BrokenError(f"{what} took {decided.healthy}/{decided.voters} voters to {spare} spare ones")
+        spare_before = decided.healthy - (decided.voters // 2 + 1)
+        required_spare = 1 if spare_before >= 1 and decided.desired_voters != 1 else 0
+        if spare + failed < required_spare:
+            raise InvariantError(
+                f"{description} took {decided.healthy}/{decided.voters} voters to {spare} spare ones"
+            )
 
-    def move(self, decided: Decided, entry: Entry, leader: Entry, for_placement: bool) -> None:
+    def move(
+        self, decided: PendingDecision, entry: MemberEntry, leader: MemberEntry, for_placement: bool
+    ) -> None:
         """Leadership goes to another voter; etcd refuses one that is away."""
         if entry.learner or entry is leader:
-            raise BrokenError("leadership goes to a learner, or to the leader")
+            raise InvariantError("leadership goes to a learner, or to the leader")
         if decided.failures == self.failures and (not self.alive(entry) or entry.pod.side != leader.pod.side):
-            raise BrokenError("leadership goes to a member that is away")
+            raise InvariantError("leadership goes to a member that is away")
         if for_placement:
             self.moves.append(self.now)
             if len(self.moves) > 3:
-                raise BrokenError("leadership moved four times within an hour")
-            if decided.wanted_voters is not None and entry.pod.ordinal >= decided.wanted_voters:
-                raise BrokenError("leadership moved to a member that is about to be removed")
+                raise InvariantError("leadership moved four times within an hour")
+            if decided.desired_voters is not None and entry.pod.ordinal >= decided.desired_voters:
+                raise InvariantError("leadership moved to a member that is about to be removed")
         if self.alive(entry) and entry.pod.side == leader.pod.side:
             entry.index = leader.index
             self.leader = entry.id
             self.term += 1
 
-    def allow(self, decided: Decided, name: str, leader: Entry) -> None:
+    def allow_restart(self, decided: PendingDecision, name: str, leader: MemberEntry) -> None:
         if self.restarting is not None:
-            raise BrokenError("two members restart")
+            raise InvariantError("two members restart")
         if decided.failures == self.failures:
-            self.check_quiet(leader, "a member restarts")
+            self.check_stable(leader, "a member restarts")
         if name == leader.pod.name and len(self.healthy(leader.pod.side)) > 1:
-            raise BrokenError("the leader restarts as the leader")
+            raise InvariantError("the leader restarts as the leader")
         self.restarting = name
 
-    def defragment(self, decided: Decided, entry: Entry, leader: Entry) -> None:
+    def defragment(self, decided: PendingDecision, entry: MemberEntry, leader: MemberEntry) -> None:
         """A member gives its unused pages back, and is away meanwhile."""
         if entry.learner:
-            raise BrokenError(f"{entry.pod.name} is defragmented, which etcd refuses to a learner")
+            raise InvariantError(f"{entry.pod.name} is defragmented, which etcd refuses to a learner")
         if decided.failures == self.failures and not self.no_space:
-            self.check_quiet(leader, "a member is defragmented")
+            self.check_stable(leader, "a member is defragmented")
         if entry is leader and len(self.voters()) > 1:
-            raise BrokenError("the leader is defragmented as the leader")
+            raise InvariantError("the leader is defragmented as the leader")
         entry.pod.db_size = 1 << 20
 
-    def check_quiet(self, leader: Entry, what: str) -> None:
+    def check_stable(self, leader: MemberEntry, description: str) -> None:
         for entry in self.entries.values():
             if not self.alive(entry) or entry.pod.side != leader.pod.side:
-                raise BrokenError(f"{what} while {entry.pod.name} is away")
+                raise InvariantError(f"{description} while {entry.pod.name} is away")
         if self.restarting is not None:
-            raise BrokenError(f"{what} while {self.restarting} restarts")
+            raise InvariantError(f"{description} while {self.restarting} restarts")
         if len(self.voters()) % 2 == 0 and len(self.voters()) > 2:
-            raise BrokenError(f"{what} while the members change")
+            raise InvariantError(f"{description} while the members change")
 
 
-def empty(pod: Pod) -> None:
+def wipe_disk(pod: Pod) -> None:
     pod.epoch = pod.mark = pod.cluster_id = None
     pod.instance, pod.has_data, pod.started, pod.etcd_up = None, False, False, False
-    pod.member_id = pod.log_of = None
+    pod.member_id = pod.log_member_id = None

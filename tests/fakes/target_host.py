@@ -152,8 +152,8 @@ class TargetHost:
         self.disks, self.objects, self.served = (root / name for name in ("vm disks", "objects", "served"))
         """`objects` has a file for each libvirt domain, Proxmox VM and Kubernetes object."""
         self._programs = programs
-        for each in (self.disks, self.objects, self.served):
-            each.mkdir(mode=0o711, parents=True)
+        for directory in (self.disks, self.objects, self.served):
+            directory.mkdir(mode=0o711, parents=True)
         create_proxmox_node(root, self.objects)
 
     def run(self, script: str, *, fail_at: int = 0, failure: Failure = "error") -> Result:
@@ -169,7 +169,7 @@ class TargetHost:
             "FAIL_AT": str(fail_at),
             "FAILURE": failure,
         }
-        done = subprocess.run(
+        process = subprocess.run(
             ["sh", "-c", f"cd {shlex.quote(str(self.disks))}\n{script}"],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -178,4 +178,4 @@ class TargetHost:
             env=environment,
             start_new_session=True,
         )
-        return Result(done.returncode, done.stdout, calls.read_text().splitlines())
+        return Result(process.returncode, process.stdout, calls.read_text().splitlines())

@@ -15,13 +15,13 @@ import trustme
 from dwcp_runtime.process.options import Address
 
 if TYPE_CHECKING:
-    from dwcp_runtime.node_agent.agent import Agent, Ending
+    from dwcp_runtime.node_agent.agent import Agent, ShutdownOutcome
 
 LOOPBACK = Address(host="127.0.0.1", port=0)
 
 
 @asynccontextmanager
-async def alive(agent: Agent) -> AsyncIterator[asyncio.Task[Ending]]:
+async def running_agent(agent: Agent) -> AsyncIterator[asyncio.Task[ShutdownOutcome]]:
     """It serves, or has failed, when the context begins."""
     task = asyncio.create_task(agent.run(signals=False))
     try:
@@ -33,27 +33,29 @@ async def alive(agent: Agent) -> AsyncIterator[asyncio.Task[Ending]]:
         await asyncio.gather(task, return_exceptions=True)
 
 
-async def ask(port: int, method: str, path: str, **options: Any) -> tuple[int, Any]:
+async def admin_request(port: int, method: str, path: str, **options: Any) -> tuple[int, Any]:
     url = f"http://127.0.0.1:{port}{path}"
-    async with aiohttp.ClientSession() as client, client.request(method, url, **options) as answer:
-        return answer.status, await (answer.json() if "json" in answer.content_type else answer.text())
+    async with aiohttp.ClientSession() as client, client.request(method, url, **options) as response:
+        return response.status, await (
+            response.json() if "json" in response.content_type else response.text()
+        )
 
 
-def issue(
-    authority: trustme.CA,
-    folder: Path,
+def write_certificate(
+    ca: trustme.CA,
+    directory: Path,
     *names: str,
     trusted: trustme.CA | None = None,
     not_after: datetime | None = None,
 ) -> Path:
     """Write the three files of an agent with these names. `trusted`: another authority than its own."""
-    folder.mkdir(exist_ok=True)
-    before = None if not_after is None else datetime(2000, 1, 1, tzinfo=UTC)
-    leaf = authority.issue_cert(*names, not_before=before, not_after=not_after)
-    leaf.private_key_pem.write_to_path(folder / "tls.key")
-    (folder / "tls.crt").write_bytes(b"".join(blob.bytes() for blob in leaf.cert_chain_pems))
-    (trusted or authority).cert_pem.write_to_path(folder / "ca.crt")
-    return folder
+    directory.mkdir(exist_ok=True)
+    not_before = None if not_after is None else datetime(2000, 1, 1, tzinfo=UTC)
+    leaf = ca.issue_cert(*names, not_before=not_before, not_after=not_after)
+    leaf.private_key_pem.write_to_path(directory / "tls.key")
+    (directory / "tls.crt").write_bytes(b"".join(blob.bytes() for blob in leaf.cert_chain_pems))
+    (trusted or ca).cert_pem.write_to_path(directory / "ca.crt")
+    return directory
 
 
 def metric(text: str, series: str) -> float:

@@ -13,8 +13,8 @@ from typing import Any
 
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import dial
-from dwcp_runtime.transport.connection.listen import Arrival, ConnectionLimits, listen
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.listen import AcceptedConnection, ConnectionLimits, listen
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.receive.receiver import Receiver
 from dwcp_runtime.transport.send.request import SendRequest
@@ -22,18 +22,18 @@ from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import Offer
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.recovery_points.arrival import PointKeeper
+from dwcp_runtime.vms.recovery_points.arrival import RecoveryPointHandler
 from dwcp_runtime.vms.recovery_points.identity import Owner
 
 LOOPBACK = "127.0.0.1"
 
 
 @dataclass(kw_only=True)
-class Ends:
+class TransferEnds:
     """A receiver that listens, and what it said. `ended` are its transfers' last words, `reported` what ended
     its connections."""
 
-    folder: Path
+    directory: Path
     receiver: Receiver
     port: int = 0
     owner: Owner | None = None
@@ -41,53 +41,55 @@ class Ends:
     ended: list[Progress] = field(default_factory=list)
     reported: list[DwcpError] = field(default_factory=list)
 
-    async def dial(self, plan: SocketPlan = SocketPlan()) -> Channel:  # noqa: B008 - frozen
+    async def dial(self, plan: SocketOptions = SocketOptions()) -> Channel:  # noqa: B008 - frozen
         return await dial(LOOPBACK, self.port, contexts=None, plan=plan)
 
     def sender(self, path: Path, name: str | None = None, **request: Any) -> Sender:
         """A sender of small blocks that gives up soon, unless `request` says otherwise."""
-        small = {"block_size": MIN_BLOCK, "patience": 5.0, "streams": (1, 2), **request}
-        return Sender(SendRequest(path=path, name=name or path.name, peer="test", **small), dial=self.dial)
+        settings = {"block_size": MIN_BLOCK, "patience": 5.0, "streams": (1, 2), **request}
+        return Sender(SendRequest(path=path, name=name or path.name, peer="test", **settings), dial=self.dial)
 
     async def send(self, path: Path, name: str | None = None, **request: Any) -> Progress:
         return await self.sender(path, name, **request).run()
 
-    def cut_control(self) -> None:
+    def close_control_connections(self) -> None:
         for incoming in self.receiver._running.values():
             incoming._connection.channel.close()
 
-    def published(self) -> dict[str, bytes]:
+    def received_files(self) -> dict[str, bytes]:
         return {
-            path.relative_to(self.folder).as_posix(): path.read_bytes()
-            for path in self.folder.rglob("*")
-            if path.is_file() and ".dwcp" not in path.relative_to(self.folder).parts
+            path.relative_to(self.directory).as_posix(): path.read_bytes()
+            for path in self.directory.rglob("*")
+            if path.is_file() and ".dwcp" not in path.relative_to(self.directory).parts
         }
 
 
 @asynccontextmanager
 async def receiving(
-    folder: Path,
+    directory: Path,
     *,
     offer: Offer | None = None,
     limits: ConnectionLimits = ConnectionLimits(),  # noqa: B008 - frozen
     only_points: bool = False,
     owner: Owner | None = None,
     **options: Any,
-) -> AsyncIterator[Ends]:
-    folder.mkdir(exist_ok=True)
-    ends: Ends
+) -> AsyncIterator[TransferEnds]:
+    directory.mkdir(exist_ok=True)
+    ends: TransferEnds
 
-    async def arrived(arrival: Arrival) -> None:
+    async def arrived(arrival: AcceptedConnection) -> None:
         await ends.receiver.serve(
             arrival.channel,
             arrival.channel.peer,
-            welcomed=arrival.welcome,
+            on_established=arrival.mark_established,
             only_points=only_points,
-            keeper=PointKeeper(ends.owner),
+            point_handler=RecoveryPointHandler(ends.owner),
         )
 
-    receiver = Receiver(folder, offer=offer, on_ended=lambda progress: ends.ended.append(progress), **options)
-    ends = Ends(folder=folder, receiver=receiver, owner=owner)
+    receiver = Receiver(
+        directory, offer=offer, on_ended=lambda progress: ends.ended.append(progress), **options
+    )
+    ends = TransferEnds(directory=directory, receiver=receiver, owner=owner)
     listener = await listen(
         LOOPBACK,
         0,
@@ -97,20 +99,20 @@ async def receiving(
         limits=limits,
     )
     ends.port = listener.port
-    unheard: list[dict[str, Any]] = []
-    asyncio.get_running_loop().set_exception_handler(lambda loop, context: unheard.append(context))
+    unhandled: list[dict[str, Any]] = []
+    asyncio.get_running_loop().set_exception_handler(lambda loop, context: unhandled.append(context))
     try:
         yield ends
     finally:
         await listener.close()
         receiver.close()
     gc.collect()
-    assert not unheard, "something failed and nobody looked"
+    assert not unhandled, "something failed and nobody looked"
 
 
-async def until(holds: Callable[[], bool]) -> None:
+async def until(condition: Callable[[], bool]) -> None:
     """Wait for something that another task or thread brings about."""
-    while not holds():
+    while not condition():
         await asyncio.sleep(0.01)
 
 

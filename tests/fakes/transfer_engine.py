@@ -11,27 +11,27 @@ from dwcp_runtime.node_agent.transfer_request import TransferRequest
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.wire.errors import DwcpError
-from dwcp_runtime.vms.recovery_points.arrival import PointKeeper
+from dwcp_runtime.vms.recovery_points.arrival import RecoveryPointHandler
 from dwcp_runtime.vms.recovery_points.identity import Owner
 
 
 class FakeOutgoing:
     """Runs until `end` is called. One that is `stubborn` heeds neither `cancel` nor `stop`."""
 
-    def __init__(self, order: TransferRequest, *, stubborn: bool = False) -> None:
-        self.order = order
+    def __init__(self, request: TransferRequest, *, stubborn: bool = False) -> None:
+        self.request = request
         self.stubborn = stubborn
         self.stopped = False
         self._fault: Exception | None = None
         self._ended = asyncio.Event()
         self._progress = Progress(
-            transfer="00" * 16, name=order.name, peer=order.endpoint, direction="out", state=State.RUNNING
+            transfer="00" * 16, name=request.name, peer=request.endpoint, direction="out", state=State.RUNNING
         )
 
     def progress(self) -> Progress:
         return self._progress
 
-    def moves(self, **values: int) -> None:
+    def advance(self, **values: int) -> None:
         self._progress = replace(self._progress, **values)  # type: ignore[arg-type]  # only numbers are given
 
     async def run(self) -> Progress:
@@ -50,7 +50,7 @@ class FakeOutgoing:
         if not self.stubborn:
             self.end(State.CANCELLED)
 
-    def breaks(self, fault: Exception) -> None:
+    def crash(self, fault: Exception) -> None:
         self._fault = fault
         self._ended.set()
 
@@ -83,17 +83,17 @@ class FakeIncoming:
         channel: Channel,
         peer: str,
         *,
-        welcomed: Callable[[], None],
-        keeper: PointKeeper,
+        on_established: Callable[[], None],
+        point_handler: RecoveryPointHandler,
         only_points: bool = False,
     ) -> None:
         """Sends the peer's name back, then what comes."""
-        self.owners.append(keeper.owner)
+        self.owners.append(point_handler.owner)
         self.served.append(f"{peer} with points only" if only_points else peer)
         await channel.send(peer.encode() + b"\n")
         view = memoryview(bytearray(4096))
         while count := await channel.read_some(view):
-            welcomed()
+            on_established()
             await channel.send(bytes(view[:count]))
 
     async def refuse(self, channel: Channel, problem: DwcpError) -> None:

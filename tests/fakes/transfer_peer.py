@@ -6,9 +6,9 @@ import asyncio
 from typing import TypeVar
 
 from dwcp_runtime.encoding.block_digest import digest, root
-from dwcp_runtime.transport.connection.frame_connection import FrameConnection, greet
+from dwcp_runtime.transport.connection.frame_connection import FrameConnection, negotiate
 from dwcp_runtime.transport.wire.capabilities import Offer
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frame_codec import encode_block
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
@@ -23,28 +23,32 @@ from dwcp_runtime.transport.wire.frames import (
     Opened,
 )
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from tests.fakes.transfer_ends import Ends
+from tests.fakes.transfer_ends import TransferEnds
 
 TRANSFER = bytes(range(16))
 
 Kind = TypeVar("Kind", bound=Frame)
 
 
-async def connect(ends: Ends, lane: Lane, first: Frame, *, stream: int = 0) -> FrameConnection:
+async def connect(
+    ends: TransferEnds, role: ConnectionRole, first: Frame, *, stream: int = 0
+) -> FrameConnection:
     """A connection on which HELLO and the first frame were said."""
     channel = await ends.dial()
-    connection = FrameConnection(channel, await greet(channel, Offer(), initiator=True), lane, stream=stream)
+    connection = FrameConnection(
+        channel, await negotiate(channel, Offer(), initiator=True), role, stream=stream
+    )
     await connection.send(first)
     return connection
 
 
-def opening(size: int) -> Open:
+def open_frame(size: int) -> Open:
     return Open(transfer=TRANSFER, size=size, block_size=MIN_BLOCK, mode=0o600, name="disk.img")
 
 
-async def control(ends: Ends, size: int) -> tuple[FrameConnection, bytes]:
+async def control(ends: TransferEnds, size: int) -> tuple[FrameConnection, bytes]:
     """A control connection whose transfer of `size` bytes is open, and the token for the others."""
-    connection = await connect(ends, Lane.CONTROL_FROM_RECEIVER, opening(size))
+    connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, open_frame(size))
     try:
         return connection, (await connection.expect(Opened)).token
     except DwcpError:
@@ -52,10 +56,10 @@ async def control(ends: Ends, size: int) -> tuple[FrameConnection, bytes]:
         raise
 
 
-async def data(ends: Ends, token: bytes, *, stream: int = 1) -> FrameConnection:
+async def data(ends: TransferEnds, token: bytes, *, stream: int = 1) -> FrameConnection:
     """A data connection that was let in."""
     attach = Attach(transfer=TRANSFER, token=token)
-    connection = await connect(ends, Lane.DATA_FROM_RECEIVER, attach, stream=stream)
+    connection = await connect(ends, ConnectionRole.DATA_FROM_RECEIVER, attach, stream=stream)
     await connection.expect(Attached)
     return connection
 
@@ -65,7 +69,7 @@ async def send(connection: FrameConnection, index: int, content: bytes) -> None:
     await connection.channel.send(encode_block(connection.stream, header, [content]), content)
 
 
-async def heard(connection: FrameConnection, kind: type[Kind]) -> Kind:
+async def next_frame(connection: FrameConnection, kind: type[Kind]) -> Kind:
     """The next frame of a kind, whatever comes before it."""
     async with asyncio.timeout(10):
         while True:
@@ -77,10 +81,10 @@ async def heard(connection: FrameConnection, kind: type[Kind]) -> Kind:
 
 async def finished(connection: FrameConnection) -> Finished:
     """FINISHED, whatever is reported before it."""
-    return await heard(connection, Finished)
+    return await next_frame(connection, Finished)
 
 
-def whole_of(content: bytes) -> tuple[list[bytes], bytes]:
+def blocks_and_root(content: bytes) -> tuple[list[bytes], bytes]:
     """The blocks of a file and its root."""
     blocks = [content[at : at + MIN_BLOCK] for at in range(0, len(content), MIN_BLOCK)]
     return blocks, root(len(content), MIN_BLOCK, b"".join(digest(block) for block in blocks))

@@ -11,20 +11,20 @@ T = TypeVar("T")
 
 
 class _Selector(selectors.DefaultSelector):
-    leapt = 0.0
+    skipped_seconds = 0.0
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        self.leapt += timeout or 0.0
+        self.skipped_seconds += timeout or 0.0
         return super().select(0)
 
 
 class _Loop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
-        self._leaping = _Selector()
-        super().__init__(self._leaping)
+        self._skipping_selector = _Selector()
+        super().__init__(self._skipping_selector)
 
     def time(self) -> float:
-        return 1000.0 + self._leaping.leapt
+        return 1000.0 + self._skipping_selector.skipped_seconds
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:

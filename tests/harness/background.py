@@ -8,18 +8,18 @@ from contextlib import contextmanager
 
 from tests.harness.report import CheckError
 
-Work = Callable[[threading.Event], object]
+BackgroundTask = Callable[[threading.Event], object]
 
 
 @contextmanager
-def background(work: Work) -> Iterator[None]:
+def background(task: BackgroundTask) -> Iterator[None]:
     """Run `work` beside the block, whose end sets its event. CheckError if it raised something."""
     stop = threading.Event()
     errors: list[Exception] = []
 
     def run() -> None:
         try:
-            work(stop)
+            task(stop)
         except Exception as error:
             errors.append(error)
 

@@ -16,12 +16,12 @@ from pathlib import Path
 from types import FrameType
 
 from tests.harness.toolchain import CHECKOUT
-from tests.harness.wait import NotInTimeError, until
+from tests.harness.wait import WaitTimeoutError, wait_until
 
 RUNTIME = "dwcp_runtime.cli.runtime"
 DWCP = "dwcp_runtime.cli.dwcp"
 
-STOP_SECONDS = 3
+STOP_TIMEOUT_SECONDS = 3
 _PR_SET_PDEATHSIG = 1
 _LIBC = ctypes.CDLL(None)
 
@@ -46,19 +46,21 @@ class Process:
     handle: subprocess.Popen[bytes]
     log: Path
 
-    def log_end(self, lines: int = 15) -> str:
+    def log_tail(self, lines: int = 15) -> str:
         text = self.log.read_text(errors="replace").splitlines()[-lines:]
         return "\n".join(f"    {line[:400]}" for line in text)
 
-    def kill(self, number: int = signal.SIGKILL) -> None:
+    def kill(self, signum: int = signal.SIGKILL) -> None:
         """With all that it started, and by default without a chance to clean up."""
-        _signal_group(self, number)
+        _signal_group(self, signum)
         self.handle.wait()
 
-    def assert_runs(self) -> None:
+    def assert_running(self) -> None:
         code = self.handle.poll()
         if code is not None:
-            raise ProcessDiedError(f"{self.name} ended with code {code}; its log ends with\n{self.log_end()}")
+            raise ProcessDiedError(
+                f"{self.name} ended with code {code}; its log ends with\n{self.log_tail()}"
+            )
 
 
 class Supervisor:
@@ -75,28 +77,28 @@ class Supervisor:
         self._handlers: dict[int, object] = {}
 
     def __enter__(self) -> Supervisor:
-        self.folder = Path(tempfile.mkdtemp(prefix="novacron-e2e-"))
+        self.directory = Path(tempfile.mkdtemp(prefix="novacron-e2e-"))
         # The end of its standard input is how the janitor learns that this process is gone.
-        self._janitor = None if self._keep else _start_janitor(self.folder)
-        for number in (signal.SIGTERM, signal.SIGHUP):
-            self._handlers[number] = signal.signal(number, _raise_interrupted)
+        self._janitor = None if self._keep else _start_janitor(self.directory)
+        for signum in (signal.SIGTERM, signal.SIGHUP):
+            self._handlers[signum] = signal.signal(signum, _raise_interrupted)
         return self
 
     def __exit__(self, *_: object) -> None:
         # A second Ctrl-C must not leave half of them running.
         ignored = {
-            number: signal.signal(number, signal.SIG_IGN) for number in (signal.SIGINT, *self._handlers)
+            signum: signal.signal(signum, signal.SIG_IGN) for signum in (signal.SIGINT, *self._handlers)
         }
         try:
             self._stop_all()
             if self._janitor:
-                shutil.rmtree(self.folder, ignore_errors=True)
+                shutil.rmtree(self.directory, ignore_errors=True)
                 assert self._janitor.stdin
                 self._janitor.stdin.close()
                 self._janitor.wait()
         finally:
-            for number, handler in {**ignored, **self._handlers}.items():
-                signal.signal(number, handler)  # type: ignore[arg-type]  # what signal.signal() returned
+            for signum, handler in {**ignored, **self._handlers}.items():
+                signal.signal(signum, handler)  # type: ignore[arg-type]  # what signal.signal() returned
 
     def start(
         self,
@@ -107,16 +109,16 @@ class Supervisor:
         cwd: Path | None = None,
     ) -> Process:
         """Start a process in a session of its own, with its output in a log of its name."""
-        log = self.folder / "logs" / f"{name}.log"
+        log = self.directory / "logs" / f"{name}.log"
         log.parent.mkdir(exist_ok=True)
         with log.open("wb") as output:
             handle = subprocess.Popen(
-                [str(word) for word in command],
+                [str(arg) for arg in command],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
                 env={**os.environ, **(environment or {})},
-                cwd=cwd or self.folder,
+                cwd=cwd or self.directory,
                 start_new_session=True,
                 preexec_fn=die_with_parent,
             )
@@ -124,62 +126,62 @@ class Supervisor:
         self._processes.append(process)
         return process
 
-    def start_runtime(self, name: str, *words: str | Path, module: str = RUNTIME) -> Process:
+    def start_runtime(self, name: str, *args: str | Path, module: str = RUNTIME) -> Process:
         """Start `dwcp-runtime`, or another program of this checkout."""
-        command = [sys.executable, "-m", module, *words]
+        command = [sys.executable, "-m", module, *args]
         return self.start(name, command, environment={"PYTHONPATH": str(CHECKOUT)})
 
-    def ready(self, process: Process, look: Callable[[], object], *, seconds: float = 60) -> None:
+    def wait_ready(self, process: Process, probe: Callable[[], object], *, seconds: float = 60) -> None:
         """Wait until `look` finds something true; fail at once when the process ends instead."""
 
-        def look_while_it_runs() -> bool:
-            process.assert_runs()
-            return bool(look())
+        def probe_while_running() -> bool:
+            process.assert_running()
+            return bool(probe())
 
         try:
-            until(f"{process.name} ready", look_while_it_runs, seconds=seconds)
-        except NotInTimeError as error:
-            raise NotInTimeError(f"{error}; its log ends with\n{process.log_end()}") from None
+            wait_until(f"{process.name} ready", probe_while_running, seconds=seconds)
+        except WaitTimeoutError as error:
+            raise WaitTimeoutError(f"{error}; its log ends with\n{process.log_tail()}") from None
 
     @contextmanager
     def scope(self) -> Iterator[None]:
         """Processes that are started inside end with the block, before the others."""
-        before = len(self._processes)
+        count_before = len(self._processes)
         try:
             yield
         finally:
-            inside = self._processes[before:]
-            del self._processes[before:]
-            _end(list(reversed(inside)))
+            scoped = self._processes[count_before:]
+            del self._processes[count_before:]
+            _stop_processes(list(reversed(scoped)))
 
-    def named(self, name: str) -> Process:
+    def process_named(self, name: str) -> Process:
         (process,) = (each for each in self._processes if each.name == name)
         return process
 
     @contextmanager
     def paused(self, name: str) -> Iterator[None]:
-        process = self.named(name)
+        process = self.process_named(name)
         _signal_group(process, signal.SIGSTOP)
         try:
             yield
         finally:
             _signal_group(process, signal.SIGCONT)
 
-    def assert_all_run(self) -> None:
+    def assert_all_running(self) -> None:
         for process in self._processes:
-            process.assert_runs()
+            process.assert_running()
 
     def _stop_all(self) -> None:
-        _end(list(reversed(self._processes)))
+        _stop_processes(list(reversed(self._processes)))
         self._processes.clear()
 
 
-def _end(processes: Sequence[Process]) -> None:
+def _stop_processes(processes: Sequence[Process]) -> None:
     for process in processes:
         _signal_group(process, signal.SIGTERM)
     for process in processes:
         try:
-            process.handle.wait(STOP_SECONDS)
+            process.handle.wait(STOP_TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
             _signal_group(process, signal.SIGKILL)
             process.handle.wait()
@@ -188,17 +190,17 @@ def _end(processes: Sequence[Process]) -> None:
         _signal_group(process, signal.SIGKILL)
 
 
-def _signal_group(process: Process, number: int) -> None:
+def _signal_group(process: Process, signum: int) -> None:
     try:
-        os.killpg(process.handle.pid, number)
+        os.killpg(process.handle.pid, signum)
     except ProcessLookupError:
         return
 
 
-def _start_janitor(folder: Path) -> subprocess.Popen[bytes]:
+def _start_janitor(directory: Path) -> subprocess.Popen[bytes]:
     script = 'cat >/dev/null; until rm -rf -- "$1"; do sleep 0.2; done'
     return subprocess.Popen(
-        ["sh", "-c", script, "janitor", str(folder)],
+        ["sh", "-c", script, "janitor", str(directory)],
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
@@ -206,5 +208,5 @@ def _start_janitor(folder: Path) -> subprocess.Popen[bytes]:
     )
 
 
-def _raise_interrupted(number: int, frame: FrameType | None) -> None:
-    raise Interrupted(signal.Signals(number).name)
+def _raise_interrupted(signum: int, frame: FrameType | None) -> None:
+    raise Interrupted(signal.Signals(signum).name)

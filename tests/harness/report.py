@@ -9,28 +9,28 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Literal, TypeVar
 
-Made = TypeVar("Made")
+Result = TypeVar("Made")
 Outcome = Literal["passed", "failed", "skipped"]
 
-REASON_CHARACTERS = 6000
+MAX_REASON_CHARACTERS = 6000
 
 
 class CheckError(Exception):
     """An expectation did not hold; the message says what was expected and what there was."""
 
 
-class NotRunError(Exception):
+class StepSkippedError(Exception):
     """A step cannot be run here; the message says why."""
 
 
-def check_same(what: str, expected: object, found: object) -> None:
-    if expected != found:
-        raise CheckError(f"{what}: expected {expected}, found {found}")
+def check_equal(description: str, expected: object, actual: object) -> None:
+    if expected != actual:
+        raise CheckError(f"{description}: expected {expected}, found {actual}")
 
 
-def check_says(message: str, said: str) -> None:
-    if message not in said:
-        raise CheckError(f"expected: {message}\nsaid: {said or 'nothing, it was accepted'}")
+def check_contains(message: str, output: str) -> None:
+    if message not in output:
+        raise CheckError(f"expected: {message}\nsaid: {output or 'nothing, it was accepted'}")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,15 +52,15 @@ class Report:
         played: What was imitated: name -> how.
     """
 
-    say: Callable[[str], None]
+    log: Callable[[str], None]
     steps: list[Step] = field(default_factory=list)
     real: dict[str, str] = field(default_factory=dict)
-    played: dict[str, str] = field(default_factory=dict)
+    simulated: dict[str, str] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        self._begun = time.monotonic()
+        self._started_at = time.monotonic()
 
-    def step(self, name: str, act: Callable[[], object], *, needs: str | None = None) -> bool:
+    def step(self, name: str, action: Callable[[], object], *, needs: str | None = None) -> bool:
         """Run one step, whose name says what holds when `act` doesn't raise; returns whether it passed. A
         failure is recorded, and the run goes on. If the step that it `needs` did not pass, it is not run."""
         start = time.monotonic()
@@ -70,31 +70,31 @@ class Report:
             outcome, reason = "skipped", f"needs: {needs}"
         else:
             try:
-                act()
-            except NotRunError as error:
+                action()
+            except StepSkippedError as error:
                 outcome, reason = "skipped", str(error)
             except Exception as error:
-                outcome, reason = "failed", f"{type(error).__name__}: {error}"[:REASON_CHARACTERS]
+                outcome, reason = "failed", f"{type(error).__name__}: {error}"[:MAX_REASON_CHARACTERS]
         end = time.monotonic()
         self.steps.append(Step(name=name, outcome=outcome, seconds=end - start, reason=reason))
         detail = f"\n{textwrap.indent(reason, '        ')}" if reason else ""
-        self.say(f"{end - self._begun:6.1f} s  {outcome:8} {name} ({end - start:.1f} s){detail}")
+        self.log(f"{end - self._started_at:6.1f} s  {outcome:8} {name} ({end - start:.1f} s){detail}")
         return outcome == "passed"
 
-    def make(self, name: str, act: Callable[[], Made]) -> Made | None:
+    def step_with_result(self, name: str, action: Callable[[], Result]) -> Result | None:
         """Run a step that makes something, and return that; None if it did not pass."""
-        made: list[Made] = []
-        self.step(name, lambda: made.append(act()))
-        return made[0] if made else None
+        results: list[Result] = []
+        self.step(name, lambda: results.append(action()))
+        return results[0] if results else None
 
-    def leave_out(self, reasons: Mapping[str, str]) -> None:
+    def skip(self, reasons: Mapping[str, str]) -> None:
         """Name steps that cannot be run here, each with its reason."""
 
-        def refuse(reason: str) -> None:
-            raise NotRunError(reason)
+        def raise_skipped(reason: str) -> None:
+            raise StepSkippedError(reason)
 
         for name, reason in reasons.items():
-            self.step(name, partial(refuse, reason))
+            self.step(name, partial(raise_skipped, reason))
 
     def passed(self, name: str) -> bool:
         return any(step.name == name and step.outcome == "passed" for step in self.steps)
@@ -107,9 +107,9 @@ class Report:
         skipped = {step.name: step.reason for step in self.steps if step.outcome == "skipped"}
         failed = {step.name: step.reason.splitlines()[0] for step in self.steps if step.outcome == "failed"}
         parts = [
-            "\n".join(("Steps:", *steps, f"  {time.monotonic() - self._begun:6.1f} s  in all", "")),
+            "\n".join(("Steps:", *steps, f"  {time.monotonic() - self._started_at:6.1f} s  in all", "")),
             _table("Real", self.real),
-            _table("Played", self.played),
+            _table("Played", self.simulated),
             _table("Did not run", skipped),
             _table("Failed", failed),
         ]

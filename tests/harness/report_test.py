@@ -1,4 +1,4 @@
-from tests.harness.report import CheckError, NotRunError, Report
+from tests.harness.report import CheckError, Report, StepSkippedError
 
 
 def fail():
@@ -6,18 +6,18 @@ def fail():
 
 
 def skip():
-    raise NotRunError("your cluster has no KWOK")
+    raise StepSkippedError("your cluster has no KWOK")
 
 
-def test_a_run_goes_on_after_a_failed_step_but_for_those_that_need_it():
+def test_failed_step_skips_only_steps_that_depend_on_it():
     lines: list[str] = []
-    acted: list[str] = []
-    report = Report(say=lines.append)
+    executed: list[str] = []
+    report = Report(log=lines.append)
     assert not report.step("cluster is up", fail)
-    report.step("pods are ready", lambda: acted.append("pods"), needs="cluster is up")
+    report.step("pods are ready", lambda: executed.append("pods"), needs="cluster is up")
     report.step("kubelets are played", skip)
-    assert report.step("water is wet", lambda: acted.append("water"))
-    assert acted == ["water"]
+    assert report.step("water is wet", lambda: executed.append("water"))
+    assert executed == ["water"]
     assert "failed" in lines[0]
     assert "expected 3, found 4" in lines[0]
     summary = report.summary()

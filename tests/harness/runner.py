@@ -8,18 +8,18 @@ from collections.abc import Callable, Mapping
 
 from tests.harness.processes import Interrupted, Supervisor
 from tests.harness.report import Report
-from tests.harness.toolchain import MissingToolError, look
+from tests.harness.toolchain import MissingToolError, find_toolchain
 
 
-def whole_run(
+def run_suite(
     scenarios: Callable[[Supervisor, Report], None], versions: Mapping[str, str], *, keep: bool
 ) -> int:
     """Exit code: 1 when a step failed, 130 when interrupted."""
-    report = Report(say=lambda line: print(line, flush=True))
+    report = Report(log=lambda line: print(line, flush=True))
     report.real.update(versions)
     try:
         with Supervisor(keep=keep) as supervisor:
-            print(f"logs: {supervisor.folder / 'logs'}", flush=True)
+            print(f"logs: {supervisor.directory / 'logs'}", flush=True)
             scenarios(supervisor, report)
     except (KeyboardInterrupt, Interrupted):
         print("interrupted; every process was stopped", file=sys.stderr)
@@ -41,9 +41,9 @@ def main(
     parser.add_argument("--keep", action="store_true", help="keep the folder with logs")
     options = parser.parse_args()
     try:
-        machine = look(group)
+        toolchain = find_toolchain(group)
         check()
     except MissingToolError as error:
         print(f"error: {error}", file=sys.stderr)
         return 2
-    return whole_run(scenarios, machine.versions, keep=options.keep)
+    return run_suite(scenarios, toolchain.versions, keep=options.keep)

@@ -17,16 +17,16 @@ class MissingToolError(Exception):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Machine:
+class Toolchain:
     """`versions` are those that are pinned, by tool."""
 
     go: Path | None
     versions: dict[str, str]
 
 
-def look(*groups: str) -> Machine:
+def find_toolchain(*groups: str) -> Toolchain:
     """Check that every tool of a group of `tools/build.py` is built."""
-    build = _builder()
+    build = _load_build_script()
     tools = build.wanted(groups)
     missing = [tool.name for tool in tools if not (BINARIES / tool.name).exists()]
     if missing:
@@ -37,10 +37,10 @@ def look(*groups: str) -> Machine:
         tool.name: build.pinned_version((build.TOOLS / tool.module / "go.mod").read_text(), tool.pinned)
         for tool in tools
     }
-    return Machine(go=next(iter(build.go_candidates()), None), versions=versions)
+    return Toolchain(go=next(iter(build.go_candidates()), None), versions=versions)
 
 
-def _builder() -> ModuleType:
+def _load_build_script() -> ModuleType:
     # tools/ is no package: build.py runs before anything is installed.
     spec = importlib.util.spec_from_file_location("novacron_build", CHECKOUT / "tools" / "build.py")
     assert spec and spec.loader

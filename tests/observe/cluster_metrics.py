@@ -17,7 +17,7 @@ class Pod(NamedTuple):
     cores: int
     memory: int
     phase: str = "Running"
-    claim: str = ""
+    pvc: str = ""
 
 
 _API = ("novacron-api-7d9c8b6f5", "ReplicaSet", "api", 2, 4)
@@ -26,9 +26,9 @@ PODS = (
     Pod("novacron-api-7d9c8b6f5-2xkfp", *_API),
     Pod("novacron-api-7d9c8b6f5-9wq7m", *_API),
     Pod("novacron-api-7d9c8b6f5-ended", *_API, phase="Succeeded"),
-    Pod("novacron-consensus-0", *_CONSENSUS, claim="data-novacron-consensus-0"),
+    Pod("novacron-consensus-0", *_CONSENSUS, pvc="data-novacron-consensus-0"),
 )
-CLAIMS = {"data-novacron-consensus-0": 100, "data-novacron-consensus-4": 50}
+PVCS = {"data-novacron-consensus-0": 100, "data-novacron-consensus-4": 50}
 """Sizes in GiB. No pod has the second one."""
 
 _PHASES = ("Pending", "Running", "Succeeded", "Failed", "Unknown")
@@ -41,8 +41,8 @@ def text() -> str:
 def _series() -> Iterator[tuple[str, float]]:
     now = time.time()
     for pod in PODS:
-        where = f'namespace="novacron",pod="{pod.name}"'
-        uid = f'{where},uid="uid-of-{pod.name}"'
+        pod_labels = f'namespace="novacron",pod="{pod.name}"'
+        uid = f'{pod_labels},uid="uid-of-{pod.name}"'
         container = f'{uid},container="{pod.container}"'
         yield (
             f'kube_pod_owner{{{uid},owner_kind="{pod.kind}",owner_name="{pod.owner}",owner_is_controller="true"}}',
@@ -50,22 +50,24 @@ def _series() -> Iterator[tuple[str, float]]:
         )
         for phase in _PHASES:
             yield f'kube_pod_status_phase{{{uid},phase="{phase}"}}', int(phase == pod.phase)
-        for what in ("requests", "limits"):
+        for suffix in ("requests", "limits"):
             for resource, unit, amount in (("cpu", "core", pod.cores), ("memory", "byte", pod.memory * GIB)):
                 labels = f'{container},node="node-1",resource="{resource}",unit="{unit}"'
-                yield f"kube_pod_container_resource_{what}{{{labels}}}", amount
+                yield f"kube_pod_container_resource_{suffix}{{{labels}}}", amount
         # One restart every ten seconds.
         yield f"kube_pod_container_status_restarts_total{{{container}}}", now // 10
-        if pod.claim:
-            labels = f'{uid},volume="data",persistentvolumeclaim="{pod.claim}"'
+        if pod.pvc:
+            labels = f'{uid},volume="data",persistentvolumeclaim="{pod.pvc}"'
             yield f"kube_pod_spec_volumes_persistentvolumeclaims_info{{{labels}}}", 1
         if pod.phase == "Running":
-            used = f'{where},container="{pod.container}",image="novacron",name="abc",id="/kubepods/abc"'
-            yield f"container_cpu_usage_seconds_total{{{used}}}", now * pod.cores / 4
-            yield f"container_memory_working_set_bytes{{{used}}}", pod.memory * GIB / 4
-    for claim, size in CLAIMS.items():
-        labels = f'namespace="novacron",persistentvolumeclaim="{claim}"'
+            usage_labels = (
+                f'{pod_labels},container="{pod.container}",image="novacron",name="abc",id="/kubepods/abc"'
+            )
+            yield f"container_cpu_usage_seconds_total{{{usage_labels}}}", now * pod.cores / 4
+            yield f"container_memory_working_set_bytes{{{usage_labels}}}", pod.memory * GIB / 4
+    for pvc, size in PVCS.items():
+        labels = f'namespace="novacron",persistentvolumeclaim="{pvc}"'
         yield f"kube_persistentvolumeclaim_resource_requests_storage_bytes{{{labels}}}", size * GIB
-    scaled = 'namespace="novacron",horizontalpodautoscaler="novacron-api-hpa"'
-    for what, number in (("spec_max", 10), ("status_current", 2), ("status_desired", 3)):
-        yield f"kube_horizontalpodautoscaler_{what}_replicas{{{scaled}}}", number
+    hpa_labels = 'namespace="novacron",horizontalpodautoscaler="novacron-api-hpa"'
+    for suffix, number in (("spec_max", 10), ("status_current", 2), ("status_desired", 3)):
+        yield f"kube_horizontalpodautoscaler_{suffix}_replicas{{{hpa_labels}}}", number

@@ -5,10 +5,10 @@ import pytest
 from charts_py.contract.access import ports
 from charts_py.contract.settings.platform import Traces
 from charts_py.resources.monitoring.traces import configuration
-from dwcp_runtime.process.traces_test import WORK, python
+from dwcp_runtime.process.traces_test import WORK, run_python
 from tests import worker
 from tests.harness.processes import Supervisor
-from tests.observe.region import ask, until
+from tests.observe.region import request_json, until
 from tests.repository import ROOT
 
 JAEGER = ROOT / ".novacron" / "bin" / "jaeger"
@@ -17,21 +17,27 @@ JAEGER = ROOT / ".novacron" / "bin" / "jaeger"
 # It takes eight minutes to build, which `make test-all` does and a sample for CI doesn't.
 @pytest.mark.skipif(not JAEGER.exists(), reason="Jaeger isn't built; run: python tools/build.py jaeger")
 @pytest.mark.long(seconds=15)
-def test_jaeger_keeps_a_trace_whole(tmp_path):
-    here = {ports.OTLP_HTTP.number: worker.port(), ports.JAEGER.number: worker.port(), 16685: worker.port()}
+def test_jaeger_stores_all_spans_of_a_trace(tmp_path):
+    local_ports = {
+        ports.OTLP_HTTP.number: worker.port(),
+        ports.JAEGER.number: worker.port(),
+        16685: worker.port(),
+    }
     text = json.dumps(configuration(Traces(percent=100)))
-    for there, port in here.items():
+    for default_port, port in local_ports.items():
         for host in ("0.0.0.0", "localhost"):
-            text = text.replace(f"{host}:{there}", f"127.0.0.1:{port}")
+            text = text.replace(f"{host}:{default_port}", f"127.0.0.1:{port}")
     config = json.loads(text)
     # Its figures of itself have a port that others here may have, too.
     config["service"]["telemetry"] = {"metrics": {"level": "none"}}
     (tmp_path / "jaeger.json").write_text(json.dumps(config))
-    page = f"http://127.0.0.1:{here[ports.JAEGER.number]}/api"
+    api_url = f"http://127.0.0.1:{local_ports[ports.JAEGER.number]}/api"
     with Supervisor() as supervisor:
         supervisor.start("jaeger", [JAEGER, "--config", tmp_path / "jaeger.json"])
-        until(lambda: ask(f"{page}/services"), "Jaeger answers")
-        collector = f"http://127.0.0.1:{here[ports.OTLP_HTTP.number]}"
-        trace = python(WORK, OTEL_EXPORTER_OTLP_ENDPOINT=collector).split("-")[1]
-        (found,) = until(lambda: (ask(f"{page}/traces/{trace}") or {}).get("data"), "Jaeger has the trace")
-        assert {span["operationName"] for span in found["spans"]} == {"request", "part", "there"}
+        until(lambda: request_json(f"{api_url}/services"), "Jaeger answers")
+        collector = f"http://127.0.0.1:{local_ports[ports.OTLP_HTTP.number]}"
+        trace = run_python(WORK, OTEL_EXPORTER_OTLP_ENDPOINT=collector).split("-")[1]
+        (stored,) = until(
+            lambda: (request_json(f"{api_url}/traces/{trace}") or {}).get("data"), "Jaeger has the trace"
+        )
+        assert {span["operationName"] for span in stored["spans"]} == {"request", "part", "there"}

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from tests import worker
-from tests.observe.region import ask, until
+from tests.observe.region import request_json, until
 from tests.repository import ROOT
 
 PROGRAM = ROOT / ".novacron" / "bin" / "prometheus"
@@ -27,27 +27,27 @@ class Prometheus:
     def __init__(self, url: str) -> None:
         self.url = url
 
-    def now(self, expression: str) -> list[dict[str, Any]]:
+    def query(self, expression: str) -> list[dict[str, Any]]:
         """Series with one `value`."""
-        return self._ask("query", query=expression)
+        return self._request("query", query=expression)
 
-    def since(self, start: float, end: float, expression: str) -> list[dict[str, Any]]:
+    def query_range(self, start: float, end: float, expression: str) -> list[dict[str, Any]]:
         """Series with `values`, one for each second."""
-        return self._ask("query_range", query=expression, start=start, end=end, step=1)
+        return self._request("query_range", query=expression, start=start, end=end, step=1)
 
-    def _ask(self, path: str, **parameters: Any) -> list[dict[str, Any]]:
+    def _request(self, path: str, **parameters: Any) -> list[dict[str, Any]]:
         body = urllib.parse.urlencode(parameters).encode()
-        with urllib.request.urlopen(f"{self.url}/api/v1/{path}", body, timeout=20) as answer:
-            found: list[dict[str, Any]] = json.load(answer)["data"]["result"]
-            return found
+        with urllib.request.urlopen(f"{self.url}/api/v1/{path}", body, timeout=20) as response:
+            result: list[dict[str, Any]] = json.load(response)["data"]["result"]
+            return result
 
 
 @contextmanager
-def scraping(folder: Path, targets: Targets, rules: Any) -> Iterator[Prometheus]:
+def scraping(directory: Path, targets: Targets, rules: Any) -> Iterator[Prometheus]:
     if not PROGRAM.is_file():
         pytest.fail(f"{PROGRAM} is missing; run `python tools/build.py prometheus`", pytrace=False)
-    folder.mkdir()
-    (folder / "rules.json").write_text(json.dumps(rules))
+    directory.mkdir()
+    (directory / "rules.json").write_text(json.dumps(rules))
     jobs = [
         {
             "job_name": job,
@@ -64,14 +64,14 @@ def scraping(folder: Path, targets: Targets, rules: Any) -> Iterator[Prometheus]
         "rule_files": ["rules.json"],
         "scrape_configs": jobs,
     }
-    (folder / "prometheus.json").write_text(json.dumps(config))
+    (directory / "prometheus.json").write_text(json.dumps(config))
     address = f"127.0.0.1:{worker.port()}"
-    words = [f"--config.file={folder}/prometheus.json", f"--storage.tsdb.path={folder}/data"]
-    words += [f"--web.listen-address={address}", "--log.level=warn"]
-    with (folder / "log").open("wb") as log:
-        process = subprocess.Popen([PROGRAM, *words], stdout=log, stderr=log)
+    argv = [f"--config.file={directory}/prometheus.json", f"--storage.tsdb.path={directory}/data"]
+    argv += [f"--web.listen-address={address}", "--log.level=warn"]
+    with (directory / "log").open("wb") as log:
+        process = subprocess.Popen([PROGRAM, *argv], stdout=log, stderr=log)
     try:
-        until(lambda: ask(f"http://{address}/api/v1/status/buildinfo"), "Prometheus answers")
+        until(lambda: request_json(f"http://{address}/api/v1/status/buildinfo"), "Prometheus answers")
         yield Prometheus(f"http://{address}")
     finally:
         process.terminate()

@@ -15,29 +15,29 @@ import trustme
 import yaml
 
 from charts_py.contract.access.certificates import agent_name
-from dwcp_runtime.api.auth.tokens import Role, make
+from dwcp_runtime.api.auth.tokens import Role, issue_token
 from tests import worker
-from tests.fakes.transfer_agent import issue
+from tests.fakes.transfer_agent import write_certificate
 from tests.repository import ROOT
 
-PATIENCE = 60.0
+TIMEOUT_SECONDS = 60.0
 
 
-def until(holds: Callable[[], Any], what: str) -> Any:
-    end = time.monotonic() + PATIENCE
-    while not (found := holds()):
-        assert time.monotonic() < end, f"waited for this in vain: {what}"
+def until(condition: Callable[[], Any], description: str) -> Any:
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while not (value := condition()):
+        assert time.monotonic() < deadline, f"waited for this in vain: {description}"
         time.sleep(0.1)
-    return found
+    return value
 
 
-def ask(url: str, body: Any = None, **headers: str) -> Any:
+def request_json(url: str, body: Any = None, **headers: str) -> Any:
     """The JSON that a port answers; None while it refuses or says nothing. With a body it is a POST."""
     data = None if body is None else json.dumps(body).encode()
     request = urllib.request.Request(url, data=data, headers={"Content-Type": "application/json", **headers})
     try:
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            return json.load(answer)
+        with urllib.request.urlopen(request, timeout=10) as response:
+            return json.load(response)
     except OSError:
         return None
 
@@ -47,8 +47,8 @@ class Agent:
 
     def __init__(self, root: Path, region: str) -> None:
         self.region = region
-        self.folder = root / region
-        self.data = self.folder / "images"
+        self.directory = root / region
+        self.data = self.directory / "images"
         self.data.mkdir(parents=True)
         self.port, self.admin = worker.port(), worker.port()
 
@@ -56,15 +56,15 @@ class Agent:
     def url(self) -> str:
         return f"http://127.0.0.1:{self.admin}"
 
-    def prepare(self, authority: trustme.CA, peer: str, peer_port: int) -> list[str]:
+    def prepare(self, ca: trustme.CA, peer: str, peer_port: int) -> list[str]:
         """Write its files. Returns the words that start it."""
-        issue(authority, self.folder, agent_name("lab", self.region))
+        write_certificate(ca, self.directory, agent_name("lab", self.region))
         peers = [{"region": peer, "endpoint": f"127.0.0.1:{peer_port}"}]
         config = {"environment": "lab", "region": self.region, "peers": peers}
-        (self.folder / "dwcp.yaml").write_text(yaml.safe_dump(config))
-        words = ["network", "--config", str(self.folder / "dwcp.yaml"), "--tls", str(self.folder)]
-        words += ["--listen", f"127.0.0.1:{self.port}", "--admin", f"127.0.0.1:{self.admin}"]
-        return [*words, "--data", str(self.data)]
+        (self.directory / "dwcp.yaml").write_text(yaml.safe_dump(config))
+        argv = ["network", "--config", str(self.directory / "dwcp.yaml"), "--tls", str(self.directory)]
+        argv += ["--listen", f"127.0.0.1:{self.port}", "--admin", f"127.0.0.1:{self.admin}"]
+        return [*argv, "--data", str(self.data)]
 
 
 class Region:
@@ -72,45 +72,48 @@ class Region:
 
     def __init__(self, root: Path) -> None:
         self.root = root
-        self.here, self.there = Agent(root, "lab-1"), Agent(root, "lab-2")
+        self.local, self.remote = Agent(root, "lab-1"), Agent(root, "lab-2")
         self.api, self.api_metrics = worker.port(), worker.port()
-        self._admin = make("test", Role.ADMIN)
+        self._admin = issue_token("test", Role.ADMIN)
         self._running: list[subprocess.Popen[bytes]] = []
 
-    def ask_api(self, path: str, body: Any = None, **headers: str) -> Any:
+    def api_request(self, path: str, body: Any = None, **headers: str) -> Any:
         """As somebody who may do everything."""
         token = {"Authorization": f"Bearer {self._admin.token}"}
-        return ask(f"http://127.0.0.1:{self.api}{path}", body, **token, **headers)
+        return request_json(f"http://127.0.0.1:{self.api}{path}", body, **token, **headers)
 
     def log(self) -> str:
         return "\n".join(path.read_text() for path in self.root.glob("*.log"))
 
-    def start(self, consensus: str, between: int | None = None) -> None:
+    def start(self, consensus: str, proxy_port: int | None = None) -> None:
         """consensus: host and port of a member. between: a port that leads to the other region."""
-        authority = trustme.CA()
-        self._start(self.here.region, *self.here.prepare(authority, "lab-2", between or self.there.port))
-        self._start(self.there.region, *self.there.prepare(authority, "lab-1", self.here.port))
+        ca = trustme.CA()
+        self._start(self.local.region, *self.local.prepare(ca, "lab-2", proxy_port or self.remote.port))
+        self._start(self.remote.region, *self.remote.prepare(ca, "lab-1", self.local.port))
         tokens = self.root / "tokens"
         tokens.mkdir()
         (tokens / "test").write_text(self._admin.line)
         self.start_api("api", consensus, self.api, self.api_metrics)
-        until(lambda: self.ask_api("/v1/region"), "the API answers")
-        for agent in (self.here, self.there):
-            until(lambda agent=agent: ask(f"{agent.url}/ready"), f"the agent of {agent.region} is ready")
+        until(lambda: self.api_request("/v1/region"), "the API answers")
+        for agent in (self.local, self.remote):
+            until(
+                lambda agent=agent: request_json(f"{agent.url}/ready"),
+                f"the agent of {agent.region} is ready",
+            )
 
     def start_api(self, name: str, consensus: str, port: int, metrics: int) -> None:
         """Start a server of the API. There may be several."""
-        admin = f"127.0.0.1:{self.here.admin}"
-        words = ["--listen", f"127.0.0.1:{port}", "--metrics", f"127.0.0.1:{metrics}"]
-        words += ["--consensus", consensus, "--agents", admin, "--store", admin]
-        self._start(name, "api", *words, "--tokens", str(self.root / "tokens"))
+        admin = f"127.0.0.1:{self.local.admin}"
+        argv = ["--listen", f"127.0.0.1:{port}", "--metrics", f"127.0.0.1:{metrics}"]
+        argv += ["--consensus", consensus, "--agents", admin, "--store", admin]
+        self._start(name, "api", *argv, "--tokens", str(self.root / "tokens"))
 
-    def _start(self, name: str, *words: str) -> None:
+    def _start(self, name: str, *argv: str) -> None:
         with (self.root / f"{name}.log").open("wb") as log:
-            command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", *words, "--log", "json"]
-            of_name = {"PYTHONPATH": str(ROOT), "OTEL_RESOURCE_ATTRIBUTES": f"cloud.region={name}"}
+            command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", *argv, "--log", "json"]
+            environment = {"PYTHONPATH": str(ROOT), "OTEL_RESOURCE_ATTRIBUTES": f"cloud.region={name}"}
             self._running.append(
-                subprocess.Popen(command, env={**os.environ, **of_name}, stdout=log, stderr=log)
+                subprocess.Popen(command, env={**os.environ, **environment}, stdout=log, stderr=log)
             )
 
     def close(self) -> None:
@@ -121,9 +124,9 @@ class Region:
 
 
 @contextmanager
-def made(root: Path) -> Iterator[Region]:
-    found = Region(root)
+def managed_region(root: Path) -> Iterator[Region]:
+    region = Region(root)
     try:
-        yield found
+        yield region
     finally:
-        found.close()
+        region.close()

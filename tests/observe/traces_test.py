@@ -6,74 +6,78 @@ import pytest
 from charts_py.contract import names
 from dwcp_runtime.consensus.conftest import Lab
 from tests.fakes.collector import Span, collecting
-from tests.observe import region as real
+from tests.observe import region as real_region
 
 PARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 
 @pytest.mark.long(seconds=12)
-def test_one_trace_leads_through_all_processes(lab, tmp_path, monkeypatch):
+def test_one_trace_spans_all_processes(lab, tmp_path, monkeypatch):
     """An image is copied by way of the API, and a key written."""
     with collecting() as collector:
         monkeypatch.setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.url)
         monkeypatch.setenv("OTEL_BSP_SCHEDULE_DELAY", "200")
         lab.start(0)
-        lab.voters(0, 0)
-        with real.made(tmp_path) as here:
-            here.start(f"{lab.net}.1:9090")
-            (here.here.data / "disk.img").write_bytes(b"image" * (1 << 20))
+        lab.wait_for_voters(0, 0)
+        with real_region.managed_region(tmp_path) as processes:
+            processes.start(f"{lab.net}.1:9090")
+            (processes.local.data / "disk.img").write_bytes(b"image" * (1 << 20))
             put(lab, traceparent=PARENT)
-            ordered = here.ask_api("/v1/replications", {"image": "disk.img", "region": "lab-2"})
-            assert ordered, here.log()
-            path = f"/v1/replications/{ordered['id']}"
-            real.until(lambda: here.ask_api(path)["state"] == "done", "the image is there")
-            assert here.ask_api("/v1/region"), here.log()
-            copied = real.until(
+            job = processes.api_request("/v1/replications", {"image": "disk.img", "region": "lab-2"})
+            assert job, processes.log()
+            path = f"/v1/replications/{job['id']}"
+            real_region.until(lambda: processes.api_request(path)["state"] == "done", "the image is there")
+            assert processes.api_request("/v1/region"), processes.log()
+            replication_trace = real_region.until(
                 lambda: trace_with({"receive", "send"}, collector.spans), "the trace of the copy"
             )
-            asked_for = "GET /v1/region"
-            look = {asked_for, "GET /status", "GET /links"}
+            region_request = "GET /v1/region"
+            region_spans = {region_request, "GET /status", "GET /links"}
             # The API has spans of the same names for what it asks, also while nobody answers yet.
-            real.until(
+            real_region.until(
                 lambda: trace_with(
-                    look,
-                    [each for each in collector.spans if each.service != names.API or each.name == asked_for],
+                    region_spans,
+                    [
+                        each
+                        for each in collector.spans
+                        if each.service != names.API or each.name == region_request
+                    ],
                 ),
                 "that of a look, by all who were asked",
             )
-            written = real.until(
+            write_trace = real_region.until(
                 lambda: trace_with({"PUT /v1/keys/{key}"}, collector.spans), "that of the write"
             )
 
-    spans = {(each.service, each.region, each.name): each for each in copied}
-    by_id = {each.id: each for each in copied}
-    asked = spans[names.API, "api", "POST /v1/replications"]
+    spans = {(each.service, each.region, each.name): each for each in replication_trace}
+    by_id = {each.id: each for each in replication_trace}
+    api_span = spans[names.API, "api", "POST /v1/replications"]
     sending = spans[names.DWCP, "lab-1", "send"]
-    ordering = by_id[sending.parent]
+    admin_span = by_id[sending.parent]
     receiving = spans[names.DWCP, "lab-2", "receive"]
-    assert (ordering.service, ordering.name) == (names.DWCP, "PUT /transfers/{id}")
-    order = by_id[by_id[ordering.parent].parent]
-    assert (order.name, by_id[order.parent]) == ("order", asked)
+    assert (admin_span.service, admin_span.name) == (names.DWCP, "PUT /transfers/{id}")
+    job_span = by_id[by_id[admin_span.parent].parent]
+    assert (job_span.name, by_id[job_span.parent]) == ("order", api_span)
     assert receiving.parent == sending.id
     for phase in ("connect", "compare", "send blocks", "finish"):
         assert spans[names.DWCP, "lab-1", phase].parent == sending.id
     assert len({each.attributes[names.TRANSFER_ATTRIBUTE] for each in (sending, receiving)}) == 1
 
-    (write,) = written
+    (write,) = write_trace
     assert (write.service, write.trace, write.parent) == (names.CONSENSUS, *PARENT.split("-")[1:3])
     assert write.attributes["http.response.status_code"] == 200
 
 
 def put(lab: Lab, **headers: str) -> None:
     """Write a key as a client that has a trace of its own."""
-    request = urllib.request.Request(f"{lab.agent(0)}/v1/keys/a", b"b", headers, method="PUT")
-    with urllib.request.urlopen(request, timeout=10) as answer:
-        assert answer.status == 200
+    request = urllib.request.Request(f"{lab.agent_url(0)}/v1/keys/a", b"b", headers, method="PUT")
+    with urllib.request.urlopen(request, timeout=10) as response:
+        assert response.status == 200
 
 
-def trace_with(wanted: set[str], spans: Iterable[Span]) -> list[Span]:
+def trace_with(span_names: set[str], spans: Iterable[Span]) -> list[Span]:
     """The first trace that has spans of all these names, once there is one."""
     traces: dict[str, list[Span]] = {}
     for span in spans:
         traces.setdefault(span.trace, []).append(span)
-    return next((each for each in traces.values() if wanted <= {s.name for s in each}), [])
+    return next((each for each in traces.values() if span_names <= {s.name for s in each}), [])

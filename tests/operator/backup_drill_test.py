@@ -6,13 +6,13 @@ import pytest
 
 from charts_py.contract import names
 from charts_py.contract.processes import metrics
-from charts_py.contract.processes.backup_drill import BackupDrillResult, parse
+from charts_py.contract.processes.backup_drill import BackupDrillResult, parse_drill_result
 from dwcp_runtime.operator import backup_drill
-from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.kube.client import KubeClient
 from dwcp_runtime.operator.kube.kind import BACKUPS, DRILL_PODS, DRILL_RESULTS, RESTORES
 from dwcp_runtime.process.metrics import AppCollector
-from tests.fakes.kubernetes import Kubernetes, refusal
-from tests.operator.fake_region import operator, region, until
+from tests.fakes.kubernetes import FakeKubernetes, error_response
+from tests.operator.fake_region import running_operator, simulated_region, until
 
 BACKUP = {
     "metadata": {"name": "hourly-1", "labels": {"velero.io/schedule-name": names.HOURLY_BACKUP}},
@@ -23,102 +23,106 @@ RESTORED = {"metadata": {"name": "restored", "labels": {"velero.io/restore-name"
 OTHER = {"metadata": {"name": "the-drill-itself", "labels": {"app": names.DRILL}}}
 
 
-async def velero(server, status, meanwhile):
+async def fake_velero(server, status, responses):
     """Restore whatever is ordered, and say `status` of it. `meanwhile`: answers to who looks at it."""
     while True:
-        ordered = server.objects.get(RESTORES.path, {}).get(names.DRILL)
-        if ordered is not None and "status" not in ordered:
-            server.answers_to[RESTORES.one(names.DRILL)] += meanwhile
+        restore = server.objects.get(RESTORES.path, {}).get(names.DRILL)
+        if restore is not None and "status" not in restore:
+            server.queued_responses_by_path[RESTORES.object_path(names.DRILL)] += responses
             await server.put(DRILL_PODS.path, RESTORED)
-            await server.put(RESTORES.path, {**ordered, "status": status})
+            await server.put(RESTORES.path, {**restore, "status": status})
         await asyncio.sleep(0.01)
 
 
-async def held(folder, *, status, backups=(BACKUP,), meanwhile=()):
+async def run_drill(directory, *, status, backups=(BACKUP,), responses=()):
     """Hold a drill at a quarter past midnight of 1970; the result, what is left, and the metrics."""
-    server = Kubernetes()
+    server = FakeKubernetes()
     for each in backups:
         await server.put(BACKUPS.path, each)
     await server.put(DRILL_PODS.path, OTHER)
-    playing = asyncio.create_task(velero(server, status, meanwhile))
-    async with server.served(folder) as where:
-        kube = Kube(where)
+    velero_task = asyncio.create_task(fake_velero(server, status, responses))
+    async with server.served(directory) as api_server:
+        kube = KubeClient(api_server)
         try:
-            result = await backup_drill.run(kube, clock=lambda: 900.0, look_seconds=0.01)
-            last = await backup_drill.last(kube)
+            result = await backup_drill.run(kube, clock=lambda: 900.0, poll_seconds=0.01)
+            last = await backup_drill.read_last_result(kube)
         finally:
-            playing.cancel()
+            velero_task.cancel()
             await kube.close()
-    figures = AppCollector(names.OPERATOR, lambda: backup_drill.figures(last)).collect()
-    told = {metric.name: [sample.value for sample in metric.samples] for metric in figures}
-    return result, server, told
+    collected = AppCollector(names.OPERATOR, lambda: backup_drill.metric_values(last)).collect()
+    values = {metric.name: [sample.value for sample in metric.samples] for metric in collected}
+    return result, server, values
 
 
-async def test_a_drill_that_passed_tells_how_long_it_took_and_what_would_have_been_lost(tmp_path):
-    result, server, told = await held(
+async def test_passed_drill_exports_recovery_time_and_data_loss_and_cleans_up(tmp_path):
+    result, server, values = await run_drill(
         tmp_path, status={"phase": "Completed", "hookStatus": {"hooksAttempted": 1}}
     )
     assert result.passed, result.message
-    assert parse(server.objects[DRILL_RESULTS.path][names.DRILL]["data"]) == result
-    assert told["novacron_drill_passed"] == [1.0]
-    assert told["novacron_drill_loss_seconds"] == [300.0]
-    assert told["novacron_drill_recovery_seconds"] == [0.0]
+    assert parse_drill_result(server.objects[DRILL_RESULTS.path][names.DRILL]["data"]) == result
+    assert values["novacron_drill_passed"] == [1.0]
+    assert values["novacron_drill_loss_seconds"] == [300.0]
+    assert values["novacron_drill_recovery_seconds"] == [0.0]
     assert list(server.objects[DRILL_PODS.path]) == ["the-drill-itself"]
     assert not server.objects[RESTORES.path]
 
 
-async def test_a_drill_that_failed_keeps_the_restore_for_its_logs_and_nothing_else(tmp_path):
-    result, server, told = await held(tmp_path, status={"phase": "Failed", "failureReason": "no bucket"})
+async def test_failed_drill_keeps_only_the_restore_for_its_logs(tmp_path):
+    result, server, values = await run_drill(
+        tmp_path, status={"phase": "Failed", "failureReason": "no bucket"}
+    )
     assert "no bucket" in result.message
-    assert told["novacron_drill_passed"] == [0.0]
-    assert told["novacron_drill_recovery_seconds"] == []
+    assert values["novacron_drill_passed"] == [0.0]
+    assert values["novacron_drill_recovery_seconds"] == []
     assert list(server.objects[DRILL_PODS.path]) == ["the-drill-itself"]
     assert list(server.objects[RESTORES.path]) == [names.DRILL]
 
 
-async def test_an_api_server_that_is_away_for_a_moment_says_nothing_of_the_backup(tmp_path):
-    whole = {"phase": "Completed", "hookStatus": {"hooksAttempted": 1}}
-    away = [refusal(503, "it restarts"), refusal(429, "slow down")]
-    result, _, _ = await held(tmp_path, status=whole, meanwhile=away)
+async def test_transient_api_server_errors_do_not_fail_the_drill(tmp_path):
+    completed = {"phase": "Completed", "hookStatus": {"hooksAttempted": 1}}
+    errors = [error_response(503, "it restarts"), error_response(429, "slow down")]
+    result, _, _ = await run_drill(tmp_path, status=completed, responses=errors)
     assert result.passed, result.message
 
 
-async def test_without_a_backup_a_drill_fails_and_restores_nothing(tmp_path):
-    result, server, _ = await held(tmp_path, status={}, backups=())
+async def test_drill_without_a_backup_fails_and_restores_nothing(tmp_path):
+    result, server, _ = await run_drill(tmp_path, status={}, backups=())
     assert "there is no completed backup" in result.message
     assert not server.objects.get(RESTORES.path)
 
 
-async def test_a_restore_of_others_under_the_drills_name_stays_and_the_drill_says_so(tmp_path):
-    server = Kubernetes()
+async def test_foreign_restore_with_the_drill_name_is_kept_and_reported(tmp_path):
+    server = FakeKubernetes()
     theirs = await server.put(RESTORES.path, {"metadata": {"name": names.DRILL}, "spec": {"backupName": "b"}})
     await server.put(BACKUPS.path, BACKUP)
-    async with server.served(tmp_path) as where:
-        kube = Kube(where)
-        result = await backup_drill.run(kube, clock=lambda: 900.0, look_seconds=0.01)
+    async with server.served(tmp_path) as api_server:
+        kube = KubeClient(api_server)
+        result = await backup_drill.run(kube, clock=lambda: 900.0, poll_seconds=0.01)
         await kube.close()
     assert "was not created by a restore test" in result.message
     assert server.objects[RESTORES.path][names.DRILL] == theirs
 
 
-async def test_the_leader_has_a_figure_for_each_metric_those_of_drills_where_there_are_any(tmp_path):
-    async with region(tmp_path) as played:
-        await played.deliver()
-        last = BackupDrillResult(begun=900.0, passed=True, recovery_seconds=1.0, loss_seconds=2.0)
-        await played.server.put(DRILL_RESULTS.path, {"metadata": {"name": names.DRILL}, "data": last.data()})
-        async with operator(played, drills=True) as leader:
-            await until(lambda: leader._figures().get(metrics.DRILL_BEGUN) == [((), 900.0)])
-            await until(lambda: metrics.FOUNDED_ANEW in leader._figures())
-            told = leader.figures()
+async def test_leader_exports_every_metric_and_drill_metrics_only_if_enabled(tmp_path):
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        last = BackupDrillResult(started_at=900.0, passed=True, recovery_seconds=1.0, loss_seconds=2.0)
+        await fake.server.put(
+            DRILL_RESULTS.path, {"metadata": {"name": names.DRILL}, "data": last.to_config_map_data()}
+        )
+        async with running_operator(fake, drills=True) as leader:
+            await until(lambda: leader._leader_metric_values().get(metrics.DRILL_START_TIME) == [((), 900.0)])
+            await until(lambda: metrics.CONSENSUS_REINITIALIZED in leader._leader_metric_values())
+            values = leader.metric_values()
             missing = [
-                each.name for each in metrics.METRICS if each.app == names.OPERATOR and each not in told
+                each.name for each in metrics.METRICS if each.app == names.OPERATOR and each not in values
             ]
             assert not missing, "say in Region.figures, in dwcp_runtime/operator/run.py, what they are now"
-        async with operator(played) as other:
-            await until(lambda: played.condition("Ready")[0] == "True" and other.leading)
-            assert metrics.DRILL_BEGUN not in other._figures()
+        async with running_operator(fake) as other:
+            await until(lambda: fake.condition("Ready")[0] == "True" and other.leading)
+            assert metrics.DRILL_START_TIME not in other._leader_metric_values()
 
 
 @pytest.mark.parametrize("data", [{}, {"begun": "yesterday", "passed": "true"}])
-def test_a_config_map_that_no_drill_wrote_tells_nothing(data):
-    assert parse(data) is None
+def test_invalid_drill_result_parses_as_none(data):
+    assert parse_drill_result(data) is None

@@ -7,41 +7,46 @@ from charts_py.contract.settings.platform import Backup, Bucket
 from charts_py.resources.backup import backup
 from charts_py.tree.checks.selectors import matches
 from dwcp_runtime.operator.kube import kind
-from tests.operator.fake_region import operated, until
+from tests.operator.fake_region import region_with_operator, until
 
 ISSUED = {
-    (kind.OWN_SECRETS, names.OPERATOR_AUTHORITY),
+    (kind.SYSTEM_SECRETS, names.OPERATOR_AUTHORITY),
     (kind.SECRETS, names.tls_secret(names.CONSENSUS)),
     (kind.SECRETS, names.tls_secret(names.DWCP)),
 }
-MADE = {*ISSUED, (kind.SECRETS, names.DWCP_TOKEN)}
+CREATED = {*ISSUED, (kind.SECRETS, names.DWCP_TOKEN)}
 
 
-def labels_of(played, secrets):
-    return [(played.find(of, name) or {"metadata": {}})["metadata"].get("labels", {}) for of, name in secrets]
+def labels_of(fake, secrets):
+    return [
+        (fake.find(secret_kind, name) or {"metadata": {}})["metadata"].get("labels", {})
+        for secret_kind, name in secrets
+    ]
 
 
-def left_out(played, secrets):
-    return all(each.get(labels.NO_BACKUP) == "true" for each in labels_of(played, secrets))
+def are_excluded(fake, secrets):
+    return all(each.get(labels.NO_BACKUP) == "true" for each in labels_of(fake, secrets))
 
 
-async def test_the_certificates_of_an_older_version_are_left_out_and_stay_as_they_are(tmp_path):
-    async with operated(tmp_path, kinds=["StatefulSet", "DaemonSet"]) as played:
-        await until(lambda: left_out(played, ISSUED))
-        before = [played.find(of, name) for of, name in ISSUED]
-        for (of, _), secret in zip(ISSUED, before, strict=True):
+async def test_secrets_from_an_older_version_get_the_no_backup_label_and_keep_their_data(tmp_path):
+    async with region_with_operator(tmp_path, kinds=["StatefulSet", "DaemonSet"]) as fake:
+        await until(lambda: are_excluded(fake, ISSUED))
+        before = [fake.find(secret_kind, name) for secret_kind, name in ISSUED]
+        for (secret_kind, _), secret in zip(ISSUED, before, strict=True):
             old = {
                 key: value for key, value in secret["metadata"]["labels"].items() if key != labels.NO_BACKUP
             }
-            await played.server.put(of.path, {**secret, "metadata": {**secret["metadata"], "labels": old}})
-        await until(lambda: left_out(played, ISSUED))
-        for (of, name), secret in zip(ISSUED, before, strict=True):
-            now = played.find(of, name)
-            assert now["data"] == secret["data"]
-            assert now["metadata"]["annotations"] == secret["metadata"]["annotations"]
+            await fake.server.put(
+                secret_kind.path, {**secret, "metadata": {**secret["metadata"], "labels": old}}
+            )
+        await until(lambda: are_excluded(fake, ISSUED))
+        for (secret_kind, name), secret in zip(ISSUED, before, strict=True):
+            current = fake.find(secret_kind, name)
+            assert current["data"] == secret["data"]
+            assert current["metadata"]["annotations"] == secret["metadata"]["annotations"]
 
 
-async def test_velero_leaves_out_every_secret_that_the_operator_makes_or_an_older_version_made(tmp_path):
+async def test_velero_schedules_exclude_operator_secrets_even_without_the_label(tmp_path):
     bucket = Bucket(name="backups", region="lab-1")
     region = Region(
         environment="lab",
@@ -52,9 +57,9 @@ async def test_velero_leaves_out_every_secret_that_the_operator_makes_or_an_olde
     )
     schedules = backup.schedules(region)
     assert len(schedules) == 3
-    async with operated(tmp_path, kinds=["StatefulSet", "DaemonSet"]) as played:
-        await until(lambda: left_out(played, MADE))
-        for made in labels_of(played, MADE):
-            old = {key: value for key, value in made.items() if key != labels.NO_BACKUP}
+    async with region_with_operator(tmp_path, kinds=["StatefulSet", "DaemonSet"]) as fake:
+        await until(lambda: are_excluded(fake, CREATED))
+        for secret_labels in labels_of(fake, CREATED):
+            old = {key: value for key, value in secret_labels.items() if key != labels.NO_BACKUP}
             for schedule in schedules:
                 assert not matches(schedule["spec"]["template"]["labelSelector"], old)

@@ -4,8 +4,8 @@ import yaml
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.read import read_fleet
-from dwcp_runtime.operator.decisions.delivery.objects import of_region
-from dwcp_runtime.operator.decisions.delivery.regions import regions_of
+from dwcp_runtime.operator.decisions.delivery.objects import region_manifests
+from dwcp_runtime.operator.decisions.delivery.regions import regions_from_cluster
 from tests.repository import ROOT
 
 GUIDE = yaml.safe_load((ROOT / "tests/e2e/guide_cluster.yaml").read_text())
@@ -26,14 +26,22 @@ regions:
 """
 
 
-def test_the_guides_manifest_gives_the_objects_that_a_fleet_file_with_the_same_words_gives(tmp_path):
+def test_guide_manifest_yields_the_same_objects_as_an_equivalent_fleet_file(tmp_path):
     (tmp_path / "production.yaml").write_text(FLEET)
     (environment,) = read_fleet(tmp_path)
-    for applied, written in zip(regions_of(GUIDE), environment.regions, strict=True):
-        found = {ObjectId.of(each): each for each in of_region(applied)}
-        wanted = {ObjectId.of(each): each for each in of_region(written)}
+    for applied, written in zip(regions_from_cluster(GUIDE), environment.regions, strict=True):
+        delivered = {ObjectId.of(each): each for each in region_manifests(applied)}
+        generated = {ObjectId.of(each): each for each in region_manifests(written)}
         # The object that was applied by hand is in the cluster where that was done.
-        wanted = {of: each for of, each in wanted.items() if of.kind != "NovaCronCluster"}
-        differing = {of for of in found.keys() | wanted.keys() if found.get(of) != wanted.get(of)}
+        generated = {
+            identity: each for identity, each in generated.items() if identity.kind != "NovaCronCluster"
+        }
+        differing = {
+            identity
+            for identity in delivered.keys() | generated.keys()
+            if delivered.get(identity) != generated.get(identity)
+        }
         # Only the home region's members have a role for that object.
-        assert {(of.kind, of.name) for of in differing} <= {("Role", "novacron-operator-away")}
+        assert {(identity.kind, identity.name) for identity in differing} <= {
+            ("Role", "novacron-operator-away")
+        }

@@ -8,173 +8,173 @@ import pytest
 from charts_py.contract import labels, names
 from dwcp_runtime.operator.kube import kind
 from tests.operator.fake_region import until
-from tests.operator.hub_harness import Party, clusters, hasty
+from tests.operator.hub_harness import HubHarness, fake_clusters, short_intervals
 
-CLAIM = kind.CLAIMS.one("data-novacron-consensus-0")
+PVC = kind.PVCS.object_path("data-novacron-consensus-0")
 
 
-def volume(name="data-novacron-consensus-0"):
+def pvc(name="data-novacron-consensus-0"):
     return {"metadata": {"name": name, "labels": {labels.APP: names.CONSENSUS}}, "spec": {}}
 
 
 @pytest.fixture
 @asynccontextmanager
-async def there(tmp_path):
+async def empty_cluster(tmp_path):
     """An empty cluster, and what a Secret says that leads to it."""
-    with hasty():
-        async with clusters(tmp_path, 1) as [found]:
-            yield found
+    with short_intervals():
+        async with fake_clusters(tmp_path, 1) as [cluster_and_credentials]:
+            yield cluster_and_credentials
 
 
 @pytest.mark.slow
-async def test_a_region_that_somebody_else_runs_stays_whole_until_after_the_platform_is_deleted(
-    tmp_path, there
-):
-    ours, theirs = Party("ours"), Party("theirs")
-    cluster, where = there
-    async with ours.works(tmp_path):
-        async with theirs.works(tmp_path):
-            await theirs.bring("us", where)
-        cluster.put(CLAIM, volume())
+async def test_region_of_another_hub_is_untouched_even_when_our_platform_is_deleted(tmp_path, empty_cluster):
+    ours, theirs = HubHarness("ours"), HubHarness("theirs")
+    cluster, credentials = empty_cluster
+    async with ours.running(tmp_path):
+        async with theirs.running(tmp_path):
+            await theirs.deploy("us", credentials)
+        cluster.put(PVC, pvc())
         before = cluster.content()
-        await ours.lead("us", where)
+        await ours.register("us", credentials)
         await ours.apply("us", deletionPolicy="Delete")
         await until(lambda: ours.ready()[1] == "ClusterTaken")
         assert "region us of NovaCronCluster production on the hub with the UID theirs" in ours.ready()[2]
-        await ours.end()
+        await ours.delete_and_wait()
         assert cluster.content() == before
 
 
 @pytest.mark.slow
-async def test_with_delete_a_region_goes_with_its_volumes_and_others_may_have_the_cluster(tmp_path, there):
-    ours, theirs = Party("ours"), Party("theirs")
-    cluster, where = there
-    async with ours.works(tmp_path):
-        await ours.bring("us", where, deletionPolicy="Delete")
-        cluster.put(CLAIM, volume())
-        cluster.put(kind.CLAIMS.one("mine"), volume("mine"))
-        await ours.end()
-    assert CLAIM not in cluster.objects
-    assert kind.CLAIMS.one("mine") in cluster.objects
-    async with theirs.works(tmp_path):
-        await theirs.bring("us", where)
+async def test_delete_policy_removes_region_volumes_and_frees_the_cluster(tmp_path, empty_cluster):
+    ours, theirs = HubHarness("ours"), HubHarness("theirs")
+    cluster, credentials = empty_cluster
+    async with ours.running(tmp_path):
+        await ours.deploy("us", credentials, deletionPolicy="Delete")
+        cluster.put(PVC, pvc())
+        cluster.put(kind.PVCS.object_path("mine"), pvc("mine"))
+        await ours.delete_and_wait()
+    assert PVC not in cluster.objects
+    assert kind.PVCS.object_path("mine") in cluster.objects
+    async with theirs.running(tmp_path):
+        await theirs.deploy("us", credentials)
 
 
 @pytest.mark.slow
-async def test_one_cluster_is_one_region_also_where_two_secrets_lead_there(tmp_path, there):
-    party = Party("ours")
-    cluster, where = there
-    async with party.works(tmp_path):
-        await party.bring("us", where, deletionPolicy="Delete")
-        cluster.put(CLAIM, volume())
+async def test_second_region_pointing_to_the_same_cluster_is_rejected(tmp_path, empty_cluster):
+    hub = HubHarness("ours")
+    cluster, credentials = empty_cluster
+    async with hub.running(tmp_path):
+        await hub.deploy("us", credentials, deletionPolicy="Delete")
+        cluster.put(PVC, pvc())
         before = cluster.content()
-        await party.lead("eu", where, secret="copied")
-        await party.apply("us", "eu", deletionPolicy="Delete")
-        await until(lambda: party.ready()[1] == "ClusterTaken")
-        assert "Secret novacron-system/copied" in party.ready()[2]
-        assert "region us of NovaCronCluster production" in party.ready()[2]
-        await party.apply("us", deletionPolicy="Delete")
-        await until(lambda: party.ready()[0] == "True")
+        await hub.register("eu", credentials, secret="copied")
+        await hub.apply("us", "eu", deletionPolicy="Delete")
+        await until(lambda: hub.ready()[1] == "ClusterTaken")
+        assert "Secret novacron-system/copied" in hub.ready()[2]
+        assert "region us of NovaCronCluster production" in hub.ready()[2]
+        await hub.apply("us", deletionPolicy="Delete")
+        await until(lambda: hub.ready()[0] == "True")
         assert cluster.content() == before
 
 
 @pytest.mark.slow
-async def test_what_was_there_before_stops_a_region_and_people_can_hand_it_over(tmp_path, there):
-    party = Party("ours")
-    cluster, where = there
-    async with party.works(tmp_path):
-        cluster.put(kind.NAMESPACES.one("novacron"), {"metadata": {"name": "novacron"}})
+async def test_existing_objects_block_a_region_until_they_are_handed_over(tmp_path, empty_cluster):
+    hub = HubHarness("ours")
+    cluster, credentials = empty_cluster
+    async with hub.running(tmp_path):
+        cluster.put(kind.NAMESPACES.object_path("novacron"), {"metadata": {"name": "novacron"}})
         theirs = {"metadata": {"name": names.API}, "spec": {"replicas": 9}}
-        cluster.put(kind.DEPLOYMENTS.one(names.API), theirs)
+        cluster.put(kind.DEPLOYMENTS.object_path(names.API), theirs)
         before = cluster.content()
-        await party.lead("us", where)
-        await party.apply("us")
-        await until(lambda: party.ready()[1] == "OwnedByOthers")
+        await hub.register("us", credentials)
+        await hub.apply("us")
+        await until(lambda: hub.ready()[1] == "OwnedByOthers")
         assert cluster.content() == before
-        command = party.ready()[2].partition("kubectl annotate namespace novacron ")[2]
+        command = hub.ready()[2].partition("kubectl annotate namespace novacron ")[2]
         key, _, value = command.partition("`")[0].partition("=")
         metadata = {"name": "novacron", "annotations": {key: value}}
-        cluster.put(kind.NAMESPACES.one("novacron"), {"metadata": metadata})
-        await until(lambda: party.ready()[0] == "True")
+        cluster.put(kind.NAMESPACES.object_path("novacron"), {"metadata": metadata})
+        await until(lambda: hub.ready()[0] == "True")
 
 
 @pytest.mark.slow
-async def test_a_region_of_the_same_name_goes_on_with_the_volumes_that_were_left(tmp_path, there):
-    party = Party("ours")
-    cluster, where = there
-    async with party.works(tmp_path):
-        await party.bring("us", where)
-        cluster.put(CLAIM, volume())
-        await party.end()
-        assert kind.DEPLOYMENTS.one(names.API) not in cluster.objects
-        assert CLAIM in cluster.objects
-        await party.apply("us", deletionPolicy="Delete")
-        await until(lambda: party.ready()[0] == "True")
-        await party.end()
-        assert CLAIM not in cluster.objects
+async def test_recreated_region_adopts_retained_volumes(tmp_path, empty_cluster):
+    hub = HubHarness("ours")
+    cluster, credentials = empty_cluster
+    async with hub.running(tmp_path):
+        await hub.deploy("us", credentials)
+        cluster.put(PVC, pvc())
+        await hub.delete_and_wait()
+        assert kind.DEPLOYMENTS.object_path(names.API) not in cluster.objects
+        assert PVC in cluster.objects
+        await hub.apply("us", deletionPolicy="Delete")
+        await until(lambda: hub.ready()[0] == "True")
+        await hub.delete_and_wait()
+        assert PVC not in cluster.objects
 
 
-def as_released(cluster):
+def downgrade_to_legacy_labels(cluster):
     """Leave the marks alone that the first releases gave."""
-    for path, found in cluster.content().items():
-        made = json.loads(found)
-        for mark in (labels.OWNER, labels.HUB, labels.OF_REGION):
-            (made["metadata"].get("labels") or {}).pop(mark, None)
-        cluster.put(path, made)
+    for path, manifest in cluster.content().items():
+        parsed = json.loads(manifest)
+        for label in (labels.OWNER, labels.HUB, labels.DELIVERED_REGION):
+            (parsed["metadata"].get("labels") or {}).pop(label, None)
+        cluster.put(path, parsed)
 
 
 @pytest.mark.slow
-async def test_a_released_region_is_taken_over_whole_by_the_hub_that_made_it_and_by_no_namesake(
-    tmp_path, there
-):
-    ours, theirs = Party("ours"), Party("theirs")
-    cluster, where = there
-    async with ours.works(tmp_path):
-        await ours.bring("us", where)
-    as_released(cluster)
-    uids = {path: found["metadata"]["uid"] for path, found in cluster.objects.items()}
+async def test_legacy_region_is_adopted_only_by_the_hub_that_created_it(tmp_path, empty_cluster):
+    ours, theirs = HubHarness("ours"), HubHarness("theirs")
+    cluster, credentials = empty_cluster
+    async with ours.running(tmp_path):
+        await ours.deploy("us", credentials)
+    downgrade_to_legacy_labels(cluster)
+    uids = {path: manifest["metadata"]["uid"] for path, manifest in cluster.objects.items()}
     before = cluster.content()
-    async with theirs.works(tmp_path):
-        await theirs.lead("us", where)
+    async with theirs.running(tmp_path):
+        await theirs.register("us", credentials)
         await theirs.apply("us", deletionPolicy="Delete")
         await until(lambda: theirs.ready()[1] == "OwnedByOthers")
-        await theirs.end()
+        await theirs.delete_and_wait()
     assert cluster.content() == before
-    async with ours.works(tmp_path):
-        await until(lambda: all(labels.OWNER in of["metadata"]["labels"] for of in cluster.objects.values()))
-    assert {path: found["metadata"]["uid"] for path, found in cluster.objects.items()} == uids
+    async with ours.running(tmp_path):
+        await until(
+            lambda: all(
+                labels.OWNER in manifest["metadata"]["labels"] for manifest in cluster.objects.values()
+            )
+        )
+    assert {path: manifest["metadata"]["uid"] for path, manifest in cluster.objects.items()} == uids
 
 
 @pytest.mark.slow
-async def test_where_two_regions_were_delivered_to_one_cluster_nothing_is_guessed(tmp_path, there):
-    party = Party("ours")
-    cluster, where = there
-    async with party.works(tmp_path):
-        await party.bring("us", where)
-    region = cluster.objects[kind.REGIONS.one("us")]
+async def test_legacy_cluster_with_two_regions_is_not_adopted(tmp_path, empty_cluster):
+    hub = HubHarness("ours")
+    cluster, credentials = empty_cluster
+    async with hub.running(tmp_path):
+        await hub.deploy("us", credentials)
+    region = cluster.objects[kind.REGIONS.object_path("us")]
     other = {**region, "metadata": {**region["metadata"], "name": "eu"}}
-    cluster.put(kind.REGIONS.one("eu"), other)
-    as_released(cluster)
+    cluster.put(kind.REGIONS.object_path("eu"), other)
+    downgrade_to_legacy_labels(cluster)
     before = cluster.content()
-    async with party.works(tmp_path):
-        await until(lambda: party.ready()[1] == "ClusterTaken")
+    async with hub.running(tmp_path):
+        await until(lambda: hub.ready()[1] == "ClusterTaken")
     assert cluster.content() == before
 
 
-async def test_what_others_make_between_the_look_and_the_write_is_not_merged_into(tmp_path, there):
-    party = Party("ours")
-    api, region = kind.DEPLOYMENTS.one(names.API), kind.REGIONS.one("us")
-    cluster, where = there
-    async with party.works(tmp_path):
+async def test_object_created_between_check_and_apply_is_not_overwritten(tmp_path, empty_cluster):
+    hub = HubHarness("ours")
+    api, region = kind.DEPLOYMENTS.object_path(names.API), kind.REGIONS.object_path("us")
+    cluster, credentials = empty_cluster
+    async with hub.running(tmp_path):
         put = cluster.put
 
-        def racing(path, found):
+        def racing(path, manifest):
             if path == region and api not in cluster.objects:
                 put(api, {"metadata": {"name": names.API}, "spec": {"replicas": 9}})
-            return put(path, found)
+            return put(path, manifest)
 
         cluster.put = racing
-        await party.lead("us", where)
-        await party.apply("us")
-        await until(lambda: party.ready()[1] == "OwnedByOthers")
+        await hub.register("us", credentials)
+        await hub.apply("us")
+        await until(lambda: hub.ready()[1] == "OwnedByOthers")
         assert cluster.objects[api]["spec"] == {"replicas": 9}

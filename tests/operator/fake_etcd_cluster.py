@@ -9,8 +9,8 @@ from aiohttp import web
 from charts_py.contract import names
 from charts_py.contract.access import ports
 from dwcp_runtime.consensus_client.status import (
-    GroupStatus,
-    Id,
+    ClusterStatus,
+    EtcdId,
     MemberStatus,
     Phase,
     Quorum,
@@ -20,19 +20,19 @@ from dwcp_runtime.consensus_client.status import (
 from tests import worker
 
 
-class PlayedGroup:
+class FakeEtcdCluster:
     """One group. `pods` says how many there are; those below it answer."""
 
     def __init__(self) -> None:
         self.network = worker.network()
         self.pods = 1
         self.voters = [0]
-        self.wanted: int | None = None
-        self.orders: list[int] = []
+        self.desired_voters: int | None = None
+        self.voter_requests: list[int] = []
         """Every number of voters that was asked for."""
-        self.wants_certificate = False
+        self.requires_certificate = False
         """Whether the next order is refused for lack of one."""
-        self.trusts = ""
+        self.ca_digest = ""
         self.epoch = 1
         self._runners: dict[int, web.AppRunner] = {}
 
@@ -40,11 +40,11 @@ class PlayedGroup:
         """Of a pod."""
         return f"{self.network}.{ordinal + 1}"
 
-    def trust(self, authorities: bytes) -> None:
+    def trust(self, ca_bundle: bytes) -> None:
         """What all members trust from now on."""
-        self.trusts = hashlib.sha256(authorities).hexdigest()
+        self.ca_digest = hashlib.sha256(ca_bundle).hexdigest()
 
-    async def turn(self) -> None:
+    async def step(self) -> None:
         """Have an agent for each pod, and take one step towards the wanted voters."""
         for ordinal in range(self.pods):
             if ordinal not in self._runners:
@@ -53,10 +53,10 @@ class PlayedGroup:
             # A pod that goes while its member votes is what the operator must never bring about.
             assert ordinal not in self.voters, f"the pod of voter {ordinal} was taken away"
             await self._runners.pop(ordinal).cleanup()
-        wanted = self.wanted or self.pods
-        if len(self.voters) > wanted:
+        desired = self.desired_voters or self.pods
+        if len(self.voters) > desired:
             self.voters.remove(max(self.voters))
-        elif len(self.voters) < min(wanted, self.pods):
+        elif len(self.voters) < min(desired, self.pods):
             self.voters.append(min(set(range(self.pods)) - set(self.voters)))
 
     async def close(self) -> None:
@@ -68,35 +68,35 @@ class PlayedGroup:
         async def status(_request: web.Request) -> web.Response:
             return web.json_response(as_json(self.status(ordinal)))
 
-        async def want(request: web.Request) -> web.Response:
-            if self.wants_certificate:
-                self.wants_certificate = False
+        async def set_voters(request: web.Request) -> web.Response:
+            if self.requires_certificate:
+                self.requires_certificate = False
                 return web.json_response({"error": "requires a client certificate"}, status=403)
-            self.wanted = (await request.json())["voters"]
-            self.orders.append(self.wanted)
-            return web.json_response({"wanted_voters": self.wanted}, status=202)
+            self.desired_voters = (await request.json())["voters"]
+            self.voter_requests.append(self.desired_voters)
+            return web.json_response({"wanted_voters": self.desired_voters}, status=202)
 
         app = web.Application()
-        app.add_routes([web.get("/status", status), web.post("/v1/members", want)])
+        app.add_routes([web.get("/status", status), web.post("/v1/members", set_voters)])
         runner = self._runners[ordinal] = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)
         await runner.setup()
         await web.TCPSite(runner, self.address(ordinal), ports.CONSENSUS_HTTP.number).start()
 
-    def status(self, ordinal: int) -> GroupStatus:
+    def status(self, ordinal: int) -> ClusterStatus:
         """What an agent says; as much of it as the operator reads."""
-        voters, votes, leader = len(self.voters), ordinal in self.voters, min(self.voters)
+        voters, is_voter, leader = len(self.voters), ordinal in self.voters, min(self.voters)
         members = (
-            MemberStatus(name=f"{names.CONSENSUS}-{each}", id=Id(each), learner=False, reachable=True)
+            MemberStatus(name=f"{names.CONSENSUS}-{each}", id=EtcdId(each), learner=False, reachable=True)
             for each in self.voters
         )
-        return GroupStatus(
+        return ClusterStatus(
             name=f"{names.CONSENSUS}-{ordinal}",
             phase=Phase.RUNNING,
-            role=Role.LEADER if ordinal == leader else Role.FOLLOWER if votes else Role.NONE,
+            role=Role.LEADER if ordinal == leader else Role.FOLLOWER if is_voter else Role.NONE,
             leader=f"{names.CONSENSUS}-{leader}",
             quorum=Quorum(size=voters // 2 + 1, voters=voters, healthy=voters, held=True),
-            members=tuple(members) if votes else (),
-            wanted_voters=self.wanted,
+            members=tuple(members) if is_voter else (),
+            wanted_voters=self.desired_voters,
             epoch=self.epoch,
-            ca_digest=self.trusts or None,
+            ca_digest=self.ca_digest or None,
         )

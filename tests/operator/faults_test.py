@@ -8,66 +8,69 @@ import pytest
 
 from charts_py.contract import names
 from dwcp_runtime.operator.kube import kind
-from tests.fakes.kubernetes import refusal
-from tests.operator.fake_region import operator, region, until
+from tests.fakes.kubernetes import error_response
+from tests.operator.fake_region import running_operator, simulated_region, until
 
 TLS = [names.tls_secret(app) for app in (names.CONSENSUS, names.DWCP, names.API)]
 
 
-async def settled(played, nodes):
+async def wait_until_settled(fake, nodes):
     """Wait until the region is as the fleet asks for, and look whether anything is there twice."""
-    await until(lambda: len(played.group.voters) == played.group.pods == nodes, 60)
-    await until(lambda: played.condition("Ready") == ("True", "AllReady"), 60)
-    await until(lambda: set(played.server.objects[kind.SECRETS.path]) == {*TLS, names.DWCP_TOKEN}, 60)
-    authority = played.secret(names.OPERATOR_AUTHORITY, kind.OWN_SECRETS)["tls.crt"]
-    assert all(authority in played.secret(name)["ca.crt"] for name in TLS)
-    told = Counter(
+    await until(lambda: len(fake.etcd.voters) == fake.etcd.pods == nodes, 60)
+    await until(lambda: fake.condition("Ready") == ("True", "AllReady"), 60)
+    await until(lambda: set(fake.server.objects[kind.SECRETS.path]) == {*TLS, names.DWCP_TOKEN}, 60)
+    ca = fake.secret(names.OPERATOR_AUTHORITY, kind.SYSTEM_SECRETS)["tls.crt"]
+    assert all(ca in fake.secret(name)["ca.crt"] for name in TLS)
+    event_counts = Counter(
         (each["involvedObject"]["name"], each["reason"], each["message"], each["firstTimestamp"])
-        for each in played.server.objects[kind.EVENTS.path].values()
+        for each in fake.server.objects[kind.EVENTS.path].values()
     )
-    assert set(told.values()) == {1}
+    assert set(event_counts.values()) == {1}
 
 
 @pytest.mark.long(seconds=60)
-async def test_an_operator_that_is_killed_a_hundred_times_leaves_nothing_twice_and_nothing_behind(tmp_path):
-    chance = random.Random(7)
-    async with region(tmp_path) as played:
-        await played.deliver()
+async def test_operator_killed_a_hundred_times_converges_without_duplicates_or_leftovers(tmp_path):
+    rng = random.Random(7)
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
         for kill in range(100):
-            if kill % 8 == 0 and played.find(kind.REGIONS, "local"):
-                await played.change(dwcp_acp={"nodes": chance.choice((1, 3, 5))})
-            played.server.left = chance.randrange(2, 40)
-            async with operator(played):
+            if kill % 8 == 0 and fake.find(kind.REGIONS, "local"):
+                await fake.change_spec(dwcp_acp={"nodes": rng.choice((1, 3, 5))})
+            fake.server.requests_until_abort = rng.randrange(2, 40)
+            async with running_operator(fake):
                 with suppress(TimeoutError):
-                    await until(lambda: played.server.left < 0, 0.5)
+                    await until(lambda: fake.server.requests_until_abort < 0, 0.5)
                 # It may have nothing left to do, and is killed all the same.
-                played.server.left = min(played.server.left, -1)
-        played.server.left = None
-        await played.change(dwcp_acp={"nodes": 3})
-        async with operator(played):
-            await settled(played, 3)
+                fake.server.requests_until_abort = min(fake.server.requests_until_abort, -1)
+        fake.server.requests_until_abort = None
+        await fake.change_spec(dwcp_acp={"nodes": 3})
+        async with running_operator(fake):
+            await wait_until_settled(fake, 3)
 
 
 @pytest.mark.slow
-async def test_refusals_of_any_kind_only_delay_it(tmp_path):
-    async with region(tmp_path) as played:
-        await played.deliver()
-        async with operator(played) as running:
+async def test_api_server_errors_only_delay_reconciliation(tmp_path):
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        async with running_operator(fake) as running:
             await until(lambda: running.leading)
-            answers = [refusal(code, "no") for code in (500, 503, 409, 409, 403, 504) * 2]
-            played.server.answers += [*answers, refusal(429, "slow down", **{"Retry-After": "1"})]
-            await settled(played, 1)
-            played.server.forgets = True
-            await played.server.end_watches()
-            await played.change(dwcp_acp={"nodes": 3})
-            await settled(played, 3)
+            responses = [error_response(code, "no") for code in (500, 503, 409, 409, 403, 504) * 2]
+            fake.server.queued_responses += [
+                *responses,
+                error_response(429, "slow down", **{"Retry-After": "1"}),
+            ]
+            await wait_until_settled(fake, 1)
+            fake.server.expires_watches = True
+            await fake.server.end_watches()
+            await fake.change_spec(dwcp_acp={"nodes": 3})
+            await wait_until_settled(fake, 3)
 
 
-async def test_two_replicas_do_the_work_of_one(tmp_path):
-    async with region(tmp_path) as played:
-        await played.deliver()
-        async with operator(played, "operator-0"), operator(played, "operator-1"):
-            await until(lambda: played.group.orders == [1])
-            await played.change(dwcp_acp={"nodes": 3})
-            await settled(played, 3)
-        assert played.group.orders == [1, 3]
+async def test_two_replicas_do_not_duplicate_work(tmp_path):
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        async with running_operator(fake, "operator-0"), running_operator(fake, "operator-1"):
+            await until(lambda: fake.etcd.voter_requests == [1])
+            await fake.change_spec(dwcp_acp={"nodes": 3})
+            await wait_until_settled(fake, 3)
+        assert fake.etcd.voter_requests == [1, 3]

@@ -4,26 +4,28 @@ import pytest
 
 from charts_py.contract import names
 from dwcp_runtime.operator.kube import kind
-from tests.operator.fake_region import operator, region, until
+from tests.operator.fake_region import running_operator, simulated_region, until
 
 
 @pytest.mark.parametrize(
-    ("of", "name"),
+    ("secret_kind", "name"),
     [
         (kind.SECRETS, names.tls_secret(names.CONSENSUS)),
         (kind.SECRETS, names.DWCP_HOSTS),
-        (kind.OWN_SECRETS, names.OPERATOR_AUTHORITY),
+        (kind.SYSTEM_SECRETS, names.OPERATOR_AUTHORITY),
     ],
 )
-async def test_a_secret_of_others_is_told_of_and_stays_until_people_hand_it_over(tmp_path, of, name):
-    async with region(tmp_path) as played:
+async def test_foreign_secret_is_reported_and_kept_until_it_is_labeled_for_the_operator(
+    tmp_path, secret_kind, name
+):
+    async with simulated_region(tmp_path) as fake:
         theirs = {"metadata": {"name": name}, "data": {"tls.crt": "bWluZQ=="}}
-        before = await played.server.put(of.path, theirs)
-        await played.deliver()
-        await played.change(store_hosts=[{"name": "kvm-1.example"}])
-        async with operator(played):
-            await until(lambda: played.condition("Ready") == ("False", "SecretOfOthers"))
-            assert played.find(of, name) == before
-            own = {"labels": {"app.kubernetes.io/managed-by": names.OPERATOR}}
-            await played.server.put(of.path, {"metadata": {**before["metadata"], **own}})
-            await until(lambda: played.condition("Ready")[0] == "True")
+        before = await fake.server.put(secret_kind.path, theirs)
+        await fake.deliver()
+        await fake.change_spec(store_hosts=[{"name": "kvm-1.example"}])
+        async with running_operator(fake):
+            await until(lambda: fake.condition("Ready") == ("False", "SecretOfOthers"))
+            assert fake.find(secret_kind, name) == before
+            operator_label = {"labels": {"app.kubernetes.io/managed-by": names.OPERATOR}}
+            await fake.server.put(secret_kind.path, {"metadata": {**before["metadata"], **operator_label}})
+            await until(lambda: fake.condition("Ready")[0] == "True")

@@ -2,43 +2,43 @@
 
 from charts_py.contract import labels, names
 from dwcp_runtime.operator.kube import kind
-from dwcp_runtime.process.tls_check import why_refused
-from tests.operator.fake_region import operated, operator, region, until
+from dwcp_runtime.process.tls_check import rejection_reason
+from tests.operator.fake_region import region_with_operator, running_operator, simulated_region, until
 
 SECRET = names.DWCP_HOSTS
 
 
-def files(played, host):
+def host_files(fake, host):
     """A host's own part of the Secret."""
-    found = played.secret(SECRET)
-    return {file: found.get(names.host_file(host, file)) for file in names.TLS_FILES}
+    data = fake.secret(SECRET)
+    return {file: data.get(names.host_file(host, file)) for file in names.TLS_FILES}
 
 
-async def test_a_host_has_a_certificate_for_as_long_as_the_fleet_file_names_it(tmp_path):
-    async with operated(tmp_path) as played:
-        await played.change(store_hosts=[{"name": "kvm-1.example"}])
-        await until(lambda: played.condition("Ready")[0] == "True" and played.secret(SECRET))
-        first = files(played, "kvm-1.example")
+async def test_host_has_a_certificate_while_the_fleet_file_lists_it(tmp_path):
+    async with region_with_operator(tmp_path) as fake:
+        await fake.change_spec(store_hosts=[{"name": "kvm-1.example"}])
+        await until(lambda: fake.condition("Ready")[0] == "True" and fake.secret(SECRET))
+        first = host_files(fake, "kvm-1.example")
         for name, content in first.items():
             (tmp_path / name).write_bytes(content)
-        agents = played.secret(names.tls_secret(names.DWCP))
-        assert why_refused(tmp_path, agents["ca.crt"]) is None
+        agents = fake.secret(names.tls_secret(names.DWCP))
+        assert rejection_reason(tmp_path, agents["ca.crt"]) is None
 
-        await played.change(store_hosts=[{"name": "kvm-1.example"}, {"name": "kvm-2.example"}])
-        await until(lambda: all(files(played, "kvm-2.example").values()))
-        assert files(played, "kvm-1.example") == first
-        assert files(played, "kvm-2.example")["tls.key"] != first["tls.key"]
+        await fake.change_spec(store_hosts=[{"name": "kvm-1.example"}, {"name": "kvm-2.example"}])
+        await until(lambda: all(host_files(fake, "kvm-2.example").values()))
+        assert host_files(fake, "kvm-1.example") == first
+        assert host_files(fake, "kvm-2.example")["tls.key"] != first["tls.key"]
 
-        await played.change(store_hosts=[{"name": "kvm-2.example"}])
-        await until(lambda: not any(files(played, "kvm-1.example").values()))
-        assert all(files(played, "kvm-2.example").values())
+        await fake.change_spec(store_hosts=[{"name": "kvm-2.example"}])
+        await until(lambda: not any(host_files(fake, "kvm-1.example").values()))
+        assert all(host_files(fake, "kvm-2.example").values())
 
 
-async def test_a_tree_of_an_older_version_lets_nobody_look_at_the_secret(tmp_path):
-    async with region(tmp_path) as played:
-        await played.deliver()
-        del played.find(kind.DAEMON_SETS, names.DWCP)["metadata"]["annotations"][labels.ISSUE_FOR_HOSTS]
-        await played.change(store_hosts=[{"name": "kvm-1.example"}])
-        async with operator(played):
-            await until(lambda: played.condition("Ready")[0] == "True")
-        assert SECRET not in {use.name for use in played.server.uses}
+async def test_host_secret_is_not_accessed_with_manifests_of_an_older_version(tmp_path):
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        del fake.find(kind.DAEMON_SETS, names.DWCP)["metadata"]["annotations"][labels.ISSUE_FOR_HOSTS]
+        await fake.change_spec(store_hosts=[{"name": "kvm-1.example"}])
+        async with running_operator(fake):
+            await until(lambda: fake.condition("Ready")[0] == "True")
+        assert SECRET not in {use.name for use in fake.server.uses}

@@ -7,15 +7,15 @@ from aiohttp import web
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from charts_py.contract.settings.dwcp import AgentConfig, Peer
-from dwcp_runtime.node_agent.links import Reach, links
+from dwcp_runtime.node_agent.links import Reachability, describe_links
 from dwcp_runtime.node_agent.peers import Peers
-from dwcp_runtime.node_agent.transfer_stats import Ledger
-from dwcp_runtime.operator import links as asking
+from dwcp_runtime.node_agent.transfer_stats import TransferStats
+from dwcp_runtime.operator import links as link_monitor
 from dwcp_runtime.operator.kube import kind
-from tests.fakes.http_server import served
-from tests.operator.fake_region import operator, region, until
+from tests.fakes.http_server import serve_app
+from tests.operator.fake_region import running_operator, simulated_region, until
 
-PEERS = Peers.of(
+PEERS = Peers.from_config(
     AgentConfig(
         environment="example", region="local", peers=(Peer(region="far", endpoint="far.example:8888"),)
     )
@@ -23,39 +23,39 @@ PEERS = Peers.of(
 
 
 @asynccontextmanager
-async def store(played, reached):
+async def fake_store(fake, reached):
     """Its admin port, and its pod. reached: what it has found, by region."""
 
-    async def tell(_request):
-        return web.json_response({"links": links(PEERS, {}, reached, Ledger(), 1500)})
+    async def handle_links(_request):
+        return web.json_response({"links": describe_links(PEERS, {}, reached, TransferStats(), 1500)})
 
     app = web.Application()
-    app.add_routes([web.get(http_paths.DWCP_LINKS, tell)])
-    address = f"{played.group.network}.99"
+    app.add_routes([web.get(http_paths.DWCP_LINKS, handle_links)])
+    address = f"{fake.etcd.network}.99"
     metadata = {"name": f"{names.DWCP_STORE}-0"}
     ready = [{"type": "Ready", "status": "True"}]
-    await played.server.put(
+    await fake.server.put(
         kind.PODS.path, {"metadata": metadata, "status": {"podIP": address, "conditions": ready}}
     )
-    async with served(app, address, ports.DWCP_ADMIN.number):
+    async with serve_app(app, address, ports.DWCP_ADMIN.number):
         yield
 
 
-async def test_a_region_tells_whether_its_store_reaches_the_others(tmp_path, monkeypatch):
-    monkeypatch.setattr(asking, "LOOK_SECONDS", 0.1)
+async def test_region_status_reports_connected_disconnected_and_unknown_links(tmp_path, monkeypatch):
+    monkeypatch.setattr(link_monitor, "POLL_INTERVAL_SECONDS", 0.1)
 
-    def told(played):
-        return (played.find(kind.REGIONS, "local").get("status") or {}).get("links")
+    def status_links(fake):
+        return (fake.find(kind.REGIONS, "local").get("status") or {}).get("links")
 
-    reached = {"far": Reach(rtt=0.08)}
-    async with region(tmp_path) as played:
-        await played.deliver()
-        async with operator(played):
-            async with store(played, reached):
+    reached = {"far": Reachability(rtt=0.08)}
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        async with running_operator(fake):
+            async with fake_store(fake, reached):
                 up = {"region": "far", "connected": True, "roundTripMicroseconds": 80000}
-                await until(lambda: told(played) == [up])
-                reached["far"] = Reach(reason="connection refused")
+                await until(lambda: status_links(fake) == [up])
+                reached["far"] = Reachability(reason="connection refused")
                 down = {"region": "far", "connected": False, "message": "connection refused"}
-                await until(lambda: told(played) == [down])
-            silent = f"the replica store {names.DWCP_STORE}-0 is not responding"
-            await until(lambda: told(played) == [{"region": "far", "message": silent}])
+                await until(lambda: status_links(fake) == [down])
+            message = f"the replica store {names.DWCP_STORE}-0 is not responding"
+            await until(lambda: status_links(fake) == [{"region": "far", "message": message}])

@@ -2,26 +2,37 @@
 
 from charts_py.contract import names
 from dwcp_runtime.operator.kube import kind
-from tests.e2e.rbac import refused, unused
-from tests.operator.fake_region import operator, published, region, until, waiting
+from tests.e2e.rbac import denied_accesses, unused_permissions
+from tests.operator.fake_region import (
+    example_manifests,
+    running_operator,
+    simulated_region,
+    until,
+    waiting_api_pod,
+)
 
 
-async def test_the_role_allows_what_the_operator_needs_and_nothing_else(tmp_path):
-    roles = [file.object for found in ("Role", "ClusterRole") for file in published().of_kind(found)]
+async def test_rbac_roles_allow_exactly_what_the_operator_uses(tmp_path):
+    roles = [
+        file.object
+        for role_kind in ("Role", "ClusterRole")
+        for file in example_manifests().of_kind(role_kind)
+    ]
     roles = [role for role in roles if role["metadata"]["name"] == names.OPERATOR]
 
-    async with region(tmp_path) as played:
-        await played.deliver()
-        await played.hold(names.consensus_claim(f"{names.CONSENSUS}-0"), "5Gi")
-        await played.server.put(kind.PODS.path, waiting("ContainerCreating"))
-        played.group.wants_certificate = True
-        await played.change(store_hosts=[{"name": "kvm-1.example"}])
-        async with operator(played):
-            await until(lambda: played.condition("Ready")[0] == "True" and played.secret(names.DWCP_HOSTS))
-            await played.change(dwcp_acp={"nodes": 3}, consensus_volume={"size": "6Gi"})
-            lost = {**played.find(kind.OWN_SECRETS, names.OPERATOR_AUTHORITY)["data"], "tls.key": ""}
-            await played.server.put(
-                kind.OWN_SECRETS.path, {"metadata": {"name": names.OPERATOR_AUTHORITY}, "data": lost}
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        await fake.add_pvc(names.consensus_claim(f"{names.CONSENSUS}-0"), "5Gi")
+        await fake.server.put(kind.PODS.path, waiting_api_pod("ContainerCreating"))
+        fake.etcd.requires_certificate = True
+        await fake.change_spec(store_hosts=[{"name": "kvm-1.example"}])
+        async with running_operator(fake):
+            await until(lambda: fake.condition("Ready")[0] == "True" and fake.secret(names.DWCP_HOSTS))
+            await fake.change_spec(dwcp_acp={"nodes": 3}, consensus_volume={"size": "6Gi"})
+            without_key = {**fake.find(kind.SYSTEM_SECRETS, names.OPERATOR_AUTHORITY)["data"], "tls.key": ""}
+            await fake.server.put(
+                kind.SYSTEM_SECRETS.path,
+                {"metadata": {"name": names.OPERATOR_AUTHORITY}, "data": without_key},
             )
-            await until(lambda: not list(unused(roles, played.server.uses)))
-        assert refused(roles, played.server.uses) == []
+            await until(lambda: not list(unused_permissions(roles, fake.server.uses)))
+        assert denied_accesses(roles, fake.server.uses) == []

@@ -12,254 +12,260 @@ from dwcp_runtime.operator import certificates, consensus, pod_client
 from dwcp_runtime.operator.decisions import certificate_plan
 from dwcp_runtime.operator.kube import client, informer, kind
 from dwcp_runtime.process.clocks import Clocks
-from dwcp_runtime.process.tls_check import why_refused
-from tests.operator.fake_region import operated, operator, region, until, waiting
+from dwcp_runtime.process.tls_check import rejection_reason
+from tests.operator.fake_region import (
+    region_with_operator,
+    running_operator,
+    simulated_region,
+    until,
+    waiting_api_pod,
+)
 
 TLS = names.tls_secret(names.CONSENSUS)
 
 
-async def test_a_workload_gets_its_certificate_before_any_custom_resource_exists(tmp_path):
-    async with operated(tmp_path, kinds=["StatefulSet"]) as played:
-        await until(lambda: played.secret(TLS))
-        files = played.secret(TLS)
+async def test_workload_gets_its_certificate_before_any_custom_resource_exists(tmp_path):
+    async with region_with_operator(tmp_path, kinds=["StatefulSet"]) as fake:
+        await until(lambda: fake.secret(TLS))
+        files = fake.secret(TLS)
         for name, content in files.items():
             (tmp_path / name).write_bytes(content)
-        assert why_refused(tmp_path, files["ca.crt"]) is None
-        assert "tls.key" in played.secret(names.OPERATOR_AUTHORITY, kind.OWN_SECRETS)
+        assert rejection_reason(tmp_path, files["ca.crt"]) is None
+        assert "tls.key" in fake.secret(names.OPERATOR_AUTHORITY, kind.SYSTEM_SECRETS)
 
 
-async def test_a_region_is_ready_when_all_of_it_is(tmp_path):
-    async with operated(tmp_path) as played:
-        await until(lambda: played.condition("Ready") == ("True", "AllReady"))
-        assert played.condition("Degraded")[0] == played.condition("Progressing")[0] == "False"
-        status = played.find(kind.REGIONS, "local")["status"]
+async def test_region_is_ready_only_while_all_workloads_are_ready(tmp_path):
+    async with region_with_operator(tmp_path) as fake:
+        await until(lambda: fake.condition("Ready") == ("True", "AllReady"))
+        assert fake.condition("Degraded")[0] == fake.condition("Progressing")[0] == "False"
+        status = fake.find(kind.REGIONS, "local")["status"]
         assert status["version"] == VERSION
         assert status["consensus"]["leader"] == "novacron-consensus-0"
         assert {each["name"] for each in status["certificates"]} == {
             names.tls_secret(app) for app in (names.CONSENSUS, names.DWCP, names.API)
         }
-        await until(lambda: played.condition("Ready", kind.CLUSTERS, "example") == ("True", "AllReady"))
-        played.ready = False
-        await until(lambda: played.condition("Ready")[0] == "False")
+        await until(lambda: fake.condition("Ready", kind.CLUSTERS, "example") == ("True", "AllReady"))
+        fake.ready = False
+        await until(lambda: fake.condition("Ready")[0] == "False")
 
 
-async def test_the_store_gets_a_token_before_any_custom_resource_and_an_own_one_stays(tmp_path, monkeypatch):
-    monkeypatch.setattr(certificates, "TOKEN_SECONDS", 0.2)
-    async with operated(tmp_path, kinds=["DaemonSet"]) as played:
-        await until(lambda: len(played.secret(names.DWCP_TOKEN).get(names.DWCP_TOKEN_KEY, "")) == 64)
-        token = played.secret(names.DWCP_TOKEN)
-        await played.server.delete(kind.SECRETS.path, names.DWCP_TOKEN)
-        await until(lambda: played.secret(names.DWCP_TOKEN) not in ({}, token))
-        own = {"metadata": {"name": names.DWCP_TOKEN}, "data": {names.DWCP_TOKEN_KEY: "b3du"}}
-        await played.server.put(kind.SECRETS.path, own)
+async def test_missing_store_token_is_created_and_a_user_token_is_kept(tmp_path, monkeypatch):
+    monkeypatch.setattr(certificates, "TOKEN_CHECK_INTERVAL_SECONDS", 0.2)
+    async with region_with_operator(tmp_path, kinds=["DaemonSet"]) as fake:
+        await until(lambda: len(fake.secret(names.DWCP_TOKEN).get(names.DWCP_TOKEN_KEY, "")) == 64)
+        token = fake.secret(names.DWCP_TOKEN)
+        await fake.server.delete(kind.SECRETS.path, names.DWCP_TOKEN)
+        await until(lambda: fake.secret(names.DWCP_TOKEN) not in ({}, token))
+        user_secret = {"metadata": {"name": names.DWCP_TOKEN}, "data": {names.DWCP_TOKEN_KEY: "b3du"}}
+        await fake.server.put(kind.SECRETS.path, user_secret)
         await asyncio.sleep(1)
-        assert played.secret(names.DWCP_TOKEN) == {names.DWCP_TOKEN_KEY: b"own"}
+        assert fake.secret(names.DWCP_TOKEN) == {names.DWCP_TOKEN_KEY: b"own"}
 
 
-async def test_the_stores_volume_grows_with_the_fleet_file_and_the_region_is_ready_when_it_has(tmp_path):
-    async with operated(tmp_path) as played:
+async def test_store_volume_is_expanded_and_region_is_ready_once_it_has_grown(tmp_path):
+    async with region_with_operator(tmp_path) as fake:
         name = f"{names.DWCP_DATA}-{names.DWCP_STORE}-0"
-        await played.hold(name, "1Gi")
-        await played.change(store_volume={"size": "2Ti"})
+        await fake.add_pvc(name, "1Gi")
+        await fake.change_spec(store_volume={"size": "2Ti"})
 
         def size():
-            return played.find(kind.CLAIMS, name)["spec"]["resources"]["requests"]["storage"]
+            return fake.find(kind.PVCS, name)["spec"]["resources"]["requests"]["storage"]
 
         await until(lambda: size() == "2Ti")
-        await until(lambda: played.condition("Ready") == ("False", "VolumesGrow"))
+        await until(lambda: fake.condition("Ready") == ("False", "VolumesGrow"))
         grown = {"phase": "Bound", "capacity": {"storage": "2Ti"}}
-        await played.server.put(kind.CLAIMS.path, {"metadata": {"name": name}, "status": grown})
-        await until(lambda: played.condition("Ready")[0] == "True")
+        await fake.server.put(kind.PVCS.path, {"metadata": {"name": name}, "status": grown})
+        await until(lambda: fake.condition("Ready")[0] == "True")
 
 
-async def test_a_region_that_an_older_version_delivered_is_ready_without_a_store(tmp_path):
-    async with region(tmp_path) as played:
-        await played.deliver()
-        await played.server.delete(kind.STATEFUL_SETS.path, names.DWCP_STORE)
-        agents = played.find(kind.DAEMON_SETS, names.DWCP)
-        del agents["metadata"]["annotations"][labels.MAKE_TOKEN]
-        spec = dict(played.find(kind.REGIONS, "local")["spec"])
+async def test_region_deployed_by_an_older_version_is_ready_without_a_store(tmp_path):
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        await fake.server.delete(kind.STATEFUL_SETS.path, names.DWCP_STORE)
+        agents = fake.find(kind.DAEMON_SETS, names.DWCP)
+        del agents["metadata"]["annotations"][labels.CREATE_TOKEN]
+        spec = dict(fake.find(kind.REGIONS, "local")["spec"])
         del spec["store"]
-        await played.server.put(kind.REGIONS.path, {"metadata": {"name": "local"}, "spec": spec})
-        async with operator(played):
-            await until(lambda: played.condition("Ready")[0] == "True")
-        assert names.DWCP_STORE not in {use.name for use in played.server.uses}
-        assert not played.secret(names.DWCP_TOKEN)
+        await fake.server.put(kind.REGIONS.path, {"metadata": {"name": "local"}, "spec": spec})
+        async with running_operator(fake):
+            await until(lambda: fake.condition("Ready")[0] == "True")
+        assert names.DWCP_STORE not in {use.name for use in fake.server.uses}
+        assert not fake.secret(names.DWCP_TOKEN)
 
 
-async def test_a_region_whose_api_is_judged_is_as_ready_as_its_rollout(tmp_path):
-    async with operated(tmp_path) as played:
+async def test_canary_region_readiness_follows_its_rollout(tmp_path):
+    async with region_with_operator(tmp_path) as fake:
 
-        def judge(phase):
+        def set_rollout_phase(phase):
             status = {"observedGeneration": "1", "phase": phase}
-            found = {"metadata": {"name": names.API}, "spec": {}, "status": status}
-            return played.server.put(kind.ROLLOUTS.path, found)
+            manifest = {"metadata": {"name": names.API}, "spec": {}, "status": status}
+            return fake.server.put(kind.ROLLOUTS.path, manifest)
 
-        await judge("Degraded")
-        await played.change(api_strategy="canary")
-        await until(lambda: played.condition("Ready") == ("False", "ApiTakenBack"))
-        await judge("Healthy")
-        await until(lambda: played.condition("Ready")[0] == "True")
+        await set_rollout_phase("Degraded")
+        await fake.change_spec(api_strategy="canary")
+        await until(lambda: fake.condition("Ready") == ("False", "ApiTakenBack"))
+        await set_rollout_phase("Healthy")
+        await until(lambda: fake.condition("Ready")[0] == "True")
 
 
-async def test_a_pod_that_can_not_run_is_named_with_what_keeps_it(tmp_path):
-    async with operated(tmp_path) as played:
+async def test_stuck_pod_is_reported_in_the_status_with_its_cause(tmp_path):
+    async with region_with_operator(tmp_path) as fake:
 
         def message():
-            found = played.find(kind.REGIONS, "local")["status"]["conditions"]
-            return next(each["message"] for each in found if each["type"] == "Ready")
+            conditions = fake.find(kind.REGIONS, "local")["status"]["conditions"]
+            return next(each["message"] for each in conditions if each["type"] == "Ready")
 
-        await until(lambda: played.condition("Ready")[0] == "True")
-        played.ready = False
-        await played.server.put(kind.PODS.path, waiting("ErrImagePull"))
+        await until(lambda: fake.condition("Ready")[0] == "True")
+        fake.ready = False
+        await fake.server.put(kind.PODS.path, waiting_api_pod("ErrImagePull"))
         await until(lambda: "api-1 cannot pull its image novacron/api:3.0.9" in message())
 
         async def warn(text):
-            pod = played.find(kind.PODS, "api-1")["metadata"]
-            about = {"involvedObject": {"kind": "Pod", "name": "api-1", "uid": pod["uid"]}}
-            told = {"reason": "FailedMount", "type": "Warning", "message": text}
-            await played.server.put(kind.EVENTS.path, {"metadata": {"name": text}, **told, **about})
+            pod = fake.find(kind.PODS, "api-1")["metadata"]
+            involved = {"involvedObject": {"kind": "Pod", "name": "api-1", "uid": pod["uid"]}}
+            event = {"reason": "FailedMount", "type": "Warning", "message": text}
+            await fake.server.put(kind.EVENTS.path, {"metadata": {"name": text}, **event, **involved})
 
         await warn('secret "tls" not found')
-        await played.server.put(kind.PODS.path, waiting("ContainerCreating"))
+        await fake.server.put(kind.PODS.path, waiting_api_pod("ContainerCreating"))
         await until(lambda: 'api-1 cannot start: secret "tls" not found' in message())
 
         # The next pod of a StatefulSet has the name of the last one, whose events stay for an hour.
-        await played.server.delete(kind.PODS.path, "api-1")
-        await played.server.put(kind.PODS.path, waiting("ContainerCreating"))
+        await fake.server.delete(kind.PODS.path, "api-1")
+        await fake.server.put(kind.PODS.path, waiting_api_pod("ContainerCreating"))
         await until(lambda: "api-1 cannot start yet" in message())
 
 
-async def test_a_group_that_was_founded_anew_is_told_of_until_somebody_accepts_it(tmp_path, monkeypatch):
-    monkeypatch.setattr(consensus, "CALM_SECONDS", 0.2)
+async def test_reinitialized_etcd_cluster_is_reported_until_accepted_or_restored(tmp_path, monkeypatch):
+    monkeypatch.setattr(consensus, "IDLE_INTERVAL_SECONDS", 0.2)
     record = names.OPERATOR_KNOWN_GROUP
-    async with operated(tmp_path) as played:
+    async with region_with_operator(tmp_path) as fake:
 
-        def remembered():
-            return (played.find(kind.OWN_CONFIG_MAPS, record) or {}).get("data")
+        def recorded():
+            return (fake.find(kind.SYSTEM_CONFIG_MAPS, record) or {}).get("data")
 
-        await until(lambda: played.condition("Ready") == ("True", "AllReady") and remembered())
-        assert remembered() == {"volumes": "pvc-1", "formerVolumes": ""}
-        await played.lose_volumes()
-        await until(lambda: played.condition("Ready") == ("True", "FoundedAnew"))
-        assert remembered() == {"volumes": "pvc-2", "formerVolumes": "pvc-1"}
+        await until(lambda: fake.condition("Ready") == ("True", "AllReady") and recorded())
+        assert recorded() == {"volumes": "pvc-1", "formerVolumes": ""}
+        await fake.lose_volumes()
+        await until(lambda: fake.condition("Ready") == ("True", "FoundedAnew"))
+        assert recorded() == {"volumes": "pvc-2", "formerVolumes": "pvc-1"}
 
         def warnings():
-            found = played.server.objects[kind.EVENTS.path].values()
-            return [each["type"] for each in found if each["reason"] == "FoundedAnew"]
+            events = fake.server.objects[kind.EVENTS.path].values()
+            return [each["type"] for each in events if each["reason"] == "FoundedAnew"]
 
         await until(lambda: warnings() == ["Warning"])
 
-        await played.server.delete(kind.OWN_CONFIG_MAPS.path, record)
-        await until(lambda: played.condition("Ready") == ("True", "AllReady"))
-        await until(lambda: remembered() == {"volumes": "pvc-2", "formerVolumes": ""})
+        await fake.server.delete(kind.SYSTEM_CONFIG_MAPS.path, record)
+        await until(lambda: fake.condition("Ready") == ("True", "AllReady"))
+        await until(lambda: recorded() == {"volumes": "pvc-2", "formerVolumes": ""})
 
-        await played.lose_volumes()
-        await until(lambda: played.condition("Ready") == ("True", "FoundedAnew"))
+        await fake.lose_volumes()
+        await until(lambda: fake.condition("Ready") == ("True", "FoundedAnew"))
         # As the runbook restores: all disks are taken away, and a snapshot becomes the next epoch.
-        played.group.epoch = 2
-        await played.lose_volumes()
-        await until(lambda: played.condition("Ready") == ("True", "AllReady"))
+        fake.etcd.epoch = 2
+        await fake.lose_volumes()
+        await until(lambda: fake.condition("Ready") == ("True", "AllReady"))
 
 
 @pytest.mark.slow
-async def test_nothing_is_written_while_nothing_changes(tmp_path):
-    async with operated(tmp_path) as played:
-        await until(lambda: played.condition("Ready", kind.CLUSTERS, "example")[0] == "True")
+async def test_idle_operator_writes_only_its_lease(tmp_path):
+    async with region_with_operator(tmp_path) as fake:
+        await until(lambda: fake.condition("Ready", kind.CLUSTERS, "example")[0] == "True")
         await asyncio.sleep(1)
-        before = played.server.writes.copy()
+        before = fake.server.writes.copy()
         await asyncio.sleep(4)
-        changed = played.server.writes - before
+        changed = fake.server.writes - before
         assert set(changed) <= {"leases"}
 
 
 @pytest.mark.slow
-async def test_members_follow_the_fleet_up_and_down_one_after_the_other(tmp_path):
-    async with operated(tmp_path) as played:
-        await until(lambda: played.group.orders == [1])
+async def test_etcd_members_scale_up_and_down_with_the_spec(tmp_path):
+    async with region_with_operator(tmp_path) as fake:
+        await until(lambda: fake.etcd.voter_requests == [1])
         for nodes in (5, 3, 1):
-            await played.change(dwcp_acp={"nodes": nodes})
-            await until(lambda nodes=nodes: len(played.group.voters) == played.group.pods == nodes)
-            await until(lambda: played.condition("Ready")[0] == "True")
-        assert played.group.orders == [1, 5, 3, 1]
+            await fake.change_spec(dwcp_acp={"nodes": nodes})
+            await until(lambda nodes=nodes: len(fake.etcd.voters) == fake.etcd.pods == nodes)
+            await until(lambda: fake.condition("Ready")[0] == "True")
+        assert fake.etcd.voter_requests == [1, 5, 3, 1]
 
 
-async def test_an_operator_that_is_not_to_manage_a_region_leaves_its_members_in_peace(tmp_path):
-    async with operated(tmp_path) as played:
-        await until(lambda: played.condition("Ready")[0] == "True")
-        spec = {**played.find(kind.REGIONS, "local")["spec"], "management": "Operator"}
-        await played.server.put(kind.REGIONS.path, {"metadata": {"name": "local"}, "spec": spec})
-        await until(lambda: played.condition("Ready") == ("False", "NotManaged"))
-        orders = list(played.group.orders)
-        await played.change(dwcp_acp={"nodes": 3})
+async def test_region_not_managed_by_gitops_is_not_scaled(tmp_path):
+    async with region_with_operator(tmp_path) as fake:
+        await until(lambda: fake.condition("Ready")[0] == "True")
+        spec = {**fake.find(kind.REGIONS, "local")["spec"], "management": "Operator"}
+        await fake.server.put(kind.REGIONS.path, {"metadata": {"name": "local"}, "spec": spec})
+        await until(lambda: fake.condition("Ready") == ("False", "NotManaged"))
+        requests = list(fake.etcd.voter_requests)
+        await fake.change_spec(dwcp_acp={"nodes": 3})
         await asyncio.sleep(1)
-        assert played.group.orders == orders
+        assert fake.etcd.voter_requests == requests
 
 
 @pytest.mark.slow
-async def test_a_new_leader_signs_nothing_before_it_has_asked_who_trusts_it(tmp_path, monkeypatch):
-    monkeypatch.setattr(certificate_plan, "SPREAD_SECONDS", 0.0)
-    answered = pod_client.PodClient.reports
+async def test_new_leader_issues_no_certificate_before_polling_which_ca_members_trust(tmp_path, monkeypatch):
+    monkeypatch.setattr(certificate_plan, "SECRET_PROPAGATION_SECONDS", 0.0)
+    original_reports = pod_client.PodClient.reports
 
-    async def late(agents, pods):
+    async def slow_reports(agents, pods):
         await asyncio.sleep(1)
-        return await answered(agents, pods)
+        return await original_reports(agents, pods)
 
-    async with region(tmp_path) as played:
-        await played.deliver()
-        played.group.trust(b"an older authority")
-        async with operator(played):
-            await until(lambda: played.condition("Ready")[0] == "True")
-            before = played.secret(TLS)
-            await played.server.delete(kind.OWN_SECRETS.path, names.OPERATOR_AUTHORITY)
-            await until(lambda: played.secret(TLS)["ca.crt"] != before["ca.crt"])
-        assert played.secret(TLS)["tls.crt"] == before["tls.crt"]
-        monkeypatch.setattr(pod_client.PodClient, "reports", late)
-        async with operator(played) as next_one:
-            await until(lambda: next_one.leading)
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        fake.etcd.trust(b"an older authority")
+        async with running_operator(fake):
+            await until(lambda: fake.condition("Ready")[0] == "True")
+            before = fake.secret(TLS)
+            await fake.server.delete(kind.SYSTEM_SECRETS.path, names.OPERATOR_AUTHORITY)
+            await until(lambda: fake.secret(TLS)["ca.crt"] != before["ca.crt"])
+        assert fake.secret(TLS)["tls.crt"] == before["tls.crt"]
+        monkeypatch.setattr(pod_client.PodClient, "reports", slow_reports)
+        async with running_operator(fake) as next_leader:
+            await until(lambda: next_leader.leading)
             await asyncio.sleep(3)
-        assert played.secret(TLS)["tls.crt"] == before["tls.crt"]
+        assert fake.secret(TLS)["tls.crt"] == before["tls.crt"]
 
 
-async def test_a_region_that_can_not_be_observed_is_not_called_ready(tmp_path, monkeypatch):
-    monkeypatch.setattr(informer, "BLIND_SECONDS", 0.5)
-    monkeypatch.setattr(informer, "LONGEST_PAUSE_SECONDS", 0.5)
-    monkeypatch.setattr(consensus, "CALM_SECONDS", 0.5)
-    async with operated(tmp_path) as played:
-        await until(lambda: played.condition("Ready")[0] == "True")
-        played.server.forbidden.add(kind.PODS.path)
-        await played.server.end_watches()
-        await until(lambda: played.condition("Ready") == ("False", "NotObserved"))
-        played.server.forbidden.clear()
-        await until(lambda: played.condition("Ready")[0] == "True")
+async def test_region_is_not_ready_while_a_watch_keeps_failing(tmp_path, monkeypatch):
+    monkeypatch.setattr(informer, "STALE_AFTER_SECONDS", 0.5)
+    monkeypatch.setattr(informer, "MAX_BACKOFF_SECONDS", 0.5)
+    monkeypatch.setattr(consensus, "IDLE_INTERVAL_SECONDS", 0.5)
+    async with region_with_operator(tmp_path) as fake:
+        await until(lambda: fake.condition("Ready")[0] == "True")
+        fake.server.forbidden.add(kind.PODS.path)
+        await fake.server.end_watches()
+        await until(lambda: fake.condition("Ready") == ("False", "NotObserved"))
+        fake.server.forbidden.clear()
+        await until(lambda: fake.condition("Ready")[0] == "True")
 
 
-async def test_a_platform_that_another_operator_applies_is_left_to_that_one(tmp_path):
-    async with operated(tmp_path) as played:
-        await until(lambda: played.condition("Ready", kind.CLUSTERS, "example")[0] == "True")
-        found = played.find(kind.CLUSTERS, "example")
-        spec, metadata = {**found["spec"], "management": "Operator"}, {"name": "example"}
-        await played.server.put(kind.CLUSTERS.path, {"metadata": metadata, "spec": spec})
-        await until(lambda: played.condition("Ready", kind.CLUSTERS, "example")[1] == "NotManaged")
+async def test_status_of_a_platform_with_the_delivery_finalizer_is_not_overwritten(tmp_path):
+    async with region_with_operator(tmp_path) as fake:
+        await until(lambda: fake.condition("Ready", kind.CLUSTERS, "example")[0] == "True")
+        manifest = fake.find(kind.CLUSTERS, "example")
+        spec, metadata = {**manifest["spec"], "management": "Operator"}, {"name": "example"}
+        await fake.server.put(kind.CLUSTERS.path, {"metadata": metadata, "spec": spec})
+        await until(lambda: fake.condition("Ready", kind.CLUSTERS, "example")[1] == "NotManaged")
         metadata |= {"finalizers": [names.DELIVERY_FINALIZER]}
         theirs = {"conditions": [{"type": "Ready", "status": "True", "reason": "Theirs"}]}
-        await played.server.put(kind.CLUSTERS.path, {"metadata": metadata, "spec": spec, "status": theirs})
+        await fake.server.put(kind.CLUSTERS.path, {"metadata": metadata, "spec": spec, "status": theirs})
         await asyncio.sleep(1)
-        assert played.condition("Ready", kind.CLUSTERS, "example") == ("True", "Theirs")
+        assert fake.condition("Ready", kind.CLUSTERS, "example") == ("True", "Theirs")
 
 
 @pytest.mark.slow
-async def test_no_certificate_is_made_by_a_clock_that_differs_from_the_api_servers(tmp_path, monkeypatch):
+async def test_no_certificate_is_issued_during_clock_skew(tmp_path, monkeypatch):
     ahead = [500 * 86400.0]
-    own = partial(Clocks, own=lambda: time.time() + ahead[0])
-    monkeypatch.setattr(client, "Clocks", own)
-    async with operated(tmp_path) as played:
+    skewed_clocks = partial(Clocks, local_clock=lambda: time.time() + ahead[0])
+    monkeypatch.setattr(client, "Clocks", skewed_clocks)
+    async with region_with_operator(tmp_path) as fake:
 
-        def told():
-            status = played.find(kind.REGIONS, "local").get("status") or {}
+        def conditions_text():
+            status = fake.find(kind.REGIONS, "local").get("status") or {}
             return str(status.get("conditions"))
 
-        await until(lambda: "differ by 500 days; sync both with NTP" in told())
-        assert not played.secret(names.OPERATOR_AUTHORITY, kind.OWN_SECRETS)
+        await until(lambda: "differ by 500 days; sync both with NTP" in conditions_text())
+        assert not fake.secret(names.OPERATOR_AUTHORITY, kind.SYSTEM_SECRETS)
         ahead[0] = 0.0
-        await until(lambda: played.condition("Ready") == ("True", "AllReady"), 30)
+        await until(lambda: fake.condition("Ready") == ("True", "AllReady"), 30)

@@ -8,67 +8,67 @@ from charts_py.contract import names
 from charts_py.contract.processes import commands
 from dwcp_runtime.operator import stale_status
 from dwcp_runtime.operator.kube import kind, lease
-from tests.e2e.rbac import refused, unused
-from tests.operator.fake_region import operator, published, region, until
+from tests.e2e.rbac import denied_accesses, unused_permissions
+from tests.operator.fake_region import example_manifests, running_operator, simulated_region, until
 
-POD = {commands.REGION_VARIABLE: "local", commands.ENVIRONMENT_VARIABLE: "example"}
-OLD = ("Unknown", "OperatorAway")
+POD_ENVIRONMENT = {commands.REGION_VARIABLE: "local", commands.ENVIRONMENT_VARIABLE: "example"}
+STALE = ("Unknown", "OperatorAway")
 
 
 def roles():
-    found = [file.object for file in published().of_kind("Role")]
-    return [role for role in found if role["metadata"]["name"] == names.OPERATOR_AWAY]
+    all_roles = [file.object for file in example_manifests().of_kind("Role")]
+    return [role for role in all_roles if role["metadata"]["name"] == names.OPERATOR_AWAY]
 
 
 @pytest.mark.long(seconds=15)
-async def test_without_an_operator_no_status_claims_anything_and_else_it_alone_writes(tmp_path, monkeypatch):
-    monkeypatch.setattr(stale_status, "LOOK_SECONDS", 0.1)
-    monkeypatch.setattr(stale_status, "AWAY_SECONDS", 2.5)
-    monkeypatch.setattr(lease, "RENEW_SECONDS", 0.2)
-    async with region(tmp_path) as played:
-        await played.deliver()
-        async with operator(played):
-            await until(lambda: played.condition("Ready", kind.CLUSTERS, "example")[0] == "True")
-        played.server.uses.clear()
+async def test_conditions_are_unknown_only_while_the_operator_is_down(tmp_path, monkeypatch):
+    monkeypatch.setattr(stale_status, "POLL_INTERVAL_SECONDS", 0.1)
+    monkeypatch.setattr(stale_status, "OPERATOR_DOWN_AFTER_SECONDS", 2.5)
+    monkeypatch.setattr(lease, "RENEW_INTERVAL_SECONDS", 0.2)
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        async with running_operator(fake):
+            await until(lambda: fake.condition("Ready", kind.CLUSTERS, "example")[0] == "True")
+        fake.server.uses.clear()
         async with (
-            played.server.served(tmp_path) as where,
-            stale_status.watched(where, POD),
-            stale_status.watched(where, POD),
+            fake.server.served(tmp_path) as api_server,
+            stale_status.monitor_operator(api_server, POD_ENVIRONMENT),
+            stale_status.monitor_operator(api_server, POD_ENVIRONMENT),
         ):
-            await until(lambda: played.condition("Ready", kind.CLUSTERS, "example") == OLD)
-            assert played.condition("Ready") == played.condition("Degraded") == OLD
-            assert refused(roles(), played.server.uses) == []
-            assert list(unused(roles(), played.server.uses)) == []
-            before = played.server.writes.copy()
+            await until(lambda: fake.condition("Ready", kind.CLUSTERS, "example") == STALE)
+            assert fake.condition("Ready") == fake.condition("Degraded") == STALE
+            assert denied_accesses(roles(), fake.server.uses) == []
+            assert list(unused_permissions(roles(), fake.server.uses)) == []
+            before = fake.server.writes.copy()
             await asyncio.sleep(1)
-            assert played.server.writes == before
-            async with operator(played):
-                await until(lambda: played.condition("Ready") == ("True", "AllReady"))
+            assert fake.server.writes == before
+            async with running_operator(fake):
+                await until(lambda: fake.condition("Ready") == ("True", "AllReady"))
                 await asyncio.sleep(3)
-                assert played.condition("Ready") == ("True", "AllReady")
+                assert fake.condition("Ready") == ("True", "AllReady")
 
 
-async def test_an_api_server_that_is_away_says_nothing_of_the_operator(tmp_path, monkeypatch):
-    monkeypatch.setattr(stale_status, "LOOK_SECONDS", 0.05)
-    monkeypatch.setattr(stale_status, "AWAY_SECONDS", 0.5)
-    async with region(tmp_path) as played:
-        await played.deliver()
-        async with operator(played):
-            await until(lambda: played.condition("Ready")[0] == "True")
-        played.server.forbidden.add(kind.LEASES.one(names.OPERATOR))
+async def test_unreadable_lease_does_not_count_as_operator_down(tmp_path, monkeypatch):
+    monkeypatch.setattr(stale_status, "POLL_INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr(stale_status, "OPERATOR_DOWN_AFTER_SECONDS", 0.5)
+    async with simulated_region(tmp_path) as fake:
+        await fake.deliver()
+        async with running_operator(fake):
+            await until(lambda: fake.condition("Ready")[0] == "True")
+        fake.server.forbidden.add(kind.LEASES.object_path(names.OPERATOR))
         async with (
-            played.server.served(tmp_path) as where,
-            stale_status.watched(where, POD),
+            fake.server.served(tmp_path) as api_server,
+            stale_status.monitor_operator(api_server, POD_ENVIRONMENT),
         ):
             await asyncio.sleep(1.5)
-            assert played.condition("Ready")[0] == "True"
+            assert fake.condition("Ready")[0] == "True"
 
 
-async def test_outside_of_a_pod_nobody_looks():
+async def test_monitor_does_nothing_outside_a_pod():
     before = asyncio.all_tasks()
-    async with stale_status.watched(None, POD):
+    async with stale_status.monitor_operator(None, POD_ENVIRONMENT):
         assert asyncio.all_tasks() == before
 
 
-def test_a_region_of_which_nothing_was_said_yet_stays_so():
-    assert stale_status.unknown([], since="", now=0) is None
+def test_empty_conditions_are_left_unchanged():
+    assert stale_status.unknown_conditions([], since="", now=0) is None

@@ -10,78 +10,80 @@ import pytest
 from charts_py.contract import labels, names
 from dwcp_runtime.operator.kube import kind
 from tests.operator.fake_region import until
-from tests.operator.hub_harness import Party, clusters, hasty
+from tests.operator.hub_harness import HubHarness, fake_clusters, short_intervals
 
 REGIONS = ("eu", "us")
 STEPS = 15
-PEOPLES = kind.CLAIMS.one("data-of-people")
+USER_PVC = kind.PVCS.object_path("data-of-people")
 
 
-class Play:
-    def __init__(self, seed, folder, there):
+class RandomScenario:
+    def __init__(self, seed, directory, clusters):
         self.random = random.Random(seed)
-        self.folder = folder
-        self.there = there
-        self.told = []
+        self.directory = directory
+        self.clusters = clusters
+        self.history = []
         """What was done, to read where a seed fails."""
 
-    async def begin(self, party):
-        for number, region in enumerate(REGIONS):
-            await self.lead(party, region, number)
-        await party.apply(*REGIONS)
+    async def set_up(self, hub):
+        for index, region in enumerate(REGIONS):
+            await self.register(hub, region, index)
+        await hub.apply(*REGIONS)
 
-    async def lead(self, party, region, number):
+    async def register(self, hub, region, index):
         """The token in the Secret says who comes."""
-        await party.lead(region, {**self.there[number][1], "token": party.uid})
+        await hub.register(region, {**self.clusters[index][1], "token": hub.uid})
 
-    async def live(self, party):
+    async def run_hub(self, hub):
         """One party's steps, each under an operator that ends when it is done, or in its midst."""
-        async with party.works(self.folder):
-            await until(lambda: party.is_settled("production"), 60)
+        async with hub.running(self.directory):
+            await until(lambda: hub.is_settled("production"), 60)
         for _ in range(STEPS):
-            async with party.works(self.folder):
-                await self.step(party)
+            async with hub.running(self.directory):
+                await self.step(hub)
                 if self.random.random() < 0.5:
-                    await until(lambda: all(map(party.is_settled, party.platforms())), 60)
-        async with party.works(self.folder):
-            for name in party.platforms():
-                await party.end(name)
+                    await until(lambda: all(map(hub.is_settled, hub.platforms())), 60)
+        async with hub.running(self.directory):
+            for name in hub.platforms():
+                await hub.delete_and_wait(name)
 
-    async def step(self, party):
+    async def step(self, hub):
         regions = self.random.sample(REGIONS, self.random.randint(1, 2))
         name = self.random.choice(["production", "renamed"])
-        number = self.random.randrange(len(self.there))
+        index = self.random.randrange(len(self.clusters))
         step = self.random.choice(["apply", "point", "end", "restart"])
-        self.told.append((party.uid, step, name, regions, number))
+        self.history.append((hub.uid, step, name, regions, index))
         if step == "apply":
-            await party.apply(*regions, of=name, deletionPolicy=self.random.choice(["Retain", "Delete"]))
+            await hub.apply(
+                *regions, platform_name=name, deletionPolicy=self.random.choice(["Retain", "Delete"])
+            )
         elif step == "point":
-            await self.lead(party, regions[0], number)
-        elif step == "end" and name in party.platforms():
-            await party.end(name)
+            await self.register(hub, regions[0], index)
+        elif step == "end" and name in hub.platforms():
+            await hub.delete_and_wait(name)
 
-    def trespasses(self):
+    def violations(self):
         """Changes of what had the marks of the other party, or none and was made by people."""
         return [
-            (who, path)
-            for cluster, _ in self.there
-            for who, path, before in cluster.changes
-            if path == PEOPLES or (before.get("labels") or {}).get(labels.HUB, who) != who
+            (actor, path)
+            for cluster, _ in self.clusters
+            for actor, path, before in cluster.changes
+            if path == USER_PVC or (before.get("labels") or {}).get(labels.HUB, actor) != actor
         ]
 
 
 @pytest.mark.long(seconds=60)
 @pytest.mark.parametrize("seed", range(3))
-async def test_whatever_one_party_does_nothing_of_the_other_changes(tmp_path, seed):
+async def test_random_actions_of_one_hub_never_change_objects_of_the_other(tmp_path, seed):
     async with AsyncExitStack() as stack:
-        stack.enter_context(hasty())
-        there = await stack.enter_async_context(clusters(tmp_path, 3))
-        for cluster, _ in there:
+        stack.enter_context(short_intervals())
+        clusters = await stack.enter_async_context(fake_clusters(tmp_path, 3))
+        for cluster, _ in clusters:
             metadata = {"name": "data-of-people", "labels": {labels.APP: names.CONSENSUS}}
-            cluster.put(PEOPLES, {"metadata": metadata})
-        play, parties = Play(seed, tmp_path, there), (Party("a"), Party("b"))
-        for party in parties:
-            await play.begin(party)
-        await asyncio.gather(*map(play.live, parties))
-        assert not play.trespasses(), play.told
-        assert {who for cluster, _ in there for who, _, _ in cluster.changes}, "nobody had a region"
+            cluster.put(USER_PVC, {"metadata": metadata})
+        scenario, hubs = RandomScenario(seed, tmp_path, clusters), (HubHarness("a"), HubHarness("b"))
+        for hub in hubs:
+            await scenario.set_up(hub)
+        await asyncio.gather(*map(scenario.run_hub, hubs))
+        assert not scenario.violations(), scenario.history
+        assert {actor for cluster, _ in clusters for actor, _, _ in cluster.changes}, "nobody had a region"

@@ -5,17 +5,17 @@ import shutil
 import pytest
 
 from charts_py.charts.node import npm_command
-from tests.repository import ROOT, ran
+from tests.repository import ROOT, run_program
 
 NO_REGISTRY = ("ENOTFOUND", "EAI_AGAIN", "ECONNREFUSED", "ECONNRESET", "ETIMEDOUT", "ENETUNREACH")
 
 
-def install_cdk8s_cli(folder):
+def install_cdk8s_cli(directory):
     """The locked CLI into `folder`, where npx looks first; skips the test if there is no registry."""
     for name in ("package.json", "package-lock.json"):
-        shutil.copyfile(ROOT / "tools" / "cdk8s-cli" / name, folder / name)
+        shutil.copyfile(ROOT / "tools" / "cdk8s-cli" / name, directory / name)
     install = [*npm_command(), "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"]
-    result = ran(*install, cwd=folder)
+    result = run_program(*install, cwd=directory)
     if result.returncode and any(code in result.stderr for code in NO_REGISTRY):
         pytest.skip("npm's registry cannot be reached: `npx cdk8s-cli synth` was not tried")
     assert result.returncode == 0, result.stderr

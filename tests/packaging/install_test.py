@@ -12,88 +12,90 @@ from charts_py.charts.node import node_executable
 from charts_py.contract.version import VERSION
 from charts_py.tree.generator_version import VERSION_FILE
 from tests.packaging.cdk8s_cli import install_cdk8s_cli
-from tests.packaging.wheels import WHOLE, build
+from tests.packaging.wheels import FULL_PROJECT, build
 from tests.repository import ROOT, clone, git
 
 UV = Path(sys.executable).with_name("uv")
 NO_REGISTRY = ("error sending request", "dns error", "Network is unreachable", "could not be downloaded")
 
 
-def said_by(command, folder, **variables):
+def run_isolated(command, directory, **variables):
     # Nothing of the tests' own environment may stand in for what is missing in the fresh one.
     environment = {
         name: value for name, value in os.environ.items() if name not in ("PYTHONPATH", "VIRTUAL_ENV")
     }
     environment["CDK8S_CHECK_UPGRADE"] = "false"
-    if (bare := folder / "bare").is_dir():
+    if (bare := directory / "bare").is_dir():
         environment["PATH"] = str(bare)
     environment |= variables
-    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=900)
+    return subprocess.run(
+        command, cwd=directory, env=environment, capture_output=True, text=True, timeout=900
+    )
 
 
-def ended(command, folder, **variables):
-    done = said_by(command, folder, **variables)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+def run_checked(command, directory, **variables):
+    result = run_isolated(command, directory, **variables)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
 
 
-def wheel(folder):
+def wheel(directory):
     """The wheel of this checkout, and its commit."""
-    return str(build(WHOLE, folder / "wheel")), git(ROOT, "rev-parse", "HEAD")
+    return str(build(FULL_PROJECT, directory / "wheel")), git(ROOT, "rev-parse", "HEAD")
 
 
-def git_url(folder):
+def git_url(directory):
     """A Git repository with the files of this checkout, also those that are not committed yet."""
-    here = folder / "clone"
-    clone(here)
-    for words in (("init", "--quiet"), ("add", "."), ("commit", "--quiet", "--message", "All")):
-        git(here, *words)
-    return f"novacron @ git+{here.as_uri()}", git(here, "rev-parse", "HEAD")
+    clone_dir = directory / "clone"
+    clone(clone_dir)
+    for argv in (("init", "--quiet"), ("add", "."), ("commit", "--quiet", "--message", "All")):
+        git(clone_dir, *argv)
+    return f"novacron @ git+{clone_dir.as_uri()}", git(clone_dir, "rev-parse", "HEAD")
 
 
-def without_compilers(folder):
+def restrict_path(directory):
     """From now on the commands in `folder` find git, with what its own scripts call, and nothing else."""
-    (folder / "bare").mkdir()
+    (directory / "bare").mkdir()
     for name in ("git", "basename", "sed", "uname"):
-        (folder / "bare" / name).symlink_to(shutil.which(name))
+        (directory / "bare" / name).symlink_to(shutil.which(name))
 
 
 @pytest.mark.long(seconds=60)
 @pytest.mark.parametrize("source", [wheel, git_url])
-def test_an_installed_novacron_begins_and_synthesises_a_repository_without_a_checkout(source, tmp_path):
-    ended([UV, "venv", "--quiet", "--python", sys.executable, "fresh"], tmp_path)
+def test_installed_novacron_creates_and_synthesizes_a_fleet_without_a_checkout(source, tmp_path):
+    run_checked([UV, "venv", "--quiet", "--python", sys.executable, "fresh"], tmp_path)
     python = tmp_path / "fresh" / "bin" / "python"
     url, commit = source(tmp_path)
-    without_compilers(tmp_path)
-    install = said_by([UV, "pip", "install", "--python", python, url], tmp_path)
-    if install.returncode and any(words in install.stderr for words in NO_REGISTRY):
+    restrict_path(tmp_path)
+    install = run_isolated([UV, "pip", "install", "--python", python, url], tmp_path)
+    if install.returncode and any(strings in install.stderr for strings in NO_REGISTRY):
         pytest.skip("no package index can be reached: nothing was installed")
     assert install.returncode == 0, install.stderr
 
     novacron = python.with_name("novacron")
-    version = said_by([novacron, "--version"], tmp_path)
+    version = run_isolated([novacron, "--version"], tmp_path)
     assert (version.stdout, version.stderr) == (f"novacron {VERSION}\n", f"commit {commit}")
 
-    own = tmp_path / "own"
-    ended([novacron, "init", "--app", "own"], tmp_path)
-    assert "Generated and validated" in ended([novacron, "synth"], own)
-    assert "nothing changed" in ended([python, "-m", "charts_py"], own)
-    checks = ended([novacron, "doctor"], own)
+    fleet_dir = tmp_path / "own"
+    run_checked([novacron, "init", "--app", "own"], tmp_path)
+    assert "Generated and validated" in run_checked([novacron, "synth"], fleet_dir)
+    assert "nothing changed" in run_checked([python, "-m", "charts_py"], fleet_dir)
+    checks = run_checked([novacron, "doctor"], fleet_dir)
     assert "MISSING" not in checks
     assert "CONFLICT" not in checks
-    for words in (("init", "--quiet"), ("add", "."), ("commit", "--quiet", "--message", "First")):
-        git(own, *words)
+    for strings in (("init", "--quiet"), ("add", "."), ("commit", "--quiet", "--message", "First")):
+        git(fleet_dir, *strings)
 
-    app = own / "fleet/app/main.py"
+    app = fleet_dir / "fleet/app/main.py"
     app.write_text(app.read_text().replace('minReadySeconds", 30', 'minReadySeconds", 45'))
     install_cdk8s_cli(tmp_path)
     path = os.pathsep.join((str(python.parent), str(node_executable().parent), os.defpath))
     cdk8s = [tmp_path / "node_modules/.bin/cdk8s", "synth"]
-    ended(cdk8s, own, PATH=path)
-    (changed,) = git(own, "diff", "--name-only", "generated").splitlines()
-    assert (own / ".novacron/cdk8s" / changed).read_bytes() == (own / changed).read_bytes()
-    assert "minReadySeconds: 45" in ended([novacron, "diff"], own)
+    run_checked(cdk8s, fleet_dir, PATH=path)
+    (changed,) = git(fleet_dir, "diff", "--name-only", "generated").splitlines()
+    assert (fleet_dir / ".novacron/cdk8s" / changed).read_bytes() == (fleet_dir / changed).read_bytes()
+    assert "minReadySeconds: 45" in run_checked([novacron, "diff"], fleet_dir)
 
-    (own / VERSION_FILE).write_text("99.0.0\n")
-    refused = said_by(cdk8s, own, PATH=path)
+    (fleet_dir / VERSION_FILE).write_text("99.0.0\n")
+    refused = run_isolated(cdk8s, fleet_dir, PATH=path)
     assert (refused.returncode != 0, "generated by NovaCron 99.0.0" in refused.stderr) == (True, True)

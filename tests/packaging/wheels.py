@@ -13,10 +13,10 @@ from pathlib import Path
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from tests.repository import ROOT, printed
+from tests.repository import ROOT, program_output
 
-WHOLE = ROOT
-RUNTIME = ROOT / "dwcp_runtime"
+FULL_PROJECT = ROOT
+RUNTIME_PROJECT = ROOT / "dwcp_runtime"
 
 _COMMAND = """
 import sys
@@ -27,66 +27,68 @@ sys.exit(command.load()())
 """
 
 
-def build(project: Path, folder: Path) -> Path:
+def build(project: Path, directory: Path) -> Path:
     """The wheel of a project, made in `folder`."""
     # -P: the runtime's package `operator` would be taken for Python's own module.
-    command = [sys.executable, "-P", "-m", "hatchling", "build", "-t", "wheel", "-d", str(folder)]
-    printed(*command, cwd=project)
-    (wheel,) = folder.glob("*.whl")
+    command = [sys.executable, "-P", "-m", "hatchling", "build", "-t", "wheel", "-d", str(directory)]
+    program_output(*command, cwd=project)
+    (wheel,) = directory.glob("*.whl")
     return wheel
 
 
 @dataclass(frozen=True, kw_only=True)
-class Installed:
+class InstalledWheel:
     """A wheel unpacked in `folder`, beside links to what it asks for and nothing else."""
 
-    folder: Path
+    directory: Path
 
     @classmethod
-    def of(cls, wheel: Path, folder: Path) -> Installed:
+    def from_wheel(cls, wheel: Path, directory: Path) -> InstalledWheel:
         """Unpack `wheel`; what it needs is taken from the environment of the tests."""
-        zipfile.ZipFile(wheel).extractall(folder)
-        made = cls(folder=folder)
-        wanted, seen = made.requirements(), set[str]()
-        while wanted:
-            requirement = Requirement(wanted.pop())
+        zipfile.ZipFile(wheel).extractall(directory)
+        installed = cls(directory=directory)
+        pending, visited = installed.requirements(), set[str]()
+        while pending:
+            requirement = Requirement(pending.pop())
             name = canonicalize_name(requirement.name)
-            if name in seen or not (requirement.marker is None or requirement.marker.evaluate({"extra": ""})):
+            if name in visited or not (
+                requirement.marker is None or requirement.marker.evaluate({"extra": ""})
+            ):
                 continue
-            seen.add(name)
-            found = distribution(name)
-            wanted += found.requires or []
-            for top in {file.parts[0] for file in found.files or () if file.parts[0] != ".."}:
-                if not (folder / top).exists():
-                    (folder / top).symlink_to(Path(str(found.locate_file(top))))
-        return made
+            visited.add(name)
+            dependency = distribution(name)
+            pending += dependency.requires or []
+            for top in {file.parts[0] for file in dependency.files or () if file.parts[0] != ".."}:
+                if not (directory / top).exists():
+                    (directory / top).symlink_to(Path(str(dependency.locate_file(top))))
+        return installed
 
     def requirements(self) -> list[str]:
         """What the wheel asks for."""
-        (facts,) = self.folder.glob("novacron*.dist-info")
-        return PathDistribution(facts).requires or []
+        (dist_info,) = self.directory.glob("novacron*.dist-info")
+        return PathDistribution(dist_info).requires or []
 
     def modules(self) -> dict[str, Path]:
         """The wheel's modules by their names."""
-        found = {}
+        paths = {}
         for package in ("charts_py", "dwcp_runtime"):
-            for path in sorted((self.folder / package).rglob("*.py")):
-                parts = path.relative_to(self.folder).with_suffix("").parts
-                found[".".join(parts).removesuffix(".__init__")] = path
-        return found
+            for path in sorted((self.directory / package).rglob("*.py")):
+                parts = path.relative_to(self.directory).with_suffix("").parts
+                paths[".".join(parts).removesuffix(".__init__")] = path
+        return paths
 
     def python(self, program: str, *arguments: str) -> subprocess.Popen[str]:
         """Start a program that sees nothing but this folder and the standard library."""
         return subprocess.Popen(
             # -S leaves out the packages of the interpreter's own environment.
             [sys.executable, "-S", "-c", program, *arguments],
-            cwd=self.folder,
-            env={**os.environ, "PYTHONPATH": str(self.folder)},
+            cwd=self.directory,
+            env={**os.environ, "PYTHONPATH": str(self.directory)},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
         )
 
-    def command(self, *words: str) -> subprocess.Popen[str]:
+    def command(self, *argv: str) -> subprocess.Popen[str]:
         """Start a command that the wheel installs."""
-        return self.python(_COMMAND, *words)
+        return self.python(_COMMAND, *argv)

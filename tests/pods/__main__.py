@@ -11,40 +11,40 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from images.build import STATE
-from tests.e2e.crds import Definitions, mirror_folder, third_party
-from tests.e2e.existing_cluster import UnfitClusterError
+from images.build import STATE_DIR
+from tests.e2e.crds import CrdSet, load_third_party_crds, mirror_directory
+from tests.e2e.existing_cluster import UnusableClusterError
 from tests.harness.processes import Interrupted, Supervisor
 from tests.harness.report import Report
-from tests.harness.runner import whole_run
-from tests.harness.toolchain import CHECKOUT, MissingToolError, look
+from tests.harness.runner import run_suite
+from tests.harness.toolchain import CHECKOUT, MissingToolError, find_toolchain
 from tests.pods import images, local_cluster, prerequisites
 from tests.pods.consensus import run_consensus, run_quorum
-from tests.pods.delivery import run_delivery
-from tests.pods.existing_cluster import LEFT_OUT, user_site
+from tests.pods.delivery import deploy_example
+from tests.pods.existing_cluster import SKIPPED_STEPS, use_existing_cluster
 from tests.pods.guide_scenario import run_guide
-from tests.pods.incident_scenario import run_night
+from tests.pods.incident_scenario import run_incidents
 from tests.pods.policy_scenario import run_policies
 from tests.pods.release_scenario import run_release
-from tests.pods.sandbox import enclosed
+from tests.pods.sandbox import run_sandboxed
 from tests.pods.transfer_scenario import run_transfers
-from tests.pods.tutorial_scenario import MONITORING, run_week
+from tests.pods.tutorial_scenario import MONITORING_GROUP, run_tutorial
 from tests.pods.upgrade_scenario import run_upgrade
 from tests.pods.without_git_scenario import run_without_git
 
-PARTS: Final = {
+SCENARIOS: Final = {
     "policies": run_policies,
     "consensus": run_consensus,
     "transfers": run_transfers,
     "release": run_release,
     "guide": run_guide,
-    "night": run_night,
+    "night": run_incidents,
     "quorum": run_quorum,
 }
 """What is done with the delivered pods, in this order."""
 
 WITHOUT_GIT: Final = "without-git"
-WEEK: Final = "week"
+TUTORIAL: Final = "week"
 """Parts with a cluster of their own, where nothing is delivered before."""
 
 
@@ -55,11 +55,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
         description="Real nodes and the real Argo CD: a push ends in pods that run.",
         epilog="With KUBECONFIG set, that cluster is used, and nothing but Argo CD is started here.",
     )
-    parser.add_argument("--images", type=Path, default=STATE, metavar="DIR", help="archives of `make images`")
+    parser.add_argument(
+        "--images", type=Path, default=STATE_DIR, metavar="DIR", help="archives of `make images`"
+    )
     parser.add_argument("--crds", metavar="DIR", help="folder of upstream CRD files (or NOVACRON_CRDS)")
     parser.add_argument(
         "--only",
-        choices=[*PARTS, WITHOUT_GIT, WEEK],
+        choices=[*SCENARIOS, WITHOUT_GIT, TUTORIAL],
         help="after the delivery only this part, on nodes of the run's own",
     )
     parser.add_argument(
@@ -74,27 +76,27 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         if not kubeconfig:
             prerequisites.check()
-        machine = look("delivery") if kubeconfig else look("pods", "kube-router")
-        archives = [] if kubeconfig else images.find(options.images)
+        toolchain = find_toolchain("delivery") if kubeconfig else find_toolchain("pods", "kube-router")
+        archives = [] if kubeconfig else images.find_archives(options.images)
         previous = options.upgrade_from and options.upgrade_from.resolve()
         if previous:
-            archives += images.find(previous / STATE.relative_to(CHECKOUT))
-        definitions = third_party(
-            {"argoproj.io", MONITORING}, mirror=mirror_folder(options.crds), go=machine.go
+            archives += images.find_archives(previous / STATE_DIR.relative_to(CHECKOUT))
+        crds = load_third_party_crds(
+            {"argoproj.io", MONITORING_GROUP}, mirror=mirror_directory(options.crds), go=toolchain.go
         )
         if kubeconfig:
-            on_users = partial(_run_on_users, kubeconfig=kubeconfig, definitions=definitions)
-            return whole_run(on_users, machine.versions, keep=options.keep)
+            on_existing = partial(_run_on_existing_cluster, kubeconfig=kubeconfig, crds=crds)
+            return run_suite(on_existing, toolchain.versions, keep=options.keep)
 
         def run(name: str, part: str | None) -> int:
-            here = partial(
-                _run_here, name=name, archives=archives, definitions=definitions, only=part, previous=previous
+            on_local = partial(
+                _run_on_local_cluster, name=name, archives=archives, crds=crds, only=part, previous=previous
             )
-            return whole_run(here, machine.versions, keep=options.keep)
+            return run_suite(on_local, toolchain.versions, keep=options.keep)
 
-        parts = [options.only] if options.only or previous else [None, WITHOUT_GIT, WEEK]
-        return max([enclosed(partial(run, part=part), keep=options.keep) for part in parts])
-    except (MissingToolError, UnfitClusterError, LookupError, OSError) as error:
+        selections = [options.only] if options.only or previous else [None, WITHOUT_GIT, TUTORIAL]
+        return max([run_sandboxed(partial(run, part=part), keep=options.keep) for part in selections])
+    except (MissingToolError, UnusableClusterError, LookupError, OSError) as error:
         print(f"error: {error}", file=sys.stderr)
         return 2
     except (KeyboardInterrupt, Interrupted):
@@ -102,43 +104,43 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return 130
 
 
-def _run_here(
+def _run_on_local_cluster(
     supervisor: Supervisor,
     report: Report,
     *,
     name: str,
     archives: Sequence[Path],
-    definitions: Definitions,
+    crds: CrdSet,
     only: str | None,
     previous: Path | None,
 ) -> None:
     """On nodes of the run's own. `name` is the run's."""
-    report.played.update(local_cluster.PLAYED)
+    report.simulated.update(local_cluster.SIMULATED)
     with ExitStack() as stack:
-        up = f"a cluster with {local_cluster.NODES} real nodes is up"
-        cluster = report.make(
-            up, lambda: local_cluster.start(supervisor, name, archives, stack, enforce_policies=True)
+        setup_step = f"a cluster with {local_cluster.NODES} real nodes is up"
+        cluster = report.step_with_result(
+            setup_step, lambda: local_cluster.start(supervisor, name, archives, stack, enforce_policies=True)
         )
         if cluster and previous:
-            run_upgrade(cluster, definitions, report, previous)
+            run_upgrade(cluster, crds, report, previous)
         elif cluster and only == WITHOUT_GIT:
             run_without_git(cluster, report)
-        elif cluster and only == WEEK:
-            run_week(cluster, definitions, report)
-        elif cluster and (run := run_delivery(cluster, definitions, report)):
-            for part, scenario in PARTS.items():
-                if only in (None, part):
-                    scenario(run, report)
+        elif cluster and only == TUTORIAL:
+            run_tutorial(cluster, crds, report)
+        elif cluster and (region := deploy_example(cluster, crds, report)):
+            for scenario_name, scenario in SCENARIOS.items():
+                if only in (None, scenario_name):
+                    scenario(region, report)
 
 
-def _run_on_users(
-    supervisor: Supervisor, report: Report, *, kubeconfig: str, definitions: Definitions
+def _run_on_existing_cluster(
+    supervisor: Supervisor, report: Report, *, kubeconfig: str, crds: CrdSet
 ) -> None:
-    with user_site(supervisor, kubeconfig, definitions, report) as cluster:
-        if run := run_delivery(cluster, definitions, report):
-            run_consensus(run, report)
-            run_guide(run, report)
-        report.leave_out(LEFT_OUT)
+    with use_existing_cluster(supervisor, kubeconfig, crds, report) as cluster:
+        if region := deploy_example(cluster, crds, report):
+            run_consensus(region, report)
+            run_guide(region, report)
+        report.skip(SKIPPED_STEPS)
 
 
 if __name__ == "__main__":

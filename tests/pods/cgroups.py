@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 
 ROOT = Path("/sys/fs/cgroup")
 
@@ -14,49 +14,51 @@ def hierarchies(root: Path = ROOT) -> list[Path]:
     if (root / "cgroup.controllers").exists():
         return [root]
     return sorted(
-        folder for folder in root.glob("*/") if not folder.is_symlink() and (folder / "cgroup.procs").exists()
+        directory
+        for directory in root.glob("*/")
+        if not directory.is_symlink() and (directory / "cgroup.procs").exists()
     )
 
 
-def make(name: str, root: Path = ROOT) -> None:
+def create(name: str, root: Path = ROOT) -> None:
     """Make the group `name`, such as `run/node-1`, with every controller that there is."""
     for hierarchy in hierarchies(root):
-        folder = hierarchy
+        directory = hierarchy
         for part in Path(name).parts:
-            _pass_on_controllers(folder)
-            folder /= part
-            folder.mkdir(exist_ok=True)
+            _delegate_controllers(directory)
+            directory /= part
+            directory.mkdir(exist_ok=True)
 
 
 def remove(name: str, root: Path = ROOT, *, seconds: float = 20) -> None:
     """Remove the group and all below it, once their processes are gone."""
-    until(f"control group {name} is empty", lambda: _removed(name, root), seconds=seconds)
+    wait_until(f"control group {name} is empty", lambda: _try_remove(name, root), seconds=seconds)
 
 
 def names(prefix: str, root: Path = ROOT) -> set[str]:
-    return {folder.name for hierarchy in hierarchies(root) for folder in hierarchy.glob(f"{prefix}*/")}
+    return {directory.name for hierarchy in hierarchies(root) for directory in hierarchy.glob(f"{prefix}*/")}
 
 
-def _pass_on_controllers(folder: Path) -> None:
+def _delegate_controllers(directory: Path) -> None:
     """With version 2, groups have the controllers that the one above passes on."""
-    switch = folder / "cgroup.subtree_control"
-    if not switch.exists():
+    subtree_control = directory / "cgroup.subtree_control"
+    if not subtree_control.exists():
         return
-    for controller in (folder / "cgroup.controllers").read_text().split():
+    for controller in (directory / "cgroup.controllers").read_text().split():
         try:
-            switch.write_text(f"+{controller}")
+            subtree_control.write_text(f"+{controller}")
         except OSError:
             # One that is in use elsewhere; the kubelet names it if it needs it.
             continue
 
 
-def _removed(name: str, root: Path) -> bool:
+def _try_remove(name: str, root: Path) -> bool:
     for hierarchy in hierarchies(root):
         top = hierarchy / name
         # The kernel's own files in a group go with its folder.
-        for folder in [*sorted(top.rglob("*/"), reverse=True), top]:
+        for directory in [*sorted(top.rglob("*/"), reverse=True), top]:
             try:
-                folder.rmdir()
+                directory.rmdir()
             except FileNotFoundError:
                 continue
             except OSError:

@@ -18,79 +18,79 @@ import aiohttp
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from tests.acp.load import Load
-from tests.acp.store import Api
-from tests.acp.trial import all_is_kept
+from tests.acp.store import ApiStore
+from tests.acp.trial import check_no_lost_writes
 from tests.doc_examples import examples
 from tests.e2e.kubectl import CommandError
 from tests.harness.background import background
 from tests.harness.report import CheckError, Report
-from tests.harness.wait import until
-from tests.pods.delivery import Delivery
+from tests.harness.wait import wait_until
+from tests.pods.delivery import DeployedRegion
 
 VOTERS = 3
-HEALTHY_SECONDS = 120
-LEAST_WRITES = 50
+HEALTHY_TIMEOUT_SECONDS = 120
+MIN_WRITES = 50
 RUNBOOK = "docs/runbooks/novacron-consensus-quorum-lost.md"
 KEYS = 50
-RECOVERY_SECONDS = 180
-GREW = "consensus grows from 1 to 3 by an edit of the fleet file, synth and a push; no write is lost"
+RECOVERY_TIMEOUT_SECONDS = 180
+SCALE_UP_STEP = "consensus grows from 1 to 3 by an edit of the fleet file, synth and a push; no write is lost"
 
 
-def grow(run: Delivery) -> None:
+def ensure_three_members(region: DeployedRegion) -> None:
     """See that there are three members. No acknowledged write is lost on the way."""
-    if len(run.pods(names.CONSENSUS)) < VOTERS:
-        with written_to(run):
-            run.fleet.change("acp: {nodes: 1}", "acp: {nodes: 3}")
-            run.push("Let three members agree")
-            until_voters(run)
+    if len(region.pods(names.CONSENSUS)) < VOTERS:
+        with write_load(region):
+            region.fleet.change("acp: {nodes: 1}", "acp: {nodes: 3}")
+            region.push("Let three members agree")
+            wait_for_voters(region)
 
 
-def until_voters(run: Delivery, *, seconds: float = HEALTHY_SECONDS) -> None:
+def wait_for_voters(region: DeployedRegion, *, seconds: float = HEALTHY_TIMEOUT_SECONDS) -> None:
     """Wait until three members vote, all of them answer, and every one of them says so."""
 
     def healthy(member: int) -> bool:
-        said = status(run, member)
-        quorum = said.get("quorum") or {}
-        return quorum.get("voters") == quorum.get("healthy") == VOTERS == len(said["members"])
+        member_status = status(region, member)
+        quorum = member_status.get("quorum") or {}
+        return quorum.get("voters") == quorum.get("healthy") == VOTERS == len(member_status["members"])
 
-    until(
+    wait_until(
         f"{VOTERS} healthy voters",
         lambda: all(map(healthy, range(VOTERS))),
         seconds=seconds,
-        seen=lambda: "\n".join(json.dumps(status(run, member))[:1500] for member in range(VOTERS)),
+        details=lambda: "\n".join(json.dumps(status(region, member))[:1500] for member in range(VOTERS)),
         interval=1,
     )
 
 
-def status(run: Delivery, member: int = 0) -> dict[str, Any]:
+def status(region: DeployedRegion, member: int = 0) -> dict[str, Any]:
     """What a member knows of its group; empty while it doesn't answer."""
     try:
-        with urllib.request.urlopen(_url(run, member, http_paths.CONSENSUS_STATUS), timeout=3) as answer:
-            return dict(json.load(answer))
+        with urllib.request.urlopen(_url(region, member, http_paths.CONSENSUS_STATUS), timeout=3) as response:
+            return dict(json.load(response))
     except (OSError, ValueError):
         return {}
 
 
-def put(run: Delivery, key: str, value: bytes) -> None:
-    request = urllib.request.Request(_url(run, 0, f"/v1/keys/{key}"), data=value, method="PUT")
+def put(region: DeployedRegion, key: str, value: bytes) -> None:
+    request = urllib.request.Request(_url(region, 0, f"/v1/keys/{key}"), data=value, method="PUT")
     urllib.request.urlopen(request, timeout=10).close()
 
 
-def get(run: Delivery, key: str) -> bytes:
-    with urllib.request.urlopen(_url(run, 0, f"/v1/keys/{key}"), timeout=10) as answer:
-        return bytes(answer.read())
+def get(region: DeployedRegion, key: str) -> bytes:
+    with urllib.request.urlopen(_url(region, 0, f"/v1/keys/{key}"), timeout=10) as response:
+        return bytes(response.read())
 
 
-def _url(run: Delivery, member: int, path: str) -> str:
-    return f"http://{run.site.member(member)}:{ports.CONSENSUS_HTTP.number}{path}"
+def _url(region: DeployedRegion, member: int, path: str) -> str:
+    return f"http://{region.cluster.member_host(member)}:{ports.CONSENSUS_HTTP.number}{path}"
 
 
 @contextmanager
-def written_to(run: Delivery) -> Iterator[None]:
+def write_load(region: DeployedRegion) -> Iterator[None]:
     """Clients read and write keys beside the block, and read everything again after it: CheckError if a write
     is lost that was acknowledged."""
     # A member that isn't there yet only costs time.
-    hosts = [run.site.member(member) for member in range(len(run.pods(names.CONSENSUS)))]
+    hosts = [region.cluster.member_host(member) for member in range(len(region.pods(names.CONSENSUS)))]
 
     async def work(stop: threading.Event) -> None:
         # Pods come back with new addresses.
@@ -98,74 +98,76 @@ def written_to(run: Delivery) -> Iterator[None]:
         async with aiohttp.ClientSession(connector=connector) as session:
             # It would send a PUT again by itself when its connection breaks.
             session._retry_connection = False
-            load = Load(Api(session), lambda: hosts, seed=1)
+            load = Load(ApiStore(session), lambda: hosts, seed=1)
             load.start()
             await asyncio.to_thread(stop.wait)
             await load.stop()
-            await all_is_kept(load)
-            if len(load.kept) < LEAST_WRITES:
-                raise CheckError(f"only {len(load.kept)} writes were acknowledged; expected {LEAST_WRITES}")
+            await check_no_lost_writes(load)
+            if len(load.acknowledged_writes) < MIN_WRITES:
+                raise CheckError(
+                    f"only {len(load.acknowledged_writes)} writes were acknowledged; expected {MIN_WRITES}"
+                )
 
     with background(lambda stop: asyncio.run(work(stop))):
         yield
 
 
-def run_consensus(run: Delivery, report: Report) -> None:
-    report.step(GREW, lambda: grow(run))
+def run_consensus(region: DeployedRegion, report: Report) -> None:
+    report.step(SCALE_UP_STEP, lambda: ensure_three_members(region))
     name = "the leader's pod is deleted under load: no acknowledged write is lost"
-    report.step(name, lambda: _lose_leader(run), needs=GREW)
+    report.step(name, lambda: _delete_leader(region), needs=SCALE_UP_STEP)
 
 
-def _lose_leader(run: Delivery) -> None:
-    with written_to(run):
-        run.kubectl("delete", "pod", status(run)["leader"], "-n", names.NAMESPACE)
-        until_voters(run)
+def _delete_leader(region: DeployedRegion) -> None:
+    with write_load(region):
+        region.kubectl("delete", "pod", status(region)["leader"], "-n", names.NAMESPACE)
+        wait_for_voters(region)
 
 
-def run_quorum(run: Delivery, report: Report) -> None:
-    report.step("three members of consensus vote", lambda: grow(run))
+def run_quorum(region: DeployedRegion, report: Report) -> None:
+    report.step("three members of consensus vote", lambda: ensure_three_members(region))
     name = "two of three volumes are lost: the runbook's own commands bring the group back, with every key"
-    report.step(name, lambda: _recover(run))
+    report.step(name, lambda: _recover_lost_quorum(region))
 
 
-def _recover(run: Delivery) -> None:
+def _recover_lost_quorum(region: DeployedRegion) -> None:
     for number in range(KEYS):
-        put(run, f"night/{number}", b"kept")
-    until_voters(run)
-    survivor, *lost = (pod["metadata"]["name"] for pod in run.pods(names.CONSENSUS))
+        put(region, f"night/{number}", b"kept")
+    wait_for_voters(region)
+    survivor, *lost = (pod["metadata"]["name"] for pod in region.pods(names.CONSENSUS))
     for member in lost:
-        run.lose_volume(member)
-    run.until_region(reason="QuorumLost", seconds=RECOVERY_SECONDS)
+        region.lose_volume(member)
+    region.wait_for_reason(reason="QuorumLost", seconds=RECOVERY_TIMEOUT_SECONDS)
 
-    def type_in(words: str) -> str:
-        (command,) = examples(RUNBOOK, words)
+    def run_runbook_command(snippet: str) -> str:
+        (command,) = examples(RUNBOOK, snippet)
         for example, member in zip((f"{names.CONSENSUS}-3", f"{names.CONSENSUS}-4"), lost, strict=True):
             command = command.replace(example, member)
-        return run.kubectl.shell(f"POD={survivor}\n{command}")
+        return region.kubectl.shell(f"POD={survivor}\n{command}")
 
-    def plan() -> str | None:
+    def save_plan() -> str | None:
         try:
-            return type_in("recover --save")
+            return run_runbook_command("recover --save")
         except CommandError as error:
             if "create the plan again" in error.stderr:
                 return None
             raise
 
-    def held() -> bool:
+    def has_quorum() -> bool:
         try:
-            return "quorum held" in type_in("consensus status")
+            return "quorum held" in run_runbook_command("consensus status")
         except CommandError:
             # It says by its exit code, too, that the quorum is not held yet.
             return False
 
-    made = until("a plan", plan, seconds=RECOVERY_SECONDS, interval=5)
-    if "source: data-dir" not in made:
-        raise CheckError(made)
-    type_in("recover --execute")
-    until("the quorum", held, seconds=RECOVERY_SECONDS, interval=2)
-    type_in("delete pvc")
-    until_voters(run, seconds=RECOVERY_SECONDS)
-    lacking = [number for number in range(KEYS) if get(run, f"night/{number}") != b"kept"]
-    if lacking:
-        raise CheckError(f"of {KEYS} keys these are gone: {lacking}")
-    run.until_region(reason="AllReady", seconds=RECOVERY_SECONDS)
+    plan_output = wait_until("a plan", save_plan, seconds=RECOVERY_TIMEOUT_SECONDS, interval=5)
+    if "source: data-dir" not in plan_output:
+        raise CheckError(plan_output)
+    run_runbook_command("recover --execute")
+    wait_until("the quorum", has_quorum, seconds=RECOVERY_TIMEOUT_SECONDS, interval=2)
+    run_runbook_command("delete pvc")
+    wait_for_voters(region, seconds=RECOVERY_TIMEOUT_SECONDS)
+    missing = [number for number in range(KEYS) if get(region, f"night/{number}") != b"kept"]
+    if missing:
+        raise CheckError(f"of {KEYS} keys these are gone: {missing}")
+    region.wait_for_reason(reason="AllReady", seconds=RECOVERY_TIMEOUT_SECONDS)

@@ -8,146 +8,151 @@ from pathlib import Path
 
 from charts_py.contract import names
 from tests.e2e.argo import Argo, start_argo
-from tests.e2e.crds import Definitions
+from tests.e2e.crds import CrdSet
 from tests.e2e.kubectl import Kubectl, Object, condition, is_ready
-from tests.harness.report import Report, check_same
-from tests.harness.wait import until
+from tests.harness.report import Report, check_equal
+from tests.harness.wait import wait_until
 from tests.pods.fleet import REGION, ExampleFleet
-from tests.pods.local_cluster import Site
+from tests.pods.local_cluster import Cluster
 
-SYNC_SECONDS = 180
+SYNC_TIMEOUT_SECONDS = 180
 NAMESPACES = (names.NAMESPACE, names.SYSTEM_NAMESPACE)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Delivery:
+class DeployedRegion:
     """A cluster, what is pushed for it, and the Argo CD that brings it there. `say` prints a detail."""
 
-    site: Site
+    cluster: Cluster
     fleet: ExampleFleet
     argo: Argo
-    say: Callable[[str], None]
+    log: Callable[[str], None]
 
     @property
     def kubectl(self) -> Kubectl:
-        return self.site.kubectl
+        return self.cluster.kubectl
 
-    def push(self, message: str, *, seconds: float = SYNC_SECONDS) -> str:
+    def push(self, message: str, *, seconds: float = SYNC_TIMEOUT_SECONDS) -> str:
         """Publish the fleet file as it is now, and wait until the cluster has it; returns the commit."""
-        revision = self.fleet.publish(message)
-        self.arrived(revision, seconds=seconds)
+        revision = self.fleet.synth_and_push(message)
+        self.wait_for_revision(revision, seconds=seconds)
         return revision
 
-    def arrived(self, revision: str, *, seconds: float = SYNC_SECONDS) -> None:
+    def wait_for_revision(self, revision: str, *, seconds: float = SYNC_TIMEOUT_SECONDS) -> None:
         """Wait until every Application is at this commit, Synced and Healthy, and every pod Ready."""
         self.argo.refresh()
-        self.argo.until_settled(self.fleet.applications, seconds=seconds, revision=revision)
-        self.until_pods_ready(seconds=seconds)
+        self.argo.wait_until_settled(self.fleet.applications, seconds=seconds, revision=revision)
+        self.wait_for_pods(seconds=seconds)
 
     def pods(self, app: str = "") -> list[Object]:
         """The pods of NovaCron, or those of one workload, by name."""
         selector = ("-l", f"app={app}") if app else ()
-        found = [
+        matches = [
             pod for namespace in NAMESPACES for pod in self.kubectl.items("pods", "-n", namespace, *selector)
         ]
-        return sorted(found, key=lambda pod: str(pod["metadata"]["name"]))
+        return sorted(matches, key=lambda pod: str(pod["metadata"]["name"]))
 
     def kill_container(self, name: str) -> None:
         """End the processes of a pod's container at once, as a crash does. The kubelet starts it again."""
         (pod,) = (pod for pod in self.pods() if pod["metadata"]["name"] == name)
-        (node,) = (node for node in self.site.nodes if node.name == pod["spec"]["nodeName"])
+        (node,) = (node for node in self.cluster.nodes if node.name == pod["spec"]["nodeName"])
         (container,) = pod["status"]["containerStatuses"]
         node.kill(container["containerID"].removeprefix("containerd://"))
 
-    def until_region(self, *, reason: str, seconds: float) -> str:
+    def wait_for_reason(self, *, reason: str, seconds: float) -> str:
         """Wait until the region's status gives this reason, and return its message."""
 
-        def told() -> dict[str, str]:
+        def ready_condition() -> dict[str, str]:
             region = self.kubectl.find("novacronregion", REGION, "-n", names.NAMESPACE)
             return condition(region or {}, "Ready")
 
         def message() -> str | None:
-            ready = told()
+            ready = ready_condition()
             return ready["message"] if ready.get("reason") == reason else None
 
-        return until(f"reason {reason}", message, seconds=seconds, seen=lambda: str(told()), interval=1)
+        return wait_until(
+            f"reason {reason}", message, seconds=seconds, details=lambda: str(ready_condition()), interval=1
+        )
 
     def lose_volume(self, member: str) -> None:
         """As when its disk is gone for good: the claim stays, and its pod can't start."""
-        claim = self.kubectl.get("pvc", names.consensus_claim(member), "-n", names.NAMESPACE)
-        volume = claim["spec"]["volumeName"]
+        pvc = self.kubectl.get("pvc", names.consensus_claim(member), "-n", names.NAMESPACE)
+        volume = pvc["spec"]["volumeName"]
         self.kubectl("delete", "pv", volume, "--wait=false")
         self.kubectl("patch", "pv", volume, "--type=merge", "-p", '{"metadata": {"finalizers": null}}')
         self.kubectl("delete", "pod", member, "-n", names.NAMESPACE)
 
-    def play_balancer(self) -> None:
+    def simulate_load_balancer(self) -> None:
         """Give the gateway an address, as a cloud's controller would."""
         gateway = ("service", names.DWCP_GATEWAY, "-n", names.NAMESPACE)
 
-        def is_balanced() -> bool:
-            found = self.kubectl.find(*gateway)
-            return bool(found and found["spec"]["type"] == "LoadBalancer")
+        def is_load_balancer() -> bool:
+            service = self.kubectl.find(*gateway)
+            return bool(service and service["spec"]["type"] == "LoadBalancer")
 
-        until(f"{names.DWCP_GATEWAY} asks for a load balancer", is_balanced, seconds=SYNC_SECONDS)
+        wait_until(
+            f"{names.DWCP_GATEWAY} asks for a load balancer", is_load_balancer, seconds=SYNC_TIMEOUT_SECONDS
+        )
         status = '{"status": {"loadBalancer": {"ingress": [{"ip": "10.77.0.100"}]}}}'
         self.kubectl("patch", *gateway, "--subresource=status", "--type=merge", "-p", status)
 
-    def until_pods_ready(self, *, seconds: float = SYNC_SECONDS) -> None:
+    def wait_for_pods(self, *, seconds: float = SYNC_TIMEOUT_SECONDS) -> None:
         """Wait until there are pods in both namespaces, each Running and Ready and none on its way out."""
 
         def ready() -> bool:
             pods = self.pods()
-            spaces = {pod["metadata"]["namespace"] for pod in pods}
-            return spaces == set(NAMESPACES) and not any(map(what_is_wrong, pods))
+            namespaces = {pod["metadata"]["namespace"] for pod in pods}
+            return namespaces == set(NAMESPACES) and not any(map(pod_problem, pods))
 
-        def seen() -> str:
-            return "\n".join(filter(None, map(what_is_wrong, self.pods()))) or "no pods in one of them"
+        def details() -> str:
+            return "\n".join(filter(None, map(pod_problem, self.pods()))) or "no pods in one of them"
 
-        until("every pod Running and Ready", ready, seconds=seconds, seen=seen, interval=1)
-
-
-PUSHED = "fleet/example.yaml is Synced and Healthy, and all pods are Ready under the restricted policy"
+        wait_until("every pod Running and Ready", ready, seconds=seconds, details=details, interval=1)
 
 
-def run_delivery(
-    site: Site, definitions: Definitions, report: Report, folder: Path | None = None, host: str = ""
-) -> Delivery | None:
+DEPLOY_STEP = "fleet/example.yaml is Synced and Healthy, and all pods are Ready under the restricted policy"
+
+
+def deploy_example(
+    cluster: Cluster, crds: CrdSet, report: Report, directory: Path | None = None, host: str = ""
+) -> DeployedRegion | None:
     """Start Argo CD beside the cluster and deliver the example; None if it did not arrive.
 
     folder: where the fleet's repository is made, if not among what the run removes.
     host: who may bring copies of its machines, if anybody.
     """
 
-    def start() -> Delivery:
-        running = start_argo(site.supervisor, site.kubectl, definitions.of_groups({"argoproj.io"}))
-        fleet = ExampleFleet.make(folder or site.supervisor.folder / "fleet")
+    def start() -> DeployedRegion:
+        argocd = start_argo(cluster.supervisor, cluster.kubectl, crds.in_groups({"argoproj.io"}))
+        fleet = ExampleFleet.create(directory or cluster.supervisor.directory / "fleet")
         if host:
-            fleet.let_in(host)
-        return Delivery(site=site, fleet=fleet, argo=running, say=report.say)
+            fleet.enroll_host(host)
+        return DeployedRegion(cluster=cluster, fleet=fleet, argo=argocd, log=report.log)
 
-    run = report.make("Argo CD is running and tracks a bare Git repository", start)
-    if run is None:
+    region = report.step_with_result("Argo CD is running and tracks a bare Git repository", start)
+    if region is None:
         return None
     deployed = report.step(
-        PUSHED, lambda: deploy(run, run.fleet.publish("Describe our region"), balanced=bool(host))
+        DEPLOY_STEP,
+        lambda: deploy(region, region.fleet.synth_and_push("Describe our region"), load_balancer=bool(host)),
     )
-    return run if deployed else None
+    return region if deployed else None
 
 
-def deploy(run: Delivery, revision: str, *, balanced: bool) -> None:
+def deploy(region: DeployedRegion, revision: str, *, load_balancer: bool) -> None:
     """Apply the root Applications, and wait until the cluster runs `revision`."""
-    run.kubectl("apply", "--server-side", "--field-manager=novacron", "-f", run.fleet.settings)
-    for root in run.fleet.roots:
-        run.kubectl("apply", "-f", root)
-    if balanced:
-        run.play_balancer()
-    run.arrived(revision, seconds=2 * SYNC_SECONDS)
+    region.kubectl("apply", "--server-side", "--field-manager=novacron", "-f", region.fleet.argocd_settings)
+    for root in region.fleet.root_applications:
+        region.kubectl("apply", "-f", root)
+    if load_balancer:
+        region.simulate_load_balancer()
+    region.wait_for_revision(revision, seconds=2 * SYNC_TIMEOUT_SECONDS)
     for namespace in NAMESPACES:
-        labels = run.kubectl.get("namespace", namespace)["metadata"]["labels"]
-        check_same(f"{namespace} enforces", "restricted", labels.get("pod-security.kubernetes.io/enforce"))
+        labels = region.kubectl.get("namespace", namespace)["metadata"]["labels"]
+        check_equal(f"{namespace} enforces", "restricted", labels.get("pod-security.kubernetes.io/enforce"))
 
 
-def what_is_wrong(pod: Object) -> str:
+def pod_problem(pod: Object) -> str:
     """Why a pod is not Running and Ready; empty if it is."""
     name, status = pod["metadata"]["name"], pod.get("status", {})
     if "deletionTimestamp" in pod["metadata"]:
@@ -158,11 +163,11 @@ def what_is_wrong(pod: Object) -> str:
 
 
 def _reasons(status: Object) -> Iterator[str]:
-    for each in status.get("conditions", []):
-        if each["status"] != "True" and each.get("message"):
-            yield each["message"]
+    for entry in status.get("conditions", []):
+        if entry["status"] != "True" and entry.get("message"):
+            yield entry["message"]
     for container in status.get("containerStatuses", []):
         for state in (container.get("state", {}), container.get("lastState", {})):
-            for now in (state.get("waiting"), state.get("terminated")):
-                if now:
-                    yield f"{now.get('reason')} {now.get('message', '')}".strip()
+            for detail in (state.get("waiting"), state.get("terminated")):
+                if detail:
+                    yield f"{detail.get('reason')} {detail.get('message', '')}".strip()

@@ -26,29 +26,29 @@ ARGOCD = Path("argocd", ENVIRONMENT, REGION)
 class ExampleFleet:
     """A copy of the fleet file and what is made of it, in the working copy of a repository."""
 
-    copy: Repository
+    repository: Repository
     git: GitRepository
 
     @classmethod
-    def make(cls, folder: Path, *, release: Path = ROOT) -> ExampleFleet:
+    def create(cls, directory: Path, *, release: Path = ROOT) -> ExampleFleet:
         """Copy the example, and say that its cluster's own Argo CD follows a new repository.
 
         Clients of the run write keys without a certificate, as programs may that know no TLS.
         """
-        folder.mkdir()
-        git = GitRepository(folder)
-        copy = Repository.copy(git.work, published=False, only=ENVIRONMENT, source=release)
-        copy.change(
+        directory.mkdir()
+        git = GitRepository(directory)
+        repository = Repository.copy(git.work, published=False, only=ENVIRONMENT, source=release)
+        repository.change(
             FILE, "\nregions:\n", f"\nargocd: {{mode: per-cluster, repoURL: '{git.url}'}}\n\nregions:\n"
         )
         # As the images are called that the run brings to its nodes.
-        copy.change(FILE, "registry: ghcr.io/novacron", "registry: docker.io")
-        copy.change(FILE, "    consensus:\n", "    consensus:\n      plainKeys: true\n")
-        return cls(copy=copy, git=git)
+        repository.change(FILE, "registry: ghcr.io/novacron", "registry: docker.io")
+        repository.change(FILE, "    consensus:\n", "    consensus:\n      plainKeys: true\n")
+        return cls(repository=repository, git=git)
 
     @property
     def tree(self) -> RegionTree:
-        (tree,) = (tree for tree in read_regions(self.copy.root / "generated") if tree.region == REGION)
+        (tree,) = (tree for tree in read_regions(self.repository.root / "generated") if tree.region == REGION)
         return tree
 
     @property
@@ -56,36 +56,36 @@ class ExampleFleet:
         """What Argo CD should hold: the roots that are applied by hand, and what they deliver."""
         objects = [
             each
-            for file in sorted((self.copy.root / ARGOCD).rglob("*.yaml"))
+            for file in sorted((self.repository.root / ARGOCD).rglob("*.yaml"))
             for each in yaml.safe_load_all(file.read_text())
         ]
         return [each["metadata"]["name"] for each in objects if each["kind"] == "Application"]
 
     @property
-    def settings(self) -> Path:
-        return self.copy.root / "argocd" / "install"
+    def argocd_settings(self) -> Path:
+        return self.repository.root / "argocd" / "install"
 
     @property
-    def roots(self) -> list[Path]:
+    def root_applications(self) -> list[Path]:
         """What is applied by hand after them, once."""
-        return sorted((self.copy.root / ARGOCD).glob("*.yaml"))
+        return sorted((self.repository.root / ARGOCD).glob("*.yaml"))
 
     def change(self, old: str, new: str) -> None:
-        self.copy.change(FILE, old, new)
+        self.repository.change(FILE, old, new)
 
     def open_gateway(self) -> None:
         self.change("\n    security:", f"\n    network: {{dwcpEndpoint: '{GATEWAY}'}}\n    security:")
 
-    def let_in(self, host: str) -> None:
+    def enroll_host(self, host: str) -> None:
         """Let a host bring copies of its machines."""
         self.open_gateway()
         self.change("\n    store:\n", f"\n    store:\n      hosts: [{{name: {host}}}]\n")
 
     def append(self, text: str) -> None:
-        path = self.copy.root / FILE
+        path = self.repository.root / FILE
         path.write_text(path.read_text().rstrip("\n") + text)
 
-    def publish(self, message: str) -> str:
+    def synth_and_push(self, message: str) -> str:
         """`novacron synth`, commit, push; returns the commit."""
-        self.copy.synth()
+        self.repository.synth()
         return self.git.push(message)

@@ -8,17 +8,17 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from images import archive, file_tree
-from images.architecture import own
-from images.build import ROLES, STATE, image_name
+from images.architecture import native
+from images.build import ROLES, STATE_DIR, image_name
 from tests.harness.toolchain import BINARIES, MissingToolError
 from tests.pods.node import PAUSE, Node
 
 
-def find(folder: Path = STATE) -> list[Path]:
-    archives = [folder / f"{role.image}.tar" for role in ROLES]
+def find_archives(directory: Path = STATE_DIR) -> list[Path]:
+    archives = [directory / f"{role.image}.tar" for role in ROLES]
     missing = [archive.name for archive in archives if not archive.is_file()]
     if missing:
-        raise MissingToolError(f"no {', '.join(missing)} in {folder}; run `make images`")
+        raise MissingToolError(f"no {', '.join(missing)} in {directory}; run `make images`")
     return archives
 
 
@@ -26,21 +26,21 @@ def find(folder: Path = STATE) -> list[Path]:
 def loading(nodes: Sequence[Node], archives: Sequence[Path]) -> Iterator[None]:
     """Give every node all of these images during the block."""
     with ThreadPoolExecutor(len(nodes)) as pool:
-        loaded = [pool.submit(_load, node, archives) for node in nodes]
+        futures = [pool.submit(_load, node, archives) for node in nodes]
         yield
-        for each in loaded:
-            each.result()
+        for future in futures:
+            future.result()
 
 
-def write_pause(target: Path) -> None:
+def write_pause_image(target: Path) -> None:
     """The image of a pod's first process, made here: no registry is asked for it."""
-    architecture = own()
+    architecture = native()
     assert architecture
     packed = file_tree.pack({"pause": file_tree.file((BINARIES / "pause").read_bytes(), mode=0o755)})
-    only = file_tree.Layer(
-        content=file_tree.digest(packed), compressed=file_tree.compress(packed), note="pause"
+    layer = file_tree.Layer(
+        diff_id=file_tree.digest(packed), compressed=file_tree.compress(packed), description="pause"
     )
-    settings = archive.Settings(
+    settings = archive.ImageConfig(
         architecture=architecture.name,
         created="2026-01-01T00:00:00Z",
         entrypoint=["/pause"],
@@ -48,7 +48,7 @@ def write_pause(target: Path) -> None:
         labels={},
         user=65535,
     )
-    target.write_bytes(archive.pack(archive.image(settings, [only]), PAUSE))
+    target.write_bytes(archive.pack(archive.assemble(settings, [layer]), PAUSE))
 
 
 def tag(nodes: Sequence[Node], version: str, new: str) -> None:
@@ -59,5 +59,5 @@ def tag(nodes: Sequence[Node], version: str, new: str) -> None:
 
 
 def _load(node: Node, archives: Sequence[Path]) -> None:
-    for each in archives:
-        node.ctr("images", "import", each)
+    for path in archives:
+        node.ctr("images", "import", path)

@@ -24,22 +24,22 @@ import yaml
 from bench.dwcp.tools.region import balance
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
-from images.build import STATE
-from tests.e2e.crds import Definitions, mirror_folder, third_party
+from images.build import STATE_DIR
+from tests.e2e.crds import CrdSet, load_third_party_crds, mirror_directory
 from tests.harness.processes import Interrupted, Supervisor
 from tests.harness.report import Report
-from tests.harness.toolchain import BINARIES, CHECKOUT, MissingToolError, look
+from tests.harness.toolchain import BINARIES, CHECKOUT, MissingToolError, find_toolchain
 from tests.pods import images, lab_vm, local_cluster, prerequisites
-from tests.pods.delivery import Delivery, run_delivery
+from tests.pods.delivery import DeployedRegion, deploy_example
 from tests.pods.fleet import FILE
-from tests.pods.release_scenario import make_token
-from tests.pods.sandbox import enclosed
+from tests.pods.release_scenario import create_token
+from tests.pods.sandbox import run_sandboxed
 from tests.vm.guest import Guest
 
-FOLDER: Final = Path(tempfile.gettempdir(), "novacron-lab")
+LAB_DIR: Final = Path(tempfile.gettempdir(), "novacron-lab")
 """Not in this checkout: `novacron` would take a fleet in there for a part of it."""
 
-CLUSTER, ARGO, API = 6443, 8081, 8080
+CLUSTER_PORT, ARGO_PORT, API_PORT = 6443, 8081, 8080
 """The ports that its doors have where nobody else has them."""
 
 
@@ -51,101 +51,106 @@ def main(arguments: Sequence[str] | None = None) -> int:
         epilog="The lab requires root. Its network is isolated, except for the local ports that it prints.",
     )
     parser.add_argument(
-        "--images", type=Path, default=STATE, metavar="DIR", help="directory of container image archives"
+        "--images", type=Path, default=STATE_DIR, metavar="DIR", help="directory of container image archives"
     )
     parser.add_argument("--crds", metavar="DIR", help="directory of upstream CRD files (or NOVACRON_CRDS)")
     options = parser.parse_args(arguments)
     try:
         prerequisites.check()
-        machine = look("pods")
-        archives = images.find(options.images)
-        definitions = third_party({"argoproj.io"}, mirror=mirror_folder(options.crds), go=machine.go)
-        doors = [_door(port) for port in (CLUSTER, ARGO, API)]
-        machine_parts = lab_vm.find()
+        toolchain = find_toolchain("pods")
+        archives = images.find_archives(options.images)
+        crds = load_third_party_crds({"argoproj.io"}, mirror=mirror_directory(options.crds), go=toolchain.go)
+        listeners = [_listen(port) for port in (CLUSTER_PORT, ARGO_PORT, API_PORT)]
+        guest = lab_vm.find_guest()
     except (MissingToolError, LookupError, OSError) as error:
         print(f"error: {error}", file=sys.stderr)
         return 2
-    run = partial(_run, archives=archives, definitions=definitions, doors=doors, parts=machine_parts)
+    run = partial(_run, archives=archives, crds=crds, listeners=listeners, guest=guest)
     try:
-        return enclosed(run)
+        return run_sandboxed(run)
     except (KeyboardInterrupt, Interrupted):
         print("\nThe lab has been stopped and removed.")
         return 0
     finally:
-        shutil.rmtree(FOLDER, ignore_errors=True)
+        shutil.rmtree(LAB_DIR, ignore_errors=True)
 
 
 def _run(
     name: str,
     *,
     archives: Sequence[Path],
-    definitions: Definitions,
-    doors: Sequence[socket.socket],
-    parts: Guest | None,
+    crds: CrdSet,
+    listeners: Sequence[socket.socket],
+    guest: Guest | None,
 ) -> int:
     started = time.monotonic()
-    report = Report(say=lambda line: print(line, flush=True))
-    shutil.rmtree(FOLDER, ignore_errors=True)
+    report = Report(log=lambda line: print(line, flush=True))
+    shutil.rmtree(LAB_DIR, ignore_errors=True)
     with Supervisor() as supervisor, ExitStack() as stack:
         cluster = local_cluster.start(supervisor, name, archives, stack)
-        host = lab_vm.HOST if parts else ""
-        delivery = run_delivery(cluster, definitions, report, folder=FOLDER, host=host)
-        if delivery is None:
+        host = lab_vm.HOST if guest else ""
+        region = deploy_example(cluster, crds, report, directory=LAB_DIR, host=host)
+        if region is None:
             print(report.summary())
             return 1
-        if parts:
+        if guest:
             report.step(
                 "a test VM is running and replicating to the region",
-                partial(lab_vm.start, delivery, parts),
+                partial(lab_vm.start, region, guest),
             )
-        me = FOLDER / "me"
-        _write_secret(me, f"Authorization: Bearer {make_token(delivery)}\n")
-        to_cluster, to_argo, to_api = doors
-        kubeconfig = _write_kubeconfig(delivery, to_cluster)
-        _give_away(FOLDER)
-        print(_welcome(time.monotonic() - started, delivery, kubeconfig, me, to_argo, to_api), flush=True)
-        server = cluster.kubectl("config", "view", "-o", SERVER)
-        places = (
+        auth_header_file = LAB_DIR / "me"
+        _write_secret(auth_header_file, f"Authorization: Bearer {create_token(region)}\n")
+        cluster_listener, argo_listener, api_listener = listeners
+        kubeconfig = _write_kubeconfig(region, cluster_listener)
+        _chown_to_sudo_user(LAB_DIR)
+        print(
+            _instructions(
+                time.monotonic() - started, region, kubeconfig, auth_header_file, argo_listener, api_listener
+            ),
+            flush=True,
+        )
+        server = cluster.kubectl("config", "view", "-o", SERVER_JSONPATH)
+        targets = (
             server.removeprefix("https://"),
-            delivery.argo.server,
+            region.argo.server,
             f"{names.API}:{ports.API_SERVICE_PORT}",
         )
-        asyncio.run(_lead(dict(zip(doors, places, strict=True))))
+        asyncio.run(_proxy(dict(zip(listeners, targets, strict=True))))
     return 0
 
 
-SERVER: Final = "jsonpath={.clusters[0].cluster.server}"
+SERVER_JSONPATH: Final = "jsonpath={.clusters[0].cluster.server}"
 
 
-def _door(wished: int) -> socket.socket:
+def _listen(preferred_port: int) -> socket.socket:
     """Listen on the wished port of this machine, or on any other if that is taken. A socket belongs to the
     network in which it was made, so these are made outside, and lead inside."""
     try:
-        return socket.create_server(("127.0.0.1", wished))
+        return socket.create_server(("127.0.0.1", preferred_port))
     except OSError:
         return socket.create_server(("127.0.0.1", 0))
 
 
-def _address(door: socket.socket) -> str:
-    host, port = door.getsockname()
+def _address(listener: socket.socket) -> str:
+    host, port = listener.getsockname()
     return f"{host}:{port}"
 
 
-async def _lead(places: Mapping[socket.socket, str]) -> None:
+async def _proxy(targets: Mapping[socket.socket, str]) -> None:
     """Connect whoever comes to a door with its place, until cancelled."""
     async with asyncio.TaskGroup() as group:
-        for door, place in places.items():
-            group.create_task(balance(door, [place]))
+        for listener, target in targets.items():
+            group.create_task(balance(listener, [target]))
 
 
-def _write_kubeconfig(delivery: Delivery, door: socket.socket) -> Path:
-    config = yaml.safe_load(delivery.kubectl("config", "view", "--raw", "--flatten"))
+def _write_kubeconfig(region: DeployedRegion, listener: socket.socket) -> Path:
+    config = yaml.safe_load(region.kubectl("config", "view", "--raw", "--flatten"))
     # The certificate is for the address inside.
     config["clusters"][0]["cluster"] |= {
-        "server": f"https://{_address(door)}",
+        "server": f"https://{_address(listener)}",
         "tls-server-name": "kubernetes",
     }
-    path = FOLDER / "kubeconfig"
+    path = LAB_DIR / "kubeconfig"
     _write_secret(path, yaml.safe_dump(config, sort_keys=False))
     return path
 
@@ -155,18 +160,23 @@ def _write_secret(path: Path, text: str) -> None:
     path.write_text(text)
 
 
-def _give_away(folder: Path) -> None:
+def _chown_to_sudo_user(directory: Path) -> None:
     """To whoever called `sudo`, so that they can edit and push."""
     user, group = (int(os.environ.get(name, "0")) for name in ("SUDO_UID", "SUDO_GID"))
     if user:
-        for path in (folder, *folder.rglob("*")):
+        for path in (directory, *directory.rglob("*")):
             os.chown(path, user, group, follow_symlinks=False)
 
 
-def _welcome(
-    seconds: float, delivery: Delivery, kubeconfig: Path, me: Path, argo: socket.socket, api: socket.socket
+def _instructions(
+    seconds: float,
+    region: DeployedRegion,
+    kubeconfig: Path,
+    auth_header_file: Path,
+    argo: socket.socket,
+    api: socket.socket,
 ) -> str:
-    here = delivery.fleet.git.work
+    work_dir = region.fleet.git.work
     return f"""
 The lab region started in {seconds:.0f} s. Press Ctrl-C to stop it. To use it, open another terminal:
 
@@ -174,15 +184,15 @@ The lab region started in {seconds:.0f} s. Press Ctrl-C to stop it. To use it, o
 
   Inspect the pods   kubectl get pods -A
                      kubectl get novacronregion -n {names.NAMESPACE}
-  Make a change      cd {here}
+  Make a change      cd {work_dir}
                      Edit {FILE}, then run:
                      novacron synth && git add . && git commit -m 'Try something' && git push
-                     Argo CD tracks the repository {delivery.fleet.git.url}
+                     Argo CD tracks the repository {region.fleet.git.url}
   Query Argo CD      argocd app list --plaintext --server {_address(argo)}
   Open the web UI    http://{_address(api)}/
-                     Sign in with the token after "Bearer" in {me}
-  Get the status     curl -H @{me} -H 'Accept: text/plain' http://{_address(api)}{http_paths.API_REGION}
-  List the VMs       curl -H @{me} -H 'Accept: text/plain' http://{_address(api)}{http_paths.API_VMS}
+                     Sign in with the token after "Bearer" in {auth_header_file}
+  Get the status     curl -H @{auth_header_file} -H 'Accept: text/plain' http://{_address(api)}{http_paths.API_REGION}
+  List the VMs       curl -H @{auth_header_file} -H 'Accept: text/plain' http://{_address(api)}{http_paths.API_VMS}
 """
 
 

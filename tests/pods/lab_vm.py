@@ -7,51 +7,53 @@ from typing import Final
 
 from tests.e2e.kubectl import CommandError, run
 from tests.harness.toolchain import CHECKOUT
-from tests.harness.wait import until
-from tests.pods.delivery import Delivery
+from tests.harness.wait import wait_until
+from tests.pods.delivery import DeployedRegion
 from tests.pods.fleet import GATEWAY
 from tests.vm import qemu_vm
-from tests.vm.guest import Guest, guest, make_disk, missing
+from tests.vm.guest import Guest, build_guest, make_disk, missing_requirements
 
 HOST: Final = "kvm-1"
-MACHINE: Final = "web-1"
+VM_NAME: Final = "web-1"
 PROGRAMS: Final = CHECKOUT / ".venv/bin"
-CERTIFICATE_SECONDS: Final = 120
+CERTIFICATE_TIMEOUT_SECONDS: Final = 120
 """The operator issues it soon after the push."""
 
 
-def find() -> Guest | None:
+def find_guest() -> Guest | None:
     """What a machine is made of. Where that can't be had, a line says so, and the lab does without."""
-    lacks = missing()
-    if lacks is None:
+    reason = missing_requirements()
+    if reason is None:
         try:
-            return guest()
+            return build_guest()
         except AssertionError as error:
-            lacks = str(error)
-    print(f"The lab will run without a test VM: {lacks}", flush=True)
+            reason = str(error)
+    print(f"The lab will run without a test VM: {reason}", flush=True)
     return None
 
 
-def start(delivery: Delivery, parts: Guest) -> None:
+def start(region: DeployedRegion, guest_files: Guest) -> None:
     """Let the host in, and go on without waiting for the first copy."""
-    supervisor = delivery.site.supervisor
-    folder = supervisor.folder / HOST
-    folder.mkdir()
-    disk = folder / "disk.qcow2"
+    supervisor = region.cluster.supervisor
+    directory = supervisor.directory / HOST
+    directory.mkdir()
+    disk = directory / "disk.qcow2"
     make_disk(disk, mebibytes=64)
-    machine = qemu_vm.start(supervisor, parts, MACHINE, [disk], agent=True)
-    root = delivery.fleet.copy.root
+    vm = qemu_vm.start(supervisor, guest_files, VM_NAME, [disk], agent=True)
+    root = region.fleet.repository.root
 
-    def invitation() -> str | None:
+    def request_bundle() -> str | None:
         try:
             return run(
                 [PROGRAMS / "novacron", "host", HOST, "--root", root],
-                environment=delivery.kubectl.environment,
+                environment=region.kubectl.environment,
             )
         except CommandError:
             return None
 
-    invited = until(f"{HOST} has a certificate", invitation, seconds=CERTIFICATE_SECONDS, interval=1)
-    run([PROGRAMS / "dwcp", "join", "--tls", folder / "tls"], stdin=invited)
-    command: list[str | Path] = [PROGRAMS / "dwcp", "protect", MACHINE, GATEWAY, "--qmp", machine.qmp]
-    supervisor.start(f"{HOST}-protect", [*command, "--tls", folder / "tls", "--state", folder])
+    bundle = wait_until(
+        f"{HOST} has a certificate", request_bundle, seconds=CERTIFICATE_TIMEOUT_SECONDS, interval=1
+    )
+    run([PROGRAMS / "dwcp", "join", "--tls", directory / "tls"], stdin=bundle)
+    command: list[str | Path] = [PROGRAMS / "dwcp", "protect", VM_NAME, GATEWAY, "--qmp", vm.qmp]
+    supervisor.start(f"{HOST}-protect", [*command, "--tls", directory / "tls", "--state", directory])

@@ -11,17 +11,17 @@ from pathlib import Path
 from charts_py.contract import names
 from charts_py.contract.processes.commands import USER_ID
 from tests.e2e.control_plane import start_control_plane, start_etcd
-from tests.e2e.fake_metrics_api import MetricsApi
+from tests.e2e.fake_metrics_api import FakeMetricsApi
 from tests.e2e.kubectl import Kubectl, Object
 from tests.harness.processes import Supervisor
 from tests.pods import images, network
-from tests.pods.node import DISK, Node, join, start_machine, until_joined
+from tests.pods.node import DISK, Node, join, start_node, wait_until_joined
 from tests.pods.policy_enforcer import start_enforcer
 
 NODES = 3
 """As many as three consensus members need, each on a node of its own."""
 
-PLAYED = {
+SIMULATED = {
     "PersistentVolume": "folders of this machine, made beforehand, as a provisioner would for each claim",
     "disk of the nodes": f"{DISK} each, as a kubelet says that knows its disk",
     "metrics.k8s.io": "a fixed load per pod, for the autoscaler and kubectl top",
@@ -33,12 +33,12 @@ VOLUMES = 20
 
 
 @dataclass(frozen=True, kw_only=True)
-class Site:
+class Cluster:
     """The cluster that scenarios work on. `member` says where a consensus member's HTTP port is reached from
     here, by the member's number. `nodes` are those of the run's own; none in a cluster of the user's."""
 
     kubectl: Kubectl
-    member: Callable[[int], str]
+    member_host: Callable[[int], str]
     supervisor: Supervisor
     nodes: Sequence[Node] = ()
 
@@ -50,35 +50,39 @@ def start(
     stack: ExitStack,
     *,
     enforce_policies: bool = False,
-) -> Site:
-    network.lay_site()
-    pause = supervisor.folder / "pause.tar"
-    images.write_pause(pause)
+) -> Cluster:
+    network.create_bridge()
+    pause = supervisor.directory / "pause.tar"
+    images.write_pause_image(pause)
     etcd = start_etcd(supervisor)
-    nodes = [start_machine(supervisor, run_name, number + 1) for number in range(NODES)]
+    nodes = [start_node(supervisor, run_name, number + 1) for number in range(NODES)]
     with images.loading(nodes, [pause, *archives]):
-        plane = start_control_plane(supervisor, etcd, "region", address=network.SITE, real_nodes=True)
+        plane = start_control_plane(
+            supervisor, etcd, "region", address=network.BRIDGE_ADDRESS, real_nodes=True
+        )
         network.route_services(nodes[0].number)
         network.start_dns(supervisor, plane)
         kubelets = [join(supervisor, node, plane, run_name) for node in nodes]
         for node, kubelet in zip(nodes, kubelets, strict=True):
-            until_joined(supervisor, node, kubelet, plane)
+            wait_until_joined(supervisor, node, kubelet, plane)
             if enforce_policies:
                 start_enforcer(supervisor, node, plane)
-    plane.kubectl.apply([volume(supervisor.folder / "volumes", number) for number in range(VOLUMES)])
-    network.ask_cluster_dns(supervisor.folder / "resolv.conf")
-    stack.enter_context(MetricsApi.served(plane))
-    return Site(
+    plane.kubectl.apply(
+        [host_path_volume(supervisor.directory / "volumes", number) for number in range(VOLUMES)]
+    )
+    network.use_cluster_dns(supervisor.directory / "resolv.conf")
+    stack.enter_context(FakeMetricsApi.serving(plane))
+    return Cluster(
         kubectl=plane.kubectl,
-        member=lambda member: f"{names.CONSENSUS}-{member}.{names.CONSENSUS_HEADLESS}",
+        member_host=lambda member: f"{names.CONSENSUS}-{member}.{names.CONSENSUS_HEADLESS}",
         supervisor=supervisor,
         nodes=nodes,
     )
 
 
-def volume(folder: Path, number: int, size: str = "5Gi") -> Object:
+def host_path_volume(directory: Path, number: int, size: str = "5Gi") -> Object:
     """A volume that any claim may take, as a provisioner would make it for one."""
-    path = folder / str(number)
+    path = directory / str(number)
     path.mkdir(parents=True)
     # The kubelet gives other volumes to the pod's group, but not folders of the node.
     path.chmod(0o770)
@@ -86,7 +90,7 @@ def volume(folder: Path, number: int, size: str = "5Gi") -> Object:
     return {
         "apiVersion": "v1",
         "kind": "PersistentVolume",
-        "metadata": {"name": f"{folder.name}-{number}"},
+        "metadata": {"name": f"{directory.name}-{number}"},
         "spec": {
             "capacity": {"storage": size},
             "accessModes": ["ReadWriteOnce"],

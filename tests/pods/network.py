@@ -12,16 +12,16 @@ from pathlib import Path
 
 from charts_py.contract import names
 from charts_py.contract.access.certificates import CLUSTER_DOMAIN
-from tests.e2e.control_plane import SERVICES, ControlPlane
+from tests.e2e.control_plane import SERVICE_CIDR, ControlPlane
 from tests.e2e.kubectl import run
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
-from tests.harness.wait import listens
+from tests.harness.wait import is_listening
 
-SITE = "10.77.0.1"
+BRIDGE_ADDRESS = "10.77.0.1"
 """Where control planes, DNS and clients are."""
 
-PODS = "10.79.0.0/16"
+POD_CIDR = "10.79.0.0/16"
 
 CLUSTER_DNS = "10.96.0.10"
 _SERVICE = {"name": "kube-dns", "namespace": "kube-system"}
@@ -42,15 +42,15 @@ def node_address(number: int) -> str:
     return f"10.77.0.{10 + number}"
 
 
-def node_pods(number: int) -> str:
+def node_pod_cidr(number: int) -> str:
     return f"10.79.{number}.0/24"
 
 
-def lay_site() -> None:
-    batch("link add site type bridge", f"addr add {SITE}/24 dev site", "link set site up")
+def create_bridge() -> None:
+    ip_batch("link add site type bridge", f"addr add {BRIDGE_ADDRESS}/24 dev site", "link set site up")
 
 
-def plug(number: int, process: int, enter: Sequence[str]) -> None:
+def connect_node(number: int, pid: int, enter: Sequence[str]) -> None:
     """Join a node to the bridge, and tell both sides which pods are where.
 
     Args:
@@ -58,20 +58,20 @@ def plug(number: int, process: int, enter: Sequence[str]) -> None:
         process: One that is in its network.
         enter: What runs a command in there.
     """
-    line = f"node-{number}"
-    batch(
-        f"link add {line} type veth peer name eth0 netns {process}",
-        f"link set {line} master site up",
+    interface = f"node-{number}"
+    ip_batch(
+        f"link add {interface} type veth peer name eth0 netns {pid}",
+        f"link set {interface} master site up",
     )
-    batch(
+    ip_batch(
         "link set lo up",
         f"addr add {node_address(number)}/24 dev eth0",
         "link set eth0 up",
         # Other nodes' pods, and nothing beyond: the site leads nowhere else.
-        f"route add default via {SITE}",
+        f"route add default via {BRIDGE_ADDRESS}",
         enter=enter,
     )
-    batch(f"route add {node_pods(number)} via {node_address(number)}")
+    ip_batch(f"route add {node_pod_cidr(number)} via {node_address(number)}")
     settings = {
         "net.ipv4.ip_forward": 1,
         # A pod that asks a Service may be answered by one on the same bridge; the answer, too, must pass the
@@ -82,28 +82,30 @@ def plug(number: int, process: int, enter: Sequence[str]) -> None:
 
 
 @contextmanager
-def unplugged(number: int) -> Iterator[None]:
+def disconnected(number: int) -> Iterator[None]:
     """Leave a node without a network during the block. To everybody else it is dead."""
-    batch(f"link set node-{number} down")
+    ip_batch(f"link set node-{number} down")
     try:
         yield
     finally:
-        batch(f"link set node-{number} up")
+        ip_batch(f"link set node-{number} up")
 
 
 def route_services(number: int) -> None:
     run(["sysctl", "-qw", "net.ipv4.ip_forward=1"])
-    batch(f"route add {SERVICES} via {node_address(number)}")
+    ip_batch(f"route add {SERVICE_CIDR} via {node_address(number)}")
 
 
-def batch(*lines: str, enter: Sequence[str] = ()) -> None:
+def ip_batch(*lines: str, enter: Sequence[str] = ()) -> None:
     """Run commands of `ip`, one a line."""
     run([*enter, "ip", "-batch", "-"], stdin="\n".join(lines))
 
 
 def start_dns(supervisor: Supervisor, cluster: ControlPlane) -> None:
-    corefile = supervisor.folder / cluster.name / "Corefile"
-    corefile.write_text(_COREFILE.format(address=SITE, domain=CLUSTER_DOMAIN, kubeconfig=cluster.kubeconfig))
+    corefile = supervisor.directory / cluster.name / "Corefile"
+    corefile.write_text(
+        _COREFILE.format(address=BRIDGE_ADDRESS, domain=CLUSTER_DOMAIN, kubeconfig=cluster.kubeconfig)
+    )
     process = supervisor.start(f"{cluster.name}-coredns", [BINARIES / "coredns", "-conf", corefile])
     cluster.kubectl.apply(
         [
@@ -118,17 +120,17 @@ def start_dns(supervisor: Supervisor, cluster: ControlPlane) -> None:
                 "kind": "EndpointSlice",
                 "metadata": {**_SERVICE, "labels": {"kubernetes.io/service-name": "kube-dns"}},
                 "addressType": "IPv4",
-                "endpoints": [{"addresses": [SITE], "conditions": {"ready": True}}],
+                "endpoints": [{"addresses": [BRIDGE_ADDRESS], "conditions": {"ready": True}}],
                 "ports": _PORTS,
             },
         ]
     )
-    supervisor.ready(process, lambda: listens(53, SITE))
+    supervisor.wait_ready(process, lambda: is_listening(53, BRIDGE_ADDRESS))
 
 
-def ask_cluster_dns(file: Path) -> None:
+def use_cluster_dns(file: Path) -> None:
     """Let clients at the site find Services and pods by the names that pods use."""
     search = " ".join((f"{names.NAMESPACE}.svc.{CLUSTER_DOMAIN}", f"svc.{CLUSTER_DOMAIN}", CLUSTER_DOMAIN))
-    file.write_text(f"nameserver {SITE}\nsearch {search}\noptions ndots:5\n")
+    file.write_text(f"nameserver {BRIDGE_ADDRESS}\nsearch {search}\noptions ndots:5\n")
     # The mounts are this run's own: nobody else sees another file there.
     run(["mount", "--bind", file, Path("/etc/resolv.conf").resolve()])

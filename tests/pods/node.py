@@ -17,12 +17,12 @@ from tests.e2e.kubectl import CommandError, is_ready, run
 from tests.harness.processes import Process, Supervisor
 from tests.harness.toolchain import BINARIES
 from tests.pods import cgroups, network
-from tests.pods.prerequisites import cni_folder
+from tests.pods.prerequisites import find_cni_dir
 
 DISK: Final = "100Gi"
 PAUSE: Final = "docker.io/novacron/pause:1"
 
-_OWN_PLACES = """
+_PRIVATE_MOUNTS_SCRIPT = """
 mount --make-rprivate /
 mount -t tmpfs tmpfs /run
 for place in lib log; do
@@ -45,8 +45,8 @@ class Node:
     enter: Sequence[str]
     socket: Path
 
-    def ctr(self, *words: str | Path, seconds: float = 240) -> str:
-        command = [*self.enter, BINARIES / "ctr", "-a", self.socket, "-n", "k8s.io", *words]
+    def ctr(self, *args: str | Path, seconds: float = 240) -> str:
+        command = [*self.enter, BINARIES / "ctr", "-a", self.socket, "-n", "k8s.io", *args]
         return run(command, seconds=seconds)
 
     def kill(self, container_id: str) -> None:
@@ -54,37 +54,39 @@ class Node:
         self.ctr("tasks", "kill", "-s", "SIGKILL", "--all", container_id)
 
 
-def start_machine(supervisor: Supervisor, run_name: str, number: int) -> Node:
+def start_node(supervisor: Supervisor, run_name: str, number: int) -> Node:
     """A machine with containerd that no cluster has yet."""
     name = f"node-{number}"
-    folder = supervisor.folder / name
-    folder.mkdir()
-    ready = folder / "ready"
-    holder = supervisor.start(name, ["unshare", "--net", "--mount", "sh", "-ec", _OWN_PLACES, "sh", ready])
-    supervisor.ready(holder, ready.exists)
+    directory = supervisor.directory / name
+    directory.mkdir()
+    ready = directory / "ready"
+    holder = supervisor.start(
+        name, ["unshare", "--net", "--mount", "sh", "-ec", _PRIVATE_MOUNTS_SCRIPT, "sh", ready]
+    )
+    supervisor.wait_ready(holder, ready.exists)
     enter = ("nsenter", "--target", str(holder.handle.pid), "--net", "--mount", "--")
-    network.plug(number, holder.handle.pid, enter)
-    cgroups.make(f"{run_name}/{name}")
-    node = Node(name=name, number=number, enter=enter, socket=folder / "containerd.sock")
-    (folder / "cni").mkdir()
-    (folder / "cni" / "10-pods.conflist").write_text(_network(number))
-    (folder / "containerd.toml").write_text(_containerd(node, folder))
+    network.connect_node(number, holder.handle.pid, enter)
+    cgroups.create(f"{run_name}/{name}")
+    node = Node(name=name, number=number, enter=enter, socket=directory / "containerd.sock")
+    (directory / "cni").mkdir()
+    (directory / "cni" / "10-pods.conflist").write_text(_cni_config(number))
+    (directory / "containerd.toml").write_text(_containerd_config(node, directory))
     containerd = supervisor.start(
         f"{name}-containerd",
-        [*enter, BINARIES / "containerd", "--config", folder / "containerd.toml"],
+        [*enter, BINARIES / "containerd", "--config", directory / "containerd.toml"],
         # It looks for its shim there.
         environment={"PATH": f"{BINARIES}:/usr/sbin:/usr/bin:/sbin:/bin"},
     )
-    supervisor.ready(containerd, lambda: _answers(node))
+    supervisor.wait_ready(containerd, lambda: _containerd_responds(node))
     return node
 
 
 def join(supervisor: Supervisor, node: Node, cluster: ControlPlane, run_name: str) -> Process:
     """Begin to make a machine a node of a cluster; returns its kubelet."""
-    folder = supervisor.folder / node.name
-    kubelet, proxy = folder / "kubelet.yaml", folder / "kube-proxy.yaml"
-    kubelet.write_text(yaml.safe_dump(_kubelet(node, f"/{run_name}/{node.name}")))
-    proxy.write_text(yaml.safe_dump(_proxy(node, cluster)))
+    directory = supervisor.directory / node.name
+    kubelet, proxy = directory / "kubelet.yaml", directory / "kube-proxy.yaml"
+    kubelet.write_text(yaml.safe_dump(_kubelet_config(node, f"/{run_name}/{node.name}")))
+    proxy.write_text(yaml.safe_dump(_kube_proxy_config(node, cluster)))
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
     process = supervisor.start(
         f"{node.name}-kubelet",
@@ -95,7 +97,7 @@ def join(supervisor: Supervisor, node: Node, cluster: ControlPlane, run_name: st
             f"--kubeconfig={cluster.kubeconfig}",
             f"--hostname-override={node.name}",
             f"--node-ip={network.node_address(node.number)}",
-            f"--root-dir={folder / 'kubelet'}",
+            f"--root-dir={directory / 'kubelet'}",
         ],
         environment=environment,
     )
@@ -107,26 +109,26 @@ def join(supervisor: Supervisor, node: Node, cluster: ControlPlane, run_name: st
     return process
 
 
-def until_joined(supervisor: Supervisor, node: Node, kubelet: Process, cluster: ControlPlane) -> None:
+def wait_until_joined(supervisor: Supervisor, node: Node, kubelet: Process, cluster: ControlPlane) -> None:
     def ready() -> bool:
-        found = cluster.kubectl.find("node", node.name)
-        return found is not None and is_ready(found)
+        manifest = cluster.kubectl.find("node", node.name)
+        return manifest is not None and is_ready(manifest)
 
-    supervisor.ready(kubelet, ready)
+    supervisor.wait_ready(kubelet, ready)
     # Without isolation the kubelet tells of no disk, and the scheduler would give none away.
     disk = {"ephemeral-storage": DISK}
     status = json.dumps({"status": {"capacity": disk, "allocatable": disk}})
     cluster.kubectl("patch", "node", node.name, "--subresource=status", "--type=merge", "-p", status)
 
 
-def _answers(node: Node) -> bool:
+def _containerd_responds(node: Node) -> bool:
     try:
         return bool(node.ctr("version", seconds=5))
     except (CommandError, subprocess.TimeoutExpired):
         return False
 
 
-def _network(number: int) -> str:
+def _cni_config(number: int) -> str:
     bridge = {
         "type": "bridge",
         "bridge": "pods",
@@ -134,7 +136,7 @@ def _network(number: int) -> str:
         "hairpinMode": True,
         "ipam": {
             "type": "host-local",
-            "ranges": [[{"subnet": network.node_pods(number)}]],
+            "ranges": [[{"subnet": network.node_pod_cidr(number)}]],
             "routes": [{"dst": "0.0.0.0/0"}],
         },
     }
@@ -142,9 +144,9 @@ def _network(number: int) -> str:
     return json.dumps({"cniVersion": "0.4.0", "name": "pods", "plugins": plugins})
 
 
-def _containerd(node: Node, folder: Path) -> str:
+def _containerd_config(node: Node, directory: Path) -> str:
     return f"""version = 3
-root = "{folder / "containerd"}"
+root = "{directory / "containerd"}"
 state = "/run/containerd"
 [grpc]
   address = "{node.socket}"
@@ -154,8 +156,8 @@ state = "/run/containerd"
   # Where root lacks CAP_SYS_RESOURCE, as in many containers, no pod would start without it.
   restrict_oom_score_adj = true
   [plugins."io.containerd.cri.v1.runtime".cni]
-    bin_dirs = ["{cni_folder()}"]
-    conf_dir = "{folder / "cni"}"
+    bin_dirs = ["{find_cni_dir()}"]
+    conf_dir = "{directory / "cni"}"
   [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc]
     runtime_type = "io.containerd.runc.v2"
     [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc.options]
@@ -163,7 +165,7 @@ state = "/run/containerd"
 """
 
 
-def _kubelet(node: Node, group: str) -> dict[str, object]:
+def _kubelet_config(node: Node, cgroup: str) -> dict[str, object]:
     return {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -172,7 +174,7 @@ def _kubelet(node: Node, group: str) -> dict[str, object]:
         "authorization": {"mode": "AlwaysAllow"},
         "containerRuntimeEndpoint": f"unix://{node.socket}",
         "cgroupDriver": "cgroupfs",
-        "cgroupRoot": group,
+        "cgroupRoot": cgroup,
         "failCgroupV1": False,
         "failSwapOn": False,
         # It can't tell how large this machine's disk is.
@@ -188,14 +190,14 @@ def _kubelet(node: Node, group: str) -> dict[str, object]:
     }
 
 
-def _proxy(node: Node, cluster: ControlPlane) -> dict[str, object]:
+def _kube_proxy_config(node: Node, cluster: ControlPlane) -> dict[str, object]:
     return {
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
         "kind": "KubeProxyConfiguration",
         "mode": "iptables",
         "clientConnection": {"kubeconfig": str(cluster.kubeconfig)},
         "hostnameOverride": node.name,
-        "clusterCIDR": network.PODS,
+        "clusterCIDR": network.POD_CIDR,
         # A network of its own can't set the machine's limits.
         "conntrack": {"maxPerCore": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
     }

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from charts_py.contract.access import ports
-from tests.e2e.control_plane import SERVICES, ControlPlane
+from tests.e2e.control_plane import SERVICE_CIDR, ControlPlane
 from tests.e2e.kubectl import run
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
-from tests.pods.network import SITE
+from tests.pods.network import BRIDGE_ADDRESS
 from tests.pods.node import Node
 
 _ALLOWED_MARK = "0x10000/0x10000"
@@ -21,7 +21,7 @@ def start_enforcer(supervisor: Supervisor, node: Node, cluster: ControlPlane) ->
     `kubectl port-forward`, so their connections are exempt. Their DWCP connections are not: those stand for
     hosts and other regions, which only the gateway's policy may admit.
     """
-    from_tests = ("-s", SITE, "-p", "tcp", "!", "--dport", str(ports.DWCP_TRANSPORT.number))
+    from_tests = ("-s", BRIDGE_ADDRESS, "-p", "tcp", "!", "--dport", str(ports.DWCP_TRANSPORT.number))
     iptables = (*node.enter, "iptables", "--wait")
     run(
         [
@@ -45,8 +45,8 @@ def start_enforcer(supervisor: Supervisor, node: Node, cluster: ControlPlane) ->
             *("--run-firewall=true", "--run-router=false", "--run-service-proxy=false", "--enable-cni=false"),
             f"--kubeconfig={cluster.kubeconfig}",
             f"--hostname-override={node.name}",
-            f"--service-cluster-ip-range={SERVICES}",
+            f"--service-cluster-ip-range={SERVICE_CIDR}",
         ],
         environment={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
     )
-    supervisor.ready(process, lambda: "KUBE-ROUTER-FORWARD" in run([*iptables, "-S", "FORWARD"]))
+    supervisor.wait_ready(process, lambda: "KUBE-ROUTER-FORWARD" in run([*iptables, "-S", "FORWARD"]))

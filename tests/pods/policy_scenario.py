@@ -9,11 +9,11 @@ from charts_py.contract import names
 from charts_py.contract.access import ports
 from tests.e2e.control_plane import API_SERVER_PORT
 from tests.e2e.kubectl import Object
-from tests.harness.report import Report, check_same
-from tests.harness.wait import until
-from tests.pods.delivery import Delivery
+from tests.harness.report import Report, check_equal
+from tests.harness.wait import wait_until
+from tests.pods.delivery import DeployedRegion
 from tests.pods.fleet import ENVIRONMENT, REGION
-from tests.pods.network import SITE
+from tests.pods.network import BRIDGE_ADDRESS
 
 NAMESPACE = "shop"
 ALLOWED, UNLISTED = "web", "intruder"
@@ -29,60 +29,68 @@ else:
     print("connected")
 """
 
-REFUSED = "NetworkPolicies refuse unlisted connections to and from the region's pods"
+REFUSED_STEP = "NetworkPolicies refuse unlisted connections to and from the region's pods"
 
 
-def run_policies(run: Delivery, report: Report) -> None:
-    report.step(REFUSED, lambda: _check_refused(run))
+def run_policies(region: DeployedRegion, report: Report) -> None:
+    report.step(REFUSED_STEP, lambda: _check_refused(region))
     report.step(
-        "only the pod that `allow_from` names reaches consensus", lambda: _check_allowed(run), needs=REFUSED
+        "only the pod that `allow_from` names reaches consensus",
+        lambda: _check_allowed(region),
+        needs=REFUSED_STEP,
     )
-    run.kubectl("delete", "namespace", NAMESPACE, "--ignore-not-found", "--wait=false")
+    region.kubectl("delete", "namespace", NAMESPACE, "--ignore-not-found", "--wait=false")
 
 
-def _check_refused(run: Delivery) -> None:
-    clients = [_client(run, name) for name in (ALLOWED, UNLISTED)]
-    run.kubectl.apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}])
-    until(
-        "the default ServiceAccount", lambda: run.kubectl.find("sa", "default", "-n", NAMESPACE), seconds=30
+def _check_refused(region: DeployedRegion) -> None:
+    clients = [_client(region, name) for name in (ALLOWED, UNLISTED)]
+    region.kubectl.apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}])
+    wait_until(
+        "the default ServiceAccount",
+        lambda: region.kubectl.find("sa", "default", "-n", NAMESPACE),
+        seconds=30,
     )
-    run.kubectl.apply(clients)
-    run.kubectl(
+    region.kubectl.apply(clients)
+    region.kubectl(
         "wait", "pods", "--all", "-n", NAMESPACE, "--for=condition=Ready", f"--timeout={TIMEOUT_SECONDS}s"
     )
-    api, member = run.pods(names.API)[0], run.pods(names.CONSENSUS)[0]
-    agent = run.pods(names.DWCP)[0]
+    api, member = region.pods(names.API)[0], region.pods(names.CONSENSUS)[0]
+    agent = region.pods(names.DWCP)[0]
     # Each refused port is also reached over a listed flow, which proves that something listens on it.
     expected = [
         (clients[0], _address(api), ports.API_HTTP.number, "connected"),
         (api, _address(member), ports.CONSENSUS_HTTP.number, "connected"),
         (clients[0], _address(member), ports.CONSENSUS_HTTP.number, "refused"),
         (agent, _address(member), ports.CONSENSUS_HTTP.number, "refused"),
-        (member, SITE, API_SERVER_PORT, "connected"),
-        (api, SITE, API_SERVER_PORT, "refused"),
+        (member, BRIDGE_ADDRESS, API_SERVER_PORT, "connected"),
+        (api, BRIDGE_ADDRESS, API_SERVER_PORT, "refused"),
     ]
     for source, address, port, result in expected:
         flow = f"{source['metadata']['name']} to {address}:{port}"
-        check_same(flow, result, _connect(run, source, address, port))
+        check_equal(flow, result, _connect(region, source, address, port))
 
 
-def _check_allowed(run: Delivery) -> None:
-    allowed, unlisted = _client(run, ALLOWED), _client(run, UNLISTED)
-    app = RegionApp(load_region(f"{ENVIRONMENT}/{REGION}", run.fleet.copy.root))
+def _check_allowed(region: DeployedRegion) -> None:
+    allowed, unlisted = _client(region, ALLOWED), _client(region, UNLISTED)
+    app = RegionApp(load_region(f"{ENVIRONMENT}/{REGION}", region.fleet.repository.root))
     chart = cdk8s.Chart(app, "shop")
     app.core.consensus.allow_from(Manifests(chart, ALLOWED, [allowed]))
     policies = [each for _, each in render(chart) if each["kind"] == "NetworkPolicy"]
-    run.kubectl.apply(policies)
-    target = _address(run.pods(names.CONSENSUS)[0]), ports.CONSENSUS_HTTP.number
-    until("the connection", lambda: _connect(run, allowed, *target) == "connected", seconds=TIMEOUT_SECONDS)
-    check_same("another pod in the namespace", "refused", _connect(run, unlisted, *target))
+    region.kubectl.apply(policies)
+    target = _address(region.pods(names.CONSENSUS)[0]), ports.CONSENSUS_HTTP.number
+    wait_until(
+        "the connection", lambda: _connect(region, allowed, *target) == "connected", seconds=TIMEOUT_SECONDS
+    )
+    check_equal("another pod in the namespace", "refused", _connect(region, unlisted, *target))
     for each in policies:
-        run.kubectl("delete", "networkpolicy", each["metadata"]["name"], "-n", each["metadata"]["namespace"])
+        region.kubectl(
+            "delete", "networkpolicy", each["metadata"]["name"], "-n", each["metadata"]["namespace"]
+        )
 
 
-def _client(run: Delivery, name: str) -> Object:
+def _client(region: DeployedRegion, name: str) -> Object:
     """Return an idle pod with the API's image, which contains Python."""
-    image = run.pods(names.API)[0]["spec"]["containers"][0]["image"]
+    image = region.pods(names.API)[0]["spec"]["containers"][0]["image"]
     container = {
         "name": "client",
         "image": image,
@@ -100,8 +108,8 @@ def _address(pod: Object) -> str:
     return str(pod["status"]["podIP"])
 
 
-def _connect(run: Delivery, pod: Object, address: str, port: int) -> str:
+def _connect(region: DeployedRegion, pod: Object, address: str, port: int) -> str:
     name, namespace = pod["metadata"]["name"], pod["metadata"]["namespace"]
-    return run.kubectl(
+    return region.kubectl(
         "exec", name, "-n", namespace, "--", "python3", "-c", _CONNECT, address, str(port)
     ).strip()

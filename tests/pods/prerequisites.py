@@ -12,7 +12,7 @@ from pathlib import Path
 
 from tests.harness.toolchain import MissingToolError
 
-CNI_FOLDERS = ("/usr/lib/cni", "/opt/cni/bin", "/usr/libexec/cni")
+CNI_DIRS = ("/usr/lib/cni", "/opt/cni/bin", "/usr/libexec/cni")
 """Where distributions put the plugins that give pods a network."""
 
 CNI_PLUGINS = ("bridge", "host-local", "loopback", "portmap")
@@ -40,7 +40,7 @@ def check() -> None:
             "existing cluster: set KUBECONFIG"
         )
     packages = {package for command, package in COMMANDS.items() if not shutil.which(command, path=_PATH)}
-    if cni_folder() is None:
+    if find_cni_dir() is None:
         packages.add("containernetworking-plugins")
     if packages:
         raise MissingToolError(
@@ -49,11 +49,11 @@ def check() -> None:
         )
 
 
-def cni_folder() -> Path | None:
+def find_cni_dir() -> Path | None:
     """The folder with every network plugin that a node uses, or None."""
-    for folder in map(Path, CNI_FOLDERS):
-        if all((folder / plugin).is_file() for plugin in CNI_PLUGINS):
-            return folder
+    for directory in map(Path, CNI_DIRS):
+        if all((directory / plugin).is_file() for plugin in CNI_PLUGINS):
+            return directory
     return None
 
 

@@ -17,73 +17,82 @@ from charts_py.contract.version import VERSION
 from dwcp_runtime.api.auth import tokens
 from tests.harness.background import background
 from tests.harness.report import CheckError, Report
-from tests.harness.wait import answers, until
+from tests.harness.wait import responds_ok, wait_until
 from tests.pods import images
-from tests.pods.delivery import Delivery
+from tests.pods.delivery import DeployedRegion
 
-NEW = "3.1.1"
-ROLL_SECONDS = 300
-TOKEN_SECONDS = 120
+NEW_VERSION = "3.1.1"
+ROLLOUT_TIMEOUT_SECONDS = 300
+TOKEN_TIMEOUT_SECONDS = 120
 REGION_URL = f"http://{names.API}{http_paths.API_REGION}"
-RATE = 200
+REQUESTS_PER_SECOND = 200
 """Requests a second."""
 
-PATIENCE_SECONDS = 10
-GOOD = "200 OK"
+REQUEST_TIMEOUT_SECONDS = 10
+OK_STATUS = "200 OK"
 
-ROLLED = f"a new version rolls every role under {RATE} requests a second, not one fails"
-
-
-def run_release(run: Delivery, report: Report) -> None:
-    report.played[f"Version {NEW}"] = f"the images of {VERSION} by another name"
-    pushed = report.make(ROLLED, lambda: _roll(run)) or ""
-    report.step("`git revert` brings the old version back", lambda: _revert(run, pushed), needs=ROLLED)
+ROLLOUT_STEP = f"a new version rolls every role under {REQUESTS_PER_SECOND} requests a second, not one fails"
 
 
-def make_token(run: Delivery, role: tokens.Role = tokens.Role.READER) -> str:
+def run_release(region: DeployedRegion, report: Report) -> None:
+    report.simulated[f"Version {NEW_VERSION}"] = f"the images of {VERSION} by another name"
+    revision = report.step_with_result(ROLLOUT_STEP, lambda: _roll_out(region)) or ""
+    report.step(
+        "`git revert` brings the old version back", lambda: _revert(region, revision), needs=ROLLOUT_STEP
+    )
+
+
+def create_token(region: DeployedRegion, role: tokens.Role = tokens.Role.READER) -> str:
     """A token that may look, as somebody makes one who installs NovaCron; it is valid when this returns."""
-    made = tokens.make("e2e", role)
-    run.kubectl.apply(
+    issued = tokens.issue_token("e2e", role)
+    region.kubectl.apply(
         [
             {
                 "apiVersion": "v1",
                 "kind": "Secret",
                 "metadata": {"name": names.API_TOKENS, "namespace": names.NAMESPACE},
-                "stringData": {"e2e": made.line},
+                "stringData": {"e2e": issued.line},
             }
         ]
     )
     # A new Secret is in the pods when the kubelet has looked.
-    until("the new token is taken", lambda: answers(REGION_URL, token=made.token), seconds=TOKEN_SECONDS)
-    return made.token
+    wait_until(
+        "the new token is taken",
+        lambda: responds_ok(REGION_URL, token=issued.token),
+        seconds=TOKEN_TIMEOUT_SECONDS,
+    )
+    return issued.token
 
 
-def _roll(run: Delivery) -> str:
-    images.tag(run.site.nodes, VERSION, NEW)
-    run.fleet.change(f"version: {VERSION}", f"version: {NEW}")
-    with request_load(REGION_URL, make_token(run)) as answers:
-        revision = run.push(f"Release {NEW}", seconds=ROLL_SECONDS)
-        wait_for_version(run, NEW)
-    run.say(f"{answers.total()} requests were answered")
+def _roll_out(region: DeployedRegion) -> str:
+    images.tag(region.cluster.nodes, VERSION, NEW_VERSION)
+    region.fleet.change(f"version: {VERSION}", f"version: {NEW_VERSION}")
+    with request_load(REGION_URL, create_token(region)) as responses:
+        revision = region.push(f"Release {NEW_VERSION}", seconds=ROLLOUT_TIMEOUT_SECONDS)
+        wait_for_version(region, NEW_VERSION)
+    region.log(f"{responses.total()} requests were answered")
     return revision
 
 
-def _revert(run: Delivery, revision: str) -> None:
-    run.arrived(run.fleet.git.revert(revision), seconds=ROLL_SECONDS)
-    wait_for_version(run, VERSION)
+def _revert(region: DeployedRegion, revision: str) -> None:
+    region.wait_for_revision(region.fleet.git.revert(revision), seconds=ROLLOUT_TIMEOUT_SECONDS)
+    wait_for_version(region, VERSION)
 
 
-def wait_for_version(run: Delivery, version: str) -> None:
-    def others() -> list[str]:
+def wait_for_version(region: DeployedRegion, version: str) -> None:
+    def outdated() -> list[str]:
         return [
             f"{pod['metadata']['name']}: {container['image']}"
-            for pod in run.pods()
+            for pod in region.pods()
             for container in pod["spec"]["containers"]
             if not container["image"].endswith(f":{version}")
         ]
 
-    until(
-        f"{version} everywhere", lambda: not others(), seconds=ROLL_SECONDS, seen=lambda: ", ".join(others())
+    wait_until(
+        f"{version} everywhere",
+        lambda: not outdated(),
+        seconds=ROLLOUT_TIMEOUT_SECONDS,
+        details=lambda: ", ".join(outdated()),
     )
 
 
@@ -94,39 +103,41 @@ def request_load(url: str, token: str) -> Iterator[Counter[str]]:
     Requests don't wait for each other's answers. Every other one goes by a connection that is kept, as those
     of a proxy do, the rest by new ones.
     """
-    answers: Counter[str] = Counter()
-    with background(lambda stop: asyncio.run(_load(url, token, answers, stop))):
-        yield answers
-    if answers.keys() != {GOOD}:
-        told = "; ".join(f"{times} times {answer}" for answer, times in answers.most_common(5))
-        raise CheckError(f"not every request was answered: {told}")
+    responses: Counter[str] = Counter()
+    with background(lambda stop: asyncio.run(_send_requests(url, token, responses, stop))):
+        yield responses
+    if responses.keys() != {OK_STATUS}:
+        summary = "; ".join(f"{count} times {response}" for response, count in responses.most_common(5))
+        raise CheckError(f"not every request was answered: {summary}")
 
 
-async def _load(url: str, token: str, answers: Counter[str], stop: threading.Event) -> None:
-    how = {
-        "timeout": aiohttp.ClientTimeout(total=PATIENCE_SECONDS),
+async def _send_requests(url: str, token: str, responses: Counter[str], stop: threading.Event) -> None:
+    session_options = {
+        "timeout": aiohttp.ClientTimeout(total=REQUEST_TIMEOUT_SECONDS),
         "headers": {"Authorization": f"Bearer {token}"},
     }
     async with (
-        aiohttp.ClientSession(**how) as kept,
-        aiohttp.ClientSession(**how, connector=aiohttp.TCPConnector(force_close=True)) as new,
-        asyncio.TaskGroup() as under_way,
+        aiohttp.ClientSession(**session_options) as keep_alive,
+        aiohttp.ClientSession(
+            **session_options, connector=aiohttp.TCPConnector(force_close=True)
+        ) as one_shot,
+        asyncio.TaskGroup() as tasks,
     ):
         # A client that tries again by itself would hide what is looked for.
-        kept._retry_connection = new._retry_connection = False
+        keep_alive._retry_connection = one_shot._retry_connection = False
         loop = asyncio.get_running_loop()
-        begin = loop.time()
+        start = loop.time()
         for number in itertools.count():
             if stop.is_set():
                 break
-            under_way.create_task(_ask(kept if number % 2 else new, url, answers))
-            await asyncio.sleep(max(0.0, begin + number / RATE - loop.time()))
+            tasks.create_task(_send_request(keep_alive if number % 2 else one_shot, url, responses))
+            await asyncio.sleep(max(0.0, start + number / REQUESTS_PER_SECOND - loop.time()))
 
 
-async def _ask(session: aiohttp.ClientSession, url: str, answers: Counter[str]) -> None:
+async def _send_request(session: aiohttp.ClientSession, url: str, responses: Counter[str]) -> None:
     try:
-        async with session.get(url) as answer:
-            await answer.read()
-            answers[f"{answer.status} {answer.reason}"] += 1
+        async with session.get(url) as response:
+            await response.read()
+            responses[f"{response.status} {response.reason}"] += 1
     except (aiohttp.ClientError, OSError, TimeoutError) as error:
-        answers[repr(error)[:200]] += 1
+        responses[repr(error)[:200]] += 1

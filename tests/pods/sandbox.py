@@ -24,11 +24,11 @@ from tests.pods import cgroups
 
 PREFIX = "novacron-pods-"
 
-_NEW_MOUNTS, _NEW_PROCESSES, _NEW_NETWORK = 0x00020000, 0x20000000, 0x40000000
+_CLONE_NEWNS, _CLONE_NEWPID, _CLONE_NEWNET = 0x00020000, 0x20000000, 0x40000000
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
 
-def enclosed(act: Callable[[str], int], *, keep: bool = False) -> int:
+def run_sandboxed(action: Callable[[str], int], *, keep: bool = False) -> int:
     """Run `act` in a process of its own, inside, and return its exit code.
 
     Args:
@@ -39,54 +39,54 @@ def enclosed(act: Callable[[str], int], *, keep: bool = False) -> int:
     Raises:
         KeyboardInterrupt, Interrupted: Everything inside has been ended.
     """
-    sweep()
+    remove_stale_runs()
     name = f"{PREFIX}{os.getpid()}"
-    folder = Path(tempfile.gettempdir(), name)
-    folder.mkdir(exist_ok=True)
-    cgroups.make(name)
-    handlers = {number: signal.signal(number, _interrupt) for number in (signal.SIGTERM, signal.SIGHUP)}
+    directory = Path(tempfile.gettempdir(), name)
+    directory.mkdir(exist_ok=True)
+    cgroups.create(name)
+    handlers = {signum: signal.signal(signum, _interrupt) for signum in (signal.SIGTERM, signal.SIGHUP)}
     sys.stdout.flush()
     sys.stderr.flush()
-    first = os.fork()
-    if first == 0:
-        _enter(lambda: act(name), folder)
+    child_pid = os.fork()
+    if child_pid == 0:
+        _enter_namespaces(lambda: action(name), directory)
     try:
-        _, status = os.waitpid(first, 0)
+        _, status = os.waitpid(child_pid, 0)
         return os.waitstatus_to_exitcode(status)
     finally:
-        for number in (signal.SIGINT, *handlers):
-            signal.signal(number, signal.SIG_IGN)
-        _end(first)
-        _remove(name, folder if not keep else None)
+        for signum in (signal.SIGINT, *handlers):
+            signal.signal(signum, signal.SIG_IGN)
+        _kill(child_pid)
+        _remove(name, directory if not keep else None)
         signal.signal(signal.SIGINT, signal.default_int_handler)
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
+        for signum, handler in handlers.items():
+            signal.signal(signum, handler)
 
 
-def sweep() -> None:
+def remove_stale_runs() -> None:
     """Remove what runs left behind whose process was killed before it could."""
-    folders = {path.name for path in Path(tempfile.gettempdir()).glob(f"{PREFIX}*/")}
-    for name in folders | cgroups.names(PREFIX):
+    directories = {path.name for path in Path(tempfile.gettempdir()).glob(f"{PREFIX}*/")}
+    for name in directories | cgroups.names(PREFIX):
         owner = name.removeprefix(PREFIX)
         if owner.isdigit() and not Path("/proc", owner).exists():
             _remove(name, Path(tempfile.gettempdir(), name))
 
 
-def _remove(name: str, folder: Path | None) -> None:
+def _remove(name: str, directory: Path | None) -> None:
     cgroups.remove(name)
-    if folder:
-        shutil.rmtree(folder, ignore_errors=True)
+    if directory:
+        shutil.rmtree(directory, ignore_errors=True)
 
 
-def _end(process: int) -> None:
+def _kill(pid: int) -> None:
     try:
-        os.kill(process, signal.SIGKILL)
-        os.waitpid(process, 0)
+        os.kill(pid, signal.SIGKILL)
+        os.waitpid(pid, 0)
     except (ProcessLookupError, ChildProcessError):
         return
 
 
-def _enter(act: Callable[[], int], folder: Path) -> None:
+def _enter_namespaces(action: Callable[[], int], directory: Path) -> None:
     """Never returns. The process that makes the namespaces stays outside of the one for processes: its child
     is the first one in there, and ends with it."""
     code = 1
@@ -94,16 +94,16 @@ def _enter(act: Callable[[], int], folder: Path) -> None:
         # Ctrl-C in a terminal reaches the process that waits, and that one ends everything in here.
         os.setsid()
         die_with_parent()
-        if _LIBC.unshare(_NEW_MOUNTS | _NEW_PROCESSES | _NEW_NETWORK):
+        if _LIBC.unshare(_CLONE_NEWNS | _CLONE_NEWPID | _CLONE_NEWNET):
             raise OSError(ctypes.get_errno(), "unshare")
-        inside = os.fork()
-        if inside == 0:
+        init_pid = os.fork()
+        if init_pid == 0:
             die_with_parent()
-            code = _inside(act, folder)
+            code = _run_inside(action, directory)
         else:
-            for number in (signal.SIGTERM, signal.SIGHUP):
-                signal.signal(number, signal.SIG_DFL)
-            code = os.waitstatus_to_exitcode(os.waitpid(inside, 0)[1])
+            for signum in (signal.SIGTERM, signal.SIGHUP):
+                signal.signal(signum, signal.SIG_DFL)
+            code = os.waitstatus_to_exitcode(os.waitpid(init_pid, 0)[1])
     except BaseException:
         traceback.print_exc()
     finally:
@@ -112,13 +112,13 @@ def _enter(act: Callable[[], int], folder: Path) -> None:
         os._exit(code if code >= 0 else 128 - code)
 
 
-def _inside(act: Callable[[], int], folder: Path) -> int:
+def _run_inside(action: Callable[[], int], directory: Path) -> int:
     run(["mount", "--make-rprivate", "/"])
     run(["mount", "-t", "proc", "proc", "/proc"])
     run(["ip", "link", "set", "lo", "up"])
-    os.environ["TMPDIR"] = tempfile.tempdir = str(folder)
-    return act()
+    os.environ["TMPDIR"] = tempfile.tempdir = str(directory)
+    return action()
 
 
-def _interrupt(number: int, frame: FrameType | None) -> None:
-    raise Interrupted(signal.Signals(number).name)
+def _interrupt(signum: int, frame: FrameType | None) -> None:
+    raise Interrupted(signal.Signals(signum).name)

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 from tests.pods import cgroups, sandbox
 from tests.repository import ROOT
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="namespaces need root")
 
-RUN = """
+SANDBOX_SCRIPT = """
 import subprocess, sys, time
 from tests.pods.sandbox import enclosed
 
@@ -27,18 +27,18 @@ enclosed(act)
 """
 
 
-def left(name):
-    folder = Path(tempfile.gettempdir(), name)
-    return [*([folder] if folder.exists() else []), *cgroups.names(name)]
+def leftovers(name):
+    directory = Path(tempfile.gettempdir(), name)
+    return [*([directory] if directory.exists() else []), *cgroups.names(name)]
 
 
-def sleeping(seconds):
+def is_sleep_running(seconds):
     return subprocess.run(["pgrep", "-f", f"^sleep {seconds}$"], capture_output=True).returncode == 0
 
 
-def begun(seconds):
+def start_run(seconds):
     process = subprocess.Popen(
-        [sys.executable, "-c", RUN, seconds],
+        [sys.executable, "-c", SANDBOX_SCRIPT, seconds],
         cwd=ROOT,
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
@@ -46,35 +46,35 @@ def begun(seconds):
     )
     name = process.stdout.readline().strip()
     process.stdout.close()
-    assert left(name)
-    until("the sleeper runs", lambda: sleeping(seconds), seconds=10)
+    assert leftovers(name)
+    wait_until("the sleeper runs", lambda: is_sleep_running(seconds), seconds=10)
     return process, name
 
 
-def test_an_error_inside_is_told_and_fails(capfd):
-    assert sandbox.enclosed(lambda name: 1 // 0) == 1
+def test_sandbox_prints_exception_and_exits_with_1(capfd):
+    assert sandbox.run_sandboxed(lambda name: 1 // 0) == 1
     assert "ZeroDivisionError" in capfd.readouterr().err
 
 
-def test_inside_there_is_no_network_but_its_own_and_the_exit_code_comes_out():
-    def act(name):
+def test_sandbox_has_only_loopback_and_returns_exit_code():
+    def action(name):
         return 6 + len(os.listdir("/proc/self/net/dev_snmp6"))  # noqa: PTH208
 
-    assert sandbox.enclosed(act) == 7
+    assert sandbox.run_sandboxed(action) == 7
 
 
-def test_a_run_that_is_stopped_leaves_nothing():
-    process, name = begun("86411")
+def test_sandbox_cleans_up_after_sigterm():
+    process, name = start_run("86411")
     process.send_signal(signal.SIGTERM)
     process.wait()
-    assert not left(name)
-    assert not sleeping("86411")
+    assert not leftovers(name)
+    assert not is_sleep_running("86411")
 
 
-def test_what_a_killed_run_leaves_on_disk_goes_with_the_next_one():
-    process, name = begun("86412")
+def test_remove_stale_runs_cleans_up_after_killed_run():
+    process, name = start_run("86412")
     process.kill()
     process.wait()
-    until("what ran inside is gone", lambda: not sleeping("86412"), seconds=10)
-    sandbox.sweep()
-    assert not left(name)
+    wait_until("what ran inside is gone", lambda: not is_sleep_running("86412"), seconds=10)
+    sandbox.remove_stale_runs()
+    assert not leftovers(name)

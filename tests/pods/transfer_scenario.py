@@ -30,149 +30,161 @@ from charts_py.contract.processes import commands
 from dwcp_runtime.operator import certificate_issuer
 from tests.e2e.kubectl import CommandError, Kubectl, Object
 from tests.harness.processes import Process
-from tests.harness.report import CheckError, Report, check_same
-from tests.harness.wait import answers, until
-from tests.pods.delivery import Delivery
+from tests.harness.report import CheckError, Report, check_equal
+from tests.harness.wait import responds_ok, wait_until
+from tests.pods.delivery import DeployedRegion
 from tests.pods.fleet import ENVIRONMENT, REGION
-from tests.pods.network import SITE
+from tests.pods.network import BRIDGE_ADDRESS
 
-FAR = "far"
-ENTRY = f"""
-  - name: {FAR}
-    network: {{dwcpEndpoint: '{SITE}:{ports.DWCP_TRANSPORT.number}'}}
+REMOTE_REGION = "far"
+REMOTE_REGION_ENTRY = f"""
+  - name: {REMOTE_REGION}
+    network: {{dwcpEndpoint: '{BRIDGE_ADDRESS}:{ports.DWCP_TRANSPORT.number}'}}
     security: {{certificates: self-signed}}
 """
 """What makes it a region of the fleet file."""
 
-MEBIBYTES = 512
-BACK = "back.img"
-BACK_MEBIBYTES = 64
-PEER_SECONDS = 120
-TRANSFER_SECONDS = 180
-JOINED = "a second region joins by an edit and a push, and the running agents know it"
+IMAGE_MIB = 512
+RETURN_IMAGE = "back.img"
+RETURN_IMAGE_MIB = 64
+PEER_TIMEOUT_SECONDS = 120
+TRANSFER_TIMEOUT_SECONDS = 180
+JOIN_STEP = "a second region joins by an edit and a push, and the running agents know it"
 SECRETS = {names.tls_secret(app): app for app in (names.CONSENSUS, names.DWCP)}
 """Secret -> the workload whose pods mount it."""
 
-RENEWED_SECONDS = 90
+RENEWAL_TIMEOUT_SECONDS = 90
 
-Ask = Callable[[str, dict[str, str] | None], Any]
+AdminRequest = Callable[[str, dict[str, str] | None], Any]
 """Path and, for an order, its body -> the answer; None while nobody answers."""
 
 
-def run_transfers(run: Delivery, report: Report) -> None:
-    report.played[f"Region {FAR}"] = "its agent as a process, with the settings that are made for it"
-    report.played["Service of type LoadBalancer"] = "has an address, as a cloud's controller would give it"
-    far = report.make(JOINED, lambda: _join(run))
-    if far is None:
+def run_transfers(region: DeployedRegion, report: Report) -> None:
+    report.simulated[f"Region {REMOTE_REGION}"] = (
+        "its agent as a process, with the settings that are made for it"
+    )
+    report.simulated["Service of type LoadBalancer"] = "has an address, as a cloud's controller would give it"
+    remote = report.step_with_result(JOIN_STEP, lambda: _join(region))
+    if remote is None:
         return
     report.step(
-        f"an image of {MEBIBYTES} MiB goes to the other region: either agent is killed in the middle, "
+        f"an image of {IMAGE_MIB} MiB goes to the other region: either agent is killed in the middle, "
         "certificates are renewed meanwhile, the digest is equal",
-        lambda: _send_under_faults(run, far),
+        lambda: _send_under_faults(region, remote),
     )
     report.step(
-        f"an image of {BACK_MEBIBYTES} MiB comes back, through any agent into the store",
-        lambda: _receive(run, far),
+        f"an image of {RETURN_IMAGE_MIB} MiB comes back, through any agent into the store",
+        lambda: _receive(region, remote),
     )
     report.step(
         "its second version costs a fraction, after a roll-out of the store",
-        lambda: _receive_second_version(run, far),
+        lambda: _receive_second_version(region, remote),
     )
 
 
-def _join(run: Delivery) -> FarAgent:
-    run.fleet.append(ENTRY)
-    run.fleet.open_gateway()
-    revision = run.fleet.publish("Add a second region")
-    run.argo.refresh()
-    run.play_balancer()
-    run.arrived(revision)
-    far = FarAgent(run)
-    far.start()
-    for agent in (_store(run), *_agents(run)):
-        until(f"{agent.pod} knows {FAR}", partial(_knows, agent), seconds=PEER_SECONDS)
-    return far
+def _join(region: DeployedRegion) -> RemoteAgent:
+    region.fleet.append(REMOTE_REGION_ENTRY)
+    region.fleet.open_gateway()
+    revision = region.fleet.synth_and_push("Add a second region")
+    region.argo.refresh()
+    region.simulate_load_balancer()
+    region.wait_for_revision(revision)
+    remote = RemoteAgent(region)
+    remote.start()
+    for agent in (_store(region), *_agents(region)):
+        wait_until(
+            f"{agent.pod} knows {REMOTE_REGION}",
+            partial(_knows_remote_region, agent),
+            seconds=PEER_TIMEOUT_SECONDS,
+        )
+    return remote
 
 
-def _agents(run: Delivery) -> list[PodAgent]:
-    return [PodAgent(kubectl=run.kubectl, pod=pod["metadata"]["name"]) for pod in run.pods(names.DWCP)]
+def _agents(region: DeployedRegion) -> list[PodAgent]:
+    return [PodAgent(kubectl=region.kubectl, pod=pod["metadata"]["name"]) for pod in region.pods(names.DWCP)]
 
 
-def _store(run: Delivery) -> PodAgent:
-    return PodAgent(kubectl=run.kubectl, pod=f"{names.DWCP_STORE}-0")
+def _store(region: DeployedRegion) -> PodAgent:
+    return PodAgent(kubectl=region.kubectl, pod=f"{names.DWCP_STORE}-0")
 
 
-def _knows(agent: PodAgent) -> bool:
-    return FAR in str(agent.ask(http_paths.DWCP_LINKS))
+def _knows_remote_region(agent: PodAgent) -> bool:
+    return REMOTE_REGION in str(agent.request(http_paths.DWCP_LINKS))
 
 
-def _send_under_faults(run: Delivery, far: FarAgent) -> None:
-    agent = _store(run)
+def _send_under_faults(region: DeployedRegion, remote: RemoteAgent) -> None:
+    agent = _store(region)
     name = "disk.img"
-    sent = agent.make_image(name, MEBIBYTES)
+    sent = agent.create_image(name, IMAGE_MIB)
     killed: list[str] = []
-    renewal = Renewal(run)
+    renewal = CertificateRenewal(region)
     renewal.begin()
 
-    def break_things(share: float) -> None:
-        if not killed and share > 0.2:
+    def inject_faults(fraction: float) -> None:
+        if not killed and fraction > 0.2:
             killed.append("receiver")
-            far.kill()
-            far.start()
-        elif len(killed) == 1 and share > 0.6:
+            remote.kill()
+            remote.start()
+        elif len(killed) == 1 and fraction > 0.6:
             killed.append("sender")
-            run.kill_container(agent.pod)
+            region.kill_container(agent.pod)
 
-    send(agent.ask, name, FAR, seconds=TRANSFER_SECONDS, watch=break_things)
+    send(agent.request, name, REMOTE_REGION, seconds=TRANSFER_TIMEOUT_SECONDS, watch=inject_faults)
     if len(killed) < 2:
         raise CheckError(f"the transfer was over before both were killed; killed: {killed}")
-    check_same(name, sent, digest_of(far.data / name))
+    check_equal(name, sent, digest_of(remote.data / name))
     renewal.wait()
 
 
-def _receive(run: Delivery, far: FarAgent) -> None:
-    with (far.data / "disk.img").open("rb") as image:
-        (far.data / BACK).write_bytes(image.read(BACK_MEBIBYTES << 20))
-    _send_back(run, far)
+def _receive(region: DeployedRegion, remote: RemoteAgent) -> None:
+    with (remote.data / "disk.img").open("rb") as image:
+        (remote.data / RETURN_IMAGE).write_bytes(image.read(RETURN_IMAGE_MIB << 20))
+    _send_back(region, remote)
 
 
-def _receive_second_version(run: Delivery, far: FarAgent) -> None:
+def _receive_second_version(region: DeployedRegion, remote: RemoteAgent) -> None:
     store = ("statefulset", names.DWCP_STORE, "-n", names.NAMESPACE)
-    run.kubectl("rollout", "restart", *store)
-    run.kubectl("rollout", "status", *store, f"--timeout={PEER_SECONDS}s")
-    with (far.data / BACK).open("r+b") as image:
-        image.seek(BACK_MEBIBYTES << 19)
+    region.kubectl("rollout", "restart", *store)
+    region.kubectl("rollout", "status", *store, f"--timeout={PEER_TIMEOUT_SECONDS}s")
+    with (remote.data / RETURN_IMAGE).open("r+b") as image:
+        image.seek(RETURN_IMAGE_MIB << 19)
         image.write(b"changed" * 1000)
-    sent = _send_back(run, far)
+    sent = _send_back(region, remote)
     if sent["wire"] > sent["size"] / 20:
         raise CheckError(f"{sent['wire']} bytes went for a few changed pages of {sent['size']}")
 
 
-def _send_back(run: Delivery, far: FarAgent) -> dict[str, Any]:
+def _send_back(region: DeployedRegion, remote: RemoteAgent) -> dict[str, Any]:
     sent = send(
-        partial(ask_process, far.admin), BACK, REGION, seconds=TRANSFER_SECONDS, watch=lambda share: None
+        partial(request_local_agent, remote.admin),
+        RETURN_IMAGE,
+        REGION,
+        seconds=TRANSFER_TIMEOUT_SECONDS,
+        watch=lambda fraction: None,
     )
-    check_same(BACK, digest_of(far.data / BACK), _store(run).digest(BACK))
+    check_equal(RETURN_IMAGE, digest_of(remote.data / RETURN_IMAGE), _store(region).digest(RETURN_IMAGE))
     return sent
 
 
-class FarAgent:
-    def __init__(self, run: Delivery) -> None:
-        self._supervisor = run.site.supervisor
-        folder = self._supervisor.folder / FAR
-        self.data = folder / "data"
-        self._config = folder / names.DWCP_CONFIG_FILE
-        self._tls = folder / "tls"
+class RemoteAgent:
+    def __init__(self, region: DeployedRegion) -> None:
+        self._supervisor = region.cluster.supervisor
+        directory = self._supervisor.directory / REMOTE_REGION
+        self.data = directory / "data"
+        self._config = directory / names.DWCP_CONFIG_FILE
+        self._tls = directory / "tls"
         self._process: Process | None = None
         self.data.mkdir(parents=True)
         self._tls.mkdir()
-        (made,) = (run.fleet.copy.root / "generated" / ENVIRONMENT / FAR).rglob(
+        (config_map,) = (region.fleet.repository.root / "generated" / ENVIRONMENT / REMOTE_REGION).rglob(
             f"ConfigMap*{names.DWCP_CONFIG}.yaml"
         )
-        self._config.write_text(yaml.safe_load(made.read_text())["data"][names.DWCP_CONFIG_FILE])
-        signs = authority(run.kubectl)
-        certificate = certificate_issuer.certificate(signs, [agent_name(ENVIRONMENT, FAR)], time.time())
-        files = {"tls.crt": certificate.certificate, "tls.key": certificate.key, "ca.crt": signs.certificate}
+        self._config.write_text(yaml.safe_load(config_map.read_text())["data"][names.DWCP_CONFIG_FILE])
+        ca = read_ca(region.kubectl)
+        certificate = certificate_issuer.issue_certificate(
+            ca, [agent_name(ENVIRONMENT, REMOTE_REGION)], time.time()
+        )
+        files = {"tls.crt": certificate.certificate, "tls.key": certificate.key, "ca.crt": ca.certificate}
         for file, content in files.items():
             (self._tls / file).write_bytes(content)
 
@@ -183,12 +195,12 @@ class FarAgent:
     def start(self) -> None:
         """Start it and wait until it takes orders."""
         self._process = self._supervisor.start_runtime(
-            f"{FAR}-agent",
-            *(*commands.arguments("network"), "--config", self._config, "--tls", self._tls),
-            *("--data", self.data, "--listen", f"{SITE}:{ports.DWCP_TRANSPORT.number}"),
+            f"{REMOTE_REGION}-agent",
+            *(*commands.role_arguments("network"), "--config", self._config, "--tls", self._tls),
+            *("--data", self.data, "--listen", f"{BRIDGE_ADDRESS}:{ports.DWCP_TRANSPORT.number}"),
             *("--admin", self.admin.removeprefix("http://")),
         )
-        self._supervisor.ready(self._process, lambda: answers(f"{self.admin}/ready"))
+        self._supervisor.wait_ready(self._process, lambda: responds_ok(f"{self.admin}/ready"))
 
     def kill(self) -> None:
         """kill -9, as when its machine loses power."""
@@ -205,18 +217,20 @@ class PodAgent:
         """What a script prints that bash runs in the container."""
         return self.kubectl("exec", "-n", names.NAMESPACE, self.pod, "--", "bash", "-ec", script)
 
-    def ask(self, path: str, order: dict[str, str] | None = None) -> Any:
-        words = f"curl -s http://localhost:{ports.DWCP_ADMIN.number}{path}"
-        if order is not None:
-            words += f" -H 'Content-Type: application/json' -d '{json.dumps(order)}'"
+    def request(self, path: str, job: dict[str, str] | None = None) -> Any:
+        command = f"curl -s http://localhost:{ports.DWCP_ADMIN.number}{path}"
+        if job is not None:
+            command += f" -H 'Content-Type: application/json' -d '{json.dumps(job)}'"
             # The store takes orders from whoever has its token.
-            words += f' -H "Authorization: Bearer $(cat {commands.AGENT_TOKEN_MOUNT}/{names.DWCP_TOKEN_KEY})"'
+            command += (
+                f' -H "Authorization: Bearer $(cat {commands.AGENT_TOKEN_MOUNT}/{names.DWCP_TOKEN_KEY})"'
+            )
         try:
-            return json.loads(self.run(words))
+            return json.loads(self.run(command))
         except (CommandError, ValueError):
             return None
 
-    def make_image(self, name: str, mebibytes: int) -> str:
+    def create_image(self, name: str, mebibytes: int) -> str:
         """Fill a file with what can't be compressed; returns its digest."""
         path = f"{commands.DATA_MOUNT}/{name}"
         return self.run(f"head -c {mebibytes}M /dev/urandom > {path}; sha256sum < {path}").split()[0]
@@ -225,13 +239,13 @@ class PodAgent:
         return self.run(f"sha256sum < {commands.DATA_MOUNT}/{name}").split()[0]
 
 
-def ask_process(admin: str, path: str, order: dict[str, str] | None = None) -> Any:
-    """See `Ask`; for an agent that is a process here."""
-    body = None if order is None else json.dumps(order).encode()
+def request_local_agent(admin: str, path: str, job: dict[str, str] | None = None) -> Any:
+    """See `AdminRequest`; for an agent that is a process here."""
+    body = None if job is None else json.dumps(job).encode()
     request = urllib.request.Request(admin + path, body, {"Content-Type": "application/json"})
     try:
-        with urllib.request.urlopen(request, timeout=5) as answer:
-            return json.load(answer)
+        with urllib.request.urlopen(request, timeout=5) as response:
+            return json.load(response)
     except urllib.error.HTTPError as error:
         return json.loads(error.read() or b"null")
     except (OSError, ValueError):
@@ -243,76 +257,89 @@ def digest_of(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def send(ask: Ask, name: str, peer: str, *, seconds: float, watch: Callable[[float], None]) -> dict[str, Any]:
+def send(
+    request: AdminRequest, name: str, peer: str, *, seconds: float, watch: Callable[[float], None]
+) -> dict[str, Any]:
     """Have an agent send a file to a region, and order it again where the agent has forgotten it, until it is
     there. `watch` is called with the share that has arrived, again and again. Returns the last progress."""
-    order = {"path": name, "name": name, "peer": peer}
+    job = {"path": name, "name": name, "peer": peer}
     last: Any = None
 
-    def runs_of_it() -> list[dict[str, Any]]:
-        listed = ask(http_paths.DWCP_TRANSFERS, None) or {"transfers": []}
-        return [run for run in listed["transfers"] if run["direction"] == "out" and run["name"] == name]
+    def list_transfers() -> list[dict[str, Any]]:
+        response = request(http_paths.DWCP_TRANSFERS, None) or {"transfers": []}
+        return [
+            transfer
+            for transfer in response["transfers"]
+            if transfer["direction"] == "out" and transfer["name"] == name
+        ]
 
-    earlier = {run["id"] for run in runs_of_it()}
+    earlier = {transfer["id"] for transfer in list_transfers()}
 
-    def arrived() -> bool:
+    def is_done() -> bool:
         nonlocal last
-        runs = [run for run in runs_of_it() if run["id"] not in earlier]
-        if not runs or runs[-1]["state"] in ("failed", "cancelled"):
-            last = ask(http_paths.DWCP_TRANSFERS, order) or last
+        transfers = [transfer for transfer in list_transfers() if transfer["id"] not in earlier]
+        if not transfers or transfers[-1]["state"] in ("failed", "cancelled"):
+            last = request(http_paths.DWCP_TRANSFERS, job) or last
             return False
-        last = runs[-1]
+        last = transfers[-1]
         watch(last["durable"] / last["size"] if last["size"] else 0.0)
         return bool(last["state"] == "done")
 
-    until(f"{name} is at {peer}", arrived, seconds=seconds, seen=lambda: json.dumps(last)[:2000])
+    wait_until(f"{name} is at {peer}", is_done, seconds=seconds, details=lambda: json.dumps(last)[:2000])
     return last if isinstance(last, dict) else {}
 
 
-class Renewal:
+class CertificateRenewal:
     """Puts certificates into the Secrets that end within a month, which the operator doesn't let stand."""
 
-    def __init__(self, run: Delivery) -> None:
-        self._run = run
-        self._due: dict[str, str] = {}
+    def __init__(self, region: DeployedRegion) -> None:
+        self._region = region
+        self._expiring: dict[str, str] = {}
 
     def begin(self) -> None:
         """Return at once, whatever becomes of it."""
-        signs = authority(self._run.kubectl)
-        issued = timedelta(seconds=time.time()) - LIFETIME + RENEW_BEFORE - timedelta(days=1)
+        ca = read_ca(self._region.kubectl)
+        issued_at = timedelta(seconds=time.time()) - LIFETIME + RENEW_BEFORE - timedelta(days=1)
         for name in SECRETS:
-            now = x509.load_pem_x509_certificate(base64.b64decode(self._secret(name)["data"]["tls.crt"]))
-            whom = now.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-            made = certificate_issuer.certificate(
-                signs, whom.get_values_for_type(x509.DNSName), issued.total_seconds()
+            current = x509.load_pem_x509_certificate(base64.b64decode(self._secret(name)["data"]["tls.crt"]))
+            alt_names = current.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+            expiring = certificate_issuer.issue_certificate(
+                ca, alt_names.get_values_for_type(x509.DNSName), issued_at.total_seconds()
             )
-            parts = {"tls.crt": made.certificate, "tls.key": made.key}
+            parts = {"tls.crt": expiring.certificate, "tls.key": expiring.key}
             data = {key: base64.b64encode(part).decode() for key, part in parts.items()}
-            words = ("secret", name, "-n", names.NAMESPACE, "--type=merge", "-p", json.dumps({"data": data}))
-            self._run.kubectl("patch", *words)
-            self._due[name] = data["tls.crt"]
+            args = ("secret", name, "-n", names.NAMESPACE, "--type=merge", "-p", json.dumps({"data": data}))
+            self._region.kubectl("patch", *args)
+            self._expiring[name] = data["tls.crt"]
 
     def wait(self) -> None:
         """Until new certificates are in every pod."""
-        until("certificates are renewed in every pod", self._is_over, seconds=RENEWED_SECONDS, interval=2)
+        wait_until(
+            "certificates are renewed in every pod",
+            self._is_complete,
+            seconds=RENEWAL_TIMEOUT_SECONDS,
+            interval=2,
+        )
 
-    def _is_over(self) -> bool:
-        wanted = {name: self._secret(name)["data"]["tls.crt"] for name in SECRETS}
-        return not self._due.items() & wanted.items() and all(
-            self._mounted(pod) == wanted[name] for name, app in SECRETS.items() for pod in self._run.pods(app)
+    def _is_complete(self) -> bool:
+        current = {name: self._secret(name)["data"]["tls.crt"] for name in SECRETS}
+        return not self._expiring.items() & current.items() and all(
+            self._mounted_certificate(pod) == current[name]
+            for name, app in SECRETS.items()
+            for pod in self._region.pods(app)
         )
 
     def _secret(self, name: str) -> Object:
-        return self._run.kubectl.get("secret", name, "-n", names.NAMESPACE)
+        return self._region.kubectl.get("secret", name, "-n", names.NAMESPACE)
 
-    def _mounted(self, pod: Object) -> str:
-        words = ("exec", "-n", names.NAMESPACE, pod["metadata"]["name"], "--")
-        return self._run.kubectl(*words, "base64", "-w0", f"{commands.TLS_MOUNT}/tls.crt").strip()
+    def _mounted_certificate(self, pod: Object) -> str:
+        args = ("exec", "-n", names.NAMESPACE, pod["metadata"]["name"], "--")
+        return self._region.kubectl(*args, "base64", "-w0", f"{commands.TLS_MOUNT}/tls.crt").strip()
 
 
-def authority(kubectl: Kubectl) -> certificate_issuer.Pair:
+def read_ca(kubectl: Kubectl) -> certificate_issuer.KeyPair:
     """Read from the operator's own namespace, which only an administrator can."""
     data = kubectl.get("secret", names.OPERATOR_AUTHORITY, "-n", names.SYSTEM_NAMESPACE)["data"]
-    return certificate_issuer.Pair(
+    return certificate_issuer.KeyPair(
         certificate=base64.b64decode(data["tls.crt"]), key=base64.b64decode(data["tls.key"])
     )

@@ -16,142 +16,149 @@ import yaml
 from charts_py.contract import names
 from charts_py.contract.settings.images import IMAGES
 from charts_py.contract.version import VERSION
-from images.build import STATE
-from tests.doc_examples import with_novacron
-from tests.e2e.apply import apply_definitions
+from images.build import STATE_DIR
+from tests.doc_examples import activated_environment
+from tests.e2e.apply import apply_crds
 from tests.e2e.argo import start_argo
-from tests.e2e.crds import Definitions
+from tests.e2e.crds import CrdSet
 from tests.e2e.kubectl import Object
 from tests.harness.report import Report
 from tests.harness.toolchain import BINARIES
-from tests.harness.wait import answers, until
+from tests.harness.wait import responds_ok, wait_until
 from tests.pods import images
-from tests.pods.local_cluster import Site, volume
+from tests.pods.local_cluster import Cluster, host_path_volume
 from tests.pods.node import PAUSE
-from tests.pods.release_scenario import REGION_URL, TOKEN_SECONDS
+from tests.pods.release_scenario import REGION_URL, TOKEN_TIMEOUT_SECONDS
 from tests.repository import git, write_program
-from tests.tutorial import FLEET_FILE, VERSIONS, Block, Follower, blocks
+from tests.tutorial import FLEET_FILE, VERSIONS, Block, TutorialUser, blocks
 
 REGION: Final = "eu-west-1"
-NO_ADD_ONS: Final = ("provider", "security", "addOns")
+UNSUPPORTED_KEYS: Final = ("provider", "security", "addOns")
 """Settings of the page that ask for more than this cluster has."""
-MONITORING: Final = "monitoring.coreos.com"
+MONITORING_GROUP: Final = "monitoring.coreos.com"
 """The kinds of the Prometheus Operator, which the page's add-ons would bring."""
-LEFT_OUT: Final = {
+SKIPPED_STEPS: Final = {
     "8. Enable backups and test a restore": "it takes a bucket",
     "9. Add a second region": "it takes a second cluster",
     "10. Replicate a VM": "it takes a host with machines",
 }
 """By its heading, why a step is not followed here."""
-SECONDS: Final = 600
+TIMEOUT_SECONDS: Final = 600
 
 
 @dataclass(kw_only=True)
-class Week:
-    site: Site
-    ann: Follower
-    pushed: Path
+class TutorialRun:
+    cluster: Cluster
+    user: TutorialUser
+    push_log: Path
     """What skopeo was told, a line for each image."""
     token: str = ""
 
     def follow(self, steps: Sequence[Block]) -> None:
         for block in steps:
             if block.language == "yaml":
-                self.ann.write(block, without=NO_ADD_ONS)
+                self.user.write(block, without=UNSUPPORTED_KEYS)
             elif "novacron images" in block.text:
-                self._images(block)
+                self._provide_images(block)
             elif "api token" in block.text:
-                (self.token,) = re.findall(rf"{names.PRODUCT}\.ann\.\S+", self.ann.type(block))
+                (self.token,) = re.findall(rf"{names.PRODUCT}\.ann\.\S+", self.user.type(block))
             elif "read -rs TOKEN" in block.text:
-                taken = partial(answers, REGION_URL, token=self.token)
-                until("the new token is taken", taken, seconds=TOKEN_SECONDS)
-                self.ann.type(block, answer=f"{self.token}\n")
+                is_accepted = partial(responds_ok, REGION_URL, token=self.token)
+                wait_until("the new token is taken", is_accepted, seconds=TOKEN_TIMEOUT_SECONDS)
+                self.user.type(block, stdin=f"{self.token}\n")
             elif block.needs in ("", "a cluster"):
-                self.ann.type(block)
+                self.user.type(block)
             if "git revert" in block.text:
-                self._until_version(VERSIONS[0])
+                self._wait_for_version(VERSIONS[0])
             elif "kubectl delete" in block.text:
-                until("no pod is left", lambda: not self._pods(), seconds=SECONDS)
+                wait_until("no pod is left", lambda: not self._pods(), seconds=TIMEOUT_SECONDS)
 
-    def _until_version(self, version: str) -> None:
-        def others() -> list[str]:
+    def _wait_for_version(self, version: str) -> None:
+        def outdated() -> list[str]:
             images = {each["image"] for pod in self._pods() for each in pod["spec"]["containers"]}
             return [each for each in images if f":{version}@" not in each] if images else ["there are none"]
 
-        until(f"pods of {version}", lambda: not others(), seconds=SECONDS, seen=lambda: ", ".join(others()))
+        wait_until(
+            f"pods of {version}",
+            lambda: not outdated(),
+            seconds=TIMEOUT_SECONDS,
+            details=lambda: ", ".join(outdated()),
+        )
 
-    def _images(self, block: Block) -> None:
+    def _provide_images(self, block: Block) -> None:
         """The first time they are built. The next version is the same images by another name."""
-        built = self.ann.folder / ".novacron/images"
+        built = self.user.directory / ".novacron/images"
         if self.token:
             digests = dict(re.findall(r"--digest=(\S+)=(\S+)", (built / "release.txt").read_text()))
-            self.ann.release(VERSIONS[1], digests.__getitem__)
+            self.user.release(VERSIONS[1], digests.__getitem__)
         else:
-            self._lend()
-            self.ann.type(block)
-            self._load()
+            self._link_build_cache()
+            self.user.type(block)
+            self._import_pushed_images()
 
-    def _lend(self) -> None:
+    def _link_build_cache(self) -> None:
         """Debian's packages, and the finished layers, of this checkout's last build."""
-        folder = self.ann.folder / ".novacron/images"
-        folder.mkdir(exist_ok=True)
+        directory = self.user.directory / ".novacron/images"
+        directory.mkdir(exist_ok=True)
         for name in ("debian", "layers"):
-            if not (folder / name).exists():
-                (folder / name).symlink_to(STATE / name)
+            if not (directory / name).exists():
+                (directory / name).symlink_to(STATE_DIR / name)
 
-    def _load(self) -> None:
+    def _import_pushed_images(self) -> None:
         """What was pushed, into the nodes, as if they had pulled it."""
-        pushed = [line.split()[-2:] for line in self.pushed.read_text().splitlines()]
+        pushed = [line.split()[-2:] for line in self.push_log.read_text().splitlines()]
         archives = [Path(archive.partition(":")[2]) for archive, _ in pushed]
-        with images.loading(self.site.nodes, archives):
-            text = (self.ann.folder / FLEET_FILE).read_text()
+        with images.loading(self.cluster.nodes, archives):
+            text = (self.user.directory / FLEET_FILE).read_text()
         pins = yaml.safe_load(text)["images"]
         for archive, (_, name) in zip(archives, pushed, strict=True):
             built = f"docker.io/{names.PRODUCT}/{archive.stem}:{VERSION}"
             digest = pins[IMAGES[archive.stem]]["digest"]
-            there = f"{name.removeprefix('docker://').rpartition(':')[0]}@{digest}"
-            for node in self.site.nodes:
-                node.ctr("images", "tag", "--force", built, there)
+            pinned = f"{name.removeprefix('docker://').rpartition(':')[0]}@{digest}"
+            for node in self.cluster.nodes:
+                node.ctr("images", "tag", "--force", built, pinned)
 
     def _pods(self) -> list[Object]:
-        return self.site.kubectl.items("pods", "-A", "-l", f"app.kubernetes.io/part-of={names.PRODUCT}")
+        return self.cluster.kubectl.items("pods", "-A", "-l", f"app.kubernetes.io/part-of={names.PRODUCT}")
 
 
-def run_week(site: Site, definitions: Definitions, report: Report) -> None:
-    report.played["registry.example.com"] = "what skopeo is told to push goes into the nodes"
-    report.played["Argo CD's add-ons"] = "none: this part of the page is left out"
-    week = report.make(
-        "somebody has a cluster, Argo CD and an empty repository", lambda: _begin(site, definitions)
+def run_tutorial(cluster: Cluster, crds: CrdSet, report: Report) -> None:
+    report.simulated["registry.example.com"] = "what skopeo is told to push goes into the nodes"
+    report.simulated["Argo CD's add-ons"] = "none: this part of the page is left out"
+    tutorial = report.step_with_result(
+        "somebody has a cluster, Argo CD and an empty repository", lambda: _set_up(cluster, crds)
     )
-    if week is None:
+    if tutorial is None:
         return
-    before: str | None = None
+    previous_step: str | None = None
     for heading, steps in groupby(blocks(), key=lambda block: block.step):
         name = f"first week: {heading}"
-        if heading in LEFT_OUT:
-            report.leave_out({name: LEFT_OUT[heading]})
+        if heading in SKIPPED_STEPS:
+            report.skip({name: SKIPPED_STEPS[heading]})
         else:
-            report.step(name, partial(week.follow, [*steps]), needs=before)
-            before = name
+            report.step(name, partial(tutorial.follow, [*steps]), needs=previous_step)
+            previous_step = name
 
 
-def _begin(site: Site, definitions: Definitions) -> Week:
-    folder = site.supervisor.folder / "week"
+def _set_up(cluster: Cluster, crds: CrdSet) -> TutorialRun:
+    directory = cluster.supervisor.directory / "week"
     for each in ("work", "bin", "images"):
-        (folder / each).mkdir(parents=True)
-    site.kubectl.apply([volume(site.supervisor.folder / "large", each, "20Gi") for each in range(3)])
-    site.kubectl.apply([_name_server()])
-    apply_definitions(site.kubectl, definitions.of_groups({MONITORING}))
-    argo = start_argo(site.supervisor, site.kubectl, definitions.of_groups({"argoproj.io"}))
-    origin = folder / "origin.git"
-    git(folder, "init", "--quiet", "--bare", "--initial-branch=main", origin)
-    pushed = folder / "pushed"
-    pushed.touch()
-    write_program(folder / "bin/skopeo", f'echo "$@" >>{pushed}')
-    kubeconfig = folder / "kubeconfig"
-    kubeconfig.write_text(site.kubectl("config", "view", "--raw", "--flatten"))
-    site.kubectl("config", "rename-context", "region", REGION, f"--kubeconfig={kubeconfig}")
-    path = (str(folder / "bin"), str(BINARIES), with_novacron()["PATH"])
+        (directory / each).mkdir(parents=True)
+    cluster.kubectl.apply(
+        [host_path_volume(cluster.supervisor.directory / "large", each, "20Gi") for each in range(3)]
+    )
+    cluster.kubectl.apply([_dns_placeholder_pod()])
+    apply_crds(cluster.kubectl, crds.in_groups({MONITORING_GROUP}))
+    argo = start_argo(cluster.supervisor, cluster.kubectl, crds.in_groups({"argoproj.io"}))
+    origin = directory / "origin.git"
+    git(directory, "init", "--quiet", "--bare", "--initial-branch=main", origin)
+    push_log = directory / "pushed"
+    push_log.touch()
+    write_program(directory / "bin/skopeo", f'echo "$@" >>{push_log}')
+    kubeconfig = directory / "kubeconfig"
+    kubeconfig.write_text(cluster.kubectl("config", "view", "--raw", "--flatten"))
+    cluster.kubectl("config", "rename-context", "region", REGION, f"--kubeconfig={kubeconfig}")
+    path = (str(directory / "bin"), str(BINARIES), activated_environment()["PATH"])
     environment = {
         "KUBECONFIG": str(kubeconfig),
         "ARGOCD_OPTS": f"--plaintext --server {argo.server}",
@@ -159,11 +166,11 @@ def _begin(site: Site, definitions: Definitions) -> Week:
         # No packet leaves the machine, and all packages are here.
         "UV_OFFLINE": "1",
     }
-    ann = Follower(folder=folder / "work", origin=origin.as_uri(), environment=environment)
-    return Week(site=site, ann=ann, pushed=pushed)
+    user = TutorialUser(directory=directory / "work", origin=origin.as_uri(), environment=environment)
+    return TutorialRun(cluster=cluster, user=user, push_log=push_log)
 
 
-def _name_server() -> Object:
+def _dns_placeholder_pod() -> Object:
     """Where clusters have theirs: that of the site is no pod."""
     return {
         "apiVersion": "v1",

@@ -4,46 +4,54 @@ from __future__ import annotations
 
 from charts_py.contract import labels, names
 from charts_py.contract.version import VERSION
-from tests.e2e.delivery_clusters import installed
+from tests.e2e.delivery_clusters import operator_manifests
 from tests.e2e.kubectl import Object, condition
 from tests.harness.report import CheckError, Report
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 from tests.pods import images
-from tests.pods.delivery import what_is_wrong
-from tests.pods.local_cluster import Site, volume
+from tests.pods.delivery import pod_problem
+from tests.pods.local_cluster import Cluster, host_path_volume
 
-PLATFORM, REGION = "small", "local"
-NEWER = "3.1.1"
-SECONDS = 600
+CLUSTER_NAME, REGION = "small", "local"
+NEW_VERSION = "3.1.1"
+TIMEOUT_SECONDS = 600
 VOLUMES = 5
 """As a provisioner would make them for claims of the default size."""
 
-NOVACRON = ("-n", names.NAMESPACE)
+NAMESPACE_ARGS = ("-n", names.NAMESPACE)
 
 
-def run_without_git(site: Site, report: Report) -> None:
-    up = "a NovaCronCluster that is applied by hand becomes Ready: every pod runs, and the API is well"
-    report.step(up, lambda: _begin(site))
-    report.step("its new version replaces all pods of the region", lambda: _upgrade(site), needs=up)
-    report.step("its deletion takes everything but volume claims", lambda: _end(site), needs=up)
+def run_without_git(cluster: Cluster, report: Report) -> None:
+    install_step = (
+        "a NovaCronCluster that is applied by hand becomes Ready: every pod runs, and the API is well"
+    )
+    report.step(install_step, lambda: _install(cluster))
+    report.step(
+        "its new version replaces all pods of the region", lambda: _upgrade(cluster), needs=install_step
+    )
+    report.step(
+        "its deletion takes everything but volume claims", lambda: _uninstall(cluster), needs=install_step
+    )
 
 
-def _begin(site: Site) -> None:
-    kubectl = site.kubectl
-    kubectl.apply([volume(site.supervisor.folder / "large", each, "20Gi") for each in range(VOLUMES)])
+def _install(cluster: Cluster) -> None:
+    kubectl = cluster.kubectl
+    kubectl.apply(
+        [host_path_volume(cluster.supervisor.directory / "large", each, "20Gi") for each in range(VOLUMES)]
+    )
     for part in ("definitions", "deployment"):
-        kubectl("apply", "-f", "-", stdin=installed(part))
+        kubectl("apply", "-f", "-", stdin=operator_manifests(part))
     # The page's own commands.
     config = kubectl("config", "view", "--raw", "--minify", "--flatten")
-    where = (REGION, "-n", names.SYSTEM_NAMESPACE)
-    kubectl("create", "secret", "generic", *where, "--from-file=kubeconfig=/dev/stdin", stdin=config)
-    kubectl("label", "secret", *where, f"{labels.REGION}={REGION}")
-    _apply(site, VERSION)
-    _until_ready(site, VERSION)
-    kubectl("exec", "deploy/novacron-api", *NOVACRON, "--", "/health-check.sh")
+    secret_args = (REGION, "-n", names.SYSTEM_NAMESPACE)
+    kubectl("create", "secret", "generic", *secret_args, "--from-file=kubeconfig=/dev/stdin", stdin=config)
+    kubectl("label", "secret", *secret_args, f"{labels.REGION}={REGION}")
+    _apply(cluster, VERSION)
+    _wait_until_ready(cluster, VERSION)
+    kubectl("exec", "deploy/novacron-api", *NAMESPACE_ARGS, "--", "/health-check.sh")
 
 
-def _apply(site: Site, version: str) -> None:
+def _apply(cluster: Cluster, version: str) -> None:
     spec = {
         "version": version,
         "regions": [
@@ -51,55 +59,73 @@ def _apply(site: Site, version: str) -> None:
         ],
         "dwcp": {"acp": {"nodes": 1}},
     }
-    metadata = {"name": PLATFORM, "namespace": names.NAMESPACE}
-    site.kubectl.apply(
+    metadata = {"name": CLUSTER_NAME, "namespace": names.NAMESPACE}
+    cluster.kubectl.apply(
         [{"apiVersion": names.API_VERSION, "kind": "NovaCronCluster", "metadata": metadata, "spec": spec}]
     )
 
 
-def _until_ready(site: Site, version: str) -> None:
+def _wait_until_ready(cluster: Cluster, version: str) -> None:
     """Ready speaks of the newest spec, and so do the pods."""
 
     def status() -> Object:
-        found: Object = site.kubectl.get("novacroncluster", PLATFORM, *NOVACRON)
-        ready = condition(found, "Ready")
-        return {**ready, "is_new": ready.get("observedGeneration") == found["metadata"]["generation"]}
+        manifest: Object = cluster.kubectl.get("novacroncluster", CLUSTER_NAME, *NAMESPACE_ARGS)
+        ready = condition(manifest, "Ready")
+        return {**ready, "is_new": ready.get("observedGeneration") == manifest["metadata"]["generation"]}
 
-    def holds() -> bool:
-        now = status()
-        return now["is_new"] and now["status"] == "True"
+    def is_ready() -> bool:
+        current = status()
+        return current["is_new"] and current["status"] == "True"
 
-    until(
-        f"the platform ready with {version}", holds, seconds=SECONDS, seen=lambda: str(status()), interval=1
+    wait_until(
+        f"the platform ready with {version}",
+        is_ready,
+        seconds=TIMEOUT_SECONDS,
+        details=lambda: str(status()),
+        interval=1,
     )
-    until("only such pods", lambda: not _wrong(site, version), seconds=60, seen=lambda: _wrong(site, version))
+    wait_until(
+        "only such pods",
+        lambda: not _pod_problems(cluster, version),
+        seconds=60,
+        details=lambda: _pod_problems(cluster, version),
+    )
 
 
-def _wrong(site: Site, version: str) -> str:
+def _pod_problems(cluster: Cluster, version: str) -> str:
     """What is wrong with the region's pods. An old one of the API may still end what it was asked."""
-    pods = site.kubectl.items("pods", *NOVACRON)
+    pods = cluster.kubectl.items("pods", *NAMESPACE_ARGS)
     old = [
         f"{pod['metadata']['name']} is old"
         for pod in pods
         if not pod["spec"]["containers"][0]["image"].endswith(f":{version}")
     ]
-    return "; ".join([*old, *filter(None, map(what_is_wrong, pods))]) if pods else "there are none"
+    return "; ".join([*old, *filter(None, map(pod_problem, pods))]) if pods else "there are none"
 
 
-def _upgrade(site: Site) -> None:
-    images.tag(site.nodes, VERSION, NEWER)
-    _apply(site, NEWER)
-    _until_ready(site, NEWER)
+def _upgrade(cluster: Cluster) -> None:
+    images.tag(cluster.nodes, VERSION, NEW_VERSION)
+    _apply(cluster, NEW_VERSION)
+    _wait_until_ready(cluster, NEW_VERSION)
 
 
-def _end(site: Site) -> None:
-    site.kubectl("delete", "novacroncluster", PLATFORM, *NOVACRON, f"--timeout={SECONDS}s", seconds=SECONDS)
-    until(
+def _uninstall(cluster: Cluster) -> None:
+    cluster.kubectl(
+        "delete",
+        "novacroncluster",
+        CLUSTER_NAME,
+        *NAMESPACE_ARGS,
+        f"--timeout={TIMEOUT_SECONDS}s",
+        seconds=TIMEOUT_SECONDS,
+    )
+    wait_until(
         "no pods",
-        lambda: not site.kubectl.items("pods", *NOVACRON),
-        seconds=SECONDS,
-        seen=lambda: str([pod["metadata"]["name"] for pod in site.kubectl.items("pods", *NOVACRON)]),
+        lambda: not cluster.kubectl.items("pods", *NAMESPACE_ARGS),
+        seconds=TIMEOUT_SECONDS,
+        details=lambda: str(
+            [pod["metadata"]["name"] for pod in cluster.kubectl.items("pods", *NAMESPACE_ARGS)]
+        ),
         interval=1,
     )
-    if not site.kubectl.items("pvc", *NOVACRON):
+    if not cluster.kubectl.items("pvc", *NAMESPACE_ARGS):
         raise CheckError("the volume claims have gone, too")

@@ -8,11 +8,11 @@ from tests.harness.toolchain import MissingToolError
 from tests.publishing.scenario import run_publishing
 
 
-def check() -> None:
+def check_skopeo() -> None:
     if shutil.which("skopeo") is None:
         raise MissingToolError("there is no skopeo; on Debian and Ubuntu `apt-get install skopeo`")
 
 
 if __name__ == "__main__":
     description = "The steps of release.yaml that publish a version, with a registry on this machine."
-    sys.exit(main("publishing", run_publishing, description, check))
+    sys.exit(main("publishing", run_publishing, description, check_skopeo))

@@ -12,10 +12,10 @@ import yaml
 from tests import worker
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
-from tests.harness.wait import listens
+from tests.harness.wait import is_listening
 
 USER, PASSWORD = "releaser", "rehearsal"
-_LINE = f"{USER}:$2b$05$abcdefghijklmnopqrstuuJJJe5RxCDT7k6nKby9oXQblnVsj3UvG\n"
+_HTPASSWD_LINE = f"{USER}:$2b$05$abcdefghijklmnopqrstuuJJJe5RxCDT7k6nKby9oXQblnVsj3UvG\n"
 """As `htpasswd -B` writes it for that password."""
 
 
@@ -25,31 +25,31 @@ class Registry:
     it, and of all that this machine trusts."""
 
     host: str
-    authorities: Path
+    ca_bundle: Path
 
     @classmethod
     def start(cls, supervisor: Supervisor) -> Registry:
-        folder, port = supervisor.folder / "registry", worker.port()
-        folder.mkdir()
-        (folder / "htpasswd").write_text(_LINE)
+        directory, port = supervisor.directory / "registry", worker.port()
+        directory.mkdir()
+        (directory / "htpasswd").write_text(_HTPASSWD_LINE)
         settings = {
             "version": "0.1",
-            "storage": {"filesystem": {"rootdirectory": str(folder / "images")}},
+            "storage": {"filesystem": {"rootdirectory": str(directory / "images")}},
             "http": {
                 "addr": f"127.0.0.1:{port}",
-                "tls": {"certificate": str(folder / "tls.crt"), "key": str(folder / "tls.key")},
+                "tls": {"certificate": str(directory / "tls.crt"), "key": str(directory / "tls.key")},
             },
-            "auth": {"htpasswd": {"realm": "rehearsal", "path": str(folder / "htpasswd")}},
+            "auth": {"htpasswd": {"realm": "rehearsal", "path": str(directory / "htpasswd")}},
         }
-        authority = trustme.CA()
-        certificate = authority.issue_cert("localhost")
-        certificate.cert_chain_pems[0].write_to_path(folder / "tls.crt")
-        certificate.private_key_pem.write_to_path(folder / "tls.key")
-        authorities = folder / "authorities.pem"
+        ca = trustme.CA()
+        certificate = ca.issue_cert("localhost")
+        certificate.cert_chain_pems[0].write_to_path(directory / "tls.crt")
+        certificate.private_key_pem.write_to_path(directory / "tls.key")
+        ca_bundle = directory / "authorities.pem"
         trusted = ssl.get_default_verify_paths().cafile
-        authorities.write_bytes(Path(trusted).read_bytes() if trusted else b"")
-        authority.cert_pem.write_to_path(authorities, append=True)
-        (folder / "config.yaml").write_text(yaml.safe_dump(settings))
-        process = supervisor.start("registry", [BINARIES / "registry", "serve", folder / "config.yaml"])
-        supervisor.ready(process, lambda: listens(port))
-        return cls(host=f"localhost:{port}", authorities=authorities)
+        ca_bundle.write_bytes(Path(trusted).read_bytes() if trusted else b"")
+        ca.cert_pem.write_to_path(ca_bundle, append=True)
+        (directory / "config.yaml").write_text(yaml.safe_dump(settings))
+        process = supervisor.start("registry", [BINARIES / "registry", "serve", directory / "config.yaml"])
+        supervisor.wait_ready(process, lambda: is_listening(port))
+        return cls(host=f"localhost:{port}", ca_bundle=ca_bundle)

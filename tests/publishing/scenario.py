@@ -13,67 +13,73 @@ import yaml
 
 from charts_py.contract.version import VERSION
 from charts_py.fleet.release import IMAGES
-from images.architecture import own as architecture_of_this_machine
-from images.build import ROLES, STATE
+from images.architecture import native as architecture_of_this_machine
+from images.build import ROLES, STATE_DIR
 from tests.e2e.kubectl import run
 from tests.harness.processes import Supervisor
 from tests.harness.report import CheckError, Report
 from tests.harness.toolchain import BINARIES, CHECKOUT
 from tests.publishing.registry import PASSWORD, USER, Registry
 from tests.publishing.workflow import Job
-from tests.repository import GIT, git, write_program
+from tests.repository import GIT_ENVIRONMENT, git, write_program
 
 OWNER: Final = "Acme"
 ARCHITECTURES: Final = ("amd64", "arm64")
-BUILD_SECONDS: Final = 3600
+BUILD_TIMEOUT_SECONDS: Final = 3600
 BRANCH: Final = f"deploy-v{VERSION}"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Place:
+class Runner:
     """What a runner of GitHub has: a checkout, the artifacts of the jobs before, and credentials."""
 
-    folder: Path
+    directory: Path
     registry: Registry
     environment: Mapping[str, str]
 
     @property
     def checkout(self) -> Path:
-        return self.folder / "checkout"
+        return self.directory / "checkout"
 
     @property
     def origin(self) -> Path:
-        return self.folder / "origin.git"
+        return self.directory / "origin.git"
 
 
 def run_publishing(supervisor: Supervisor, report: Report) -> None:
-    folder = supervisor.folder / "runner"
-    folder.mkdir()
+    directory = supervisor.directory / "runner"
+    directory.mkdir()
     registry = Registry.start(supervisor)
-    place = Place(folder=folder, registry=registry, environment=_environment(folder, registry))
-    built = "the images are built for both kinds of processors"
-    if not report.step(built, lambda: _check_out(place)):
+    runner = Runner(directory=directory, registry=registry, environment=_environment(directory, registry))
+    build_step = "the images are built for both kinds of processors"
+    if not report.step(build_step, lambda: _build_and_check_out(runner)):
         return
-    report.played["GitHub"] = "its runner: the steps' own scripts, in bash; `gh` only notes what it is told"
-    report.played["GitHub's registry"] = "a registry on this machine"
-    report.played["Signatures"] = "by a key, without the public log"
+    report.simulated["GitHub"] = (
+        "its runner: the steps' own scripts, in bash; `gh` only notes what it is told"
+    )
+    report.simulated["GitHub's registry"] = "a registry on this machine"
+    report.simulated["Signatures"] = "by a key, without the public log"
     job = Job(
         file=CHECKOUT / ".github" / "workflows" / "release.yaml",
         name="publish",
-        folder=place.checkout,
-        values={"github.token": PASSWORD, "runner.temp": str(folder / "temp")},
-        environment=place.environment,
+        directory=runner.checkout,
+        values={"github.token": PASSWORD, "runner.temp": str(directory / "temp")},
+        environment=runner.environment,
     )
     passed = True
     for step in job.steps():
         passed = passed and report.step(f"release.yaml: {step.name}", partial(job.run, step))
     if passed:
-        report.step("each image is there for both, signed, with a list of its parts", partial(_look, place))
-        report.step("the pull request has what runs then, and nothing else", partial(_read_request, place))
+        report.step(
+            "each image is there for both, signed, with a list of its parts", partial(_verify_images, runner)
+        )
+        report.step(
+            "the pull request has what runs then, and nothing else", partial(_verify_pull_request, runner)
+        )
 
 
-def _environment(folder: Path, registry: Registry) -> dict[str, str]:
-    programs, keys, temporary = folder / "bin", folder / "keys", folder / "temp"
+def _environment(directory: Path, registry: Registry) -> dict[str, str]:
+    programs, keys, temporary = directory / "bin", directory / "keys", directory / "temp"
     for each in (keys, temporary):
         each.mkdir()
     write_program(programs / "gh", 'printf "%s\\n" "$*" >"$GH_TOLD"')
@@ -81,11 +87,11 @@ def _environment(folder: Path, registry: Registry) -> dict[str, str]:
     # Without any service, it names no log.
     run([BINARIES / "cosign", "signing-config", "create", "--out", keys / "signing.json"])
     return {
-        **GIT,
-        "SSL_CERT_FILE": str(registry.authorities),
+        **GIT_ENVIRONMENT,
+        "SSL_CERT_FILE": str(registry.ca_bundle),
         "PATH": os.pathsep.join((str(programs), str(BINARIES), os.environ["PATH"])),
         "COSIGN_PASSWORD": "",
-        "GH_TOLD": str(folder / "gh"),
+        "GH_TOLD": str(directory / "gh"),
         "GITHUB_ACTOR": USER,
         "GITHUB_REPOSITORY_OWNER": OWNER,
         "GITHUB_REF_NAME": f"v{VERSION}",
@@ -94,59 +100,61 @@ def _environment(folder: Path, registry: Registry) -> dict[str, str]:
     }
 
 
-def _check_out(place: Place) -> None:
+def _build_and_check_out(runner: Runner) -> None:
     """A clone of what is committed, with the artifacts of the job `build`."""
-    own = architecture_of_this_machine()
+    native = architecture_of_this_machine()
     # This machine's last: its images stay where other runs look for them.
-    for architecture in sorted(ARCHITECTURES, key=lambda each: own is not None and each == own.name):
-        run(["make", "images", f"ARCH={architecture}"], cwd=CHECKOUT, seconds=BUILD_SECONDS)
-        built = place.folder / "built" / f"images-{architecture}"
+    for architecture in sorted(ARCHITECTURES, key=lambda each: native is not None and each == native.name):
+        run(["make", "images", f"ARCH={architecture}"], cwd=CHECKOUT, seconds=BUILD_TIMEOUT_SECONDS)
+        built = runner.directory / "built" / f"images-{architecture}"
         built.mkdir(parents=True)
-        for file in STATE.iterdir():
+        for file in STATE_DIR.iterdir():
             if file.suffix in (".tar", ".json", ".txt"):
                 shutil.copyfile(file, built / file.name)
-    git(place.folder, "clone", "--quiet", "--bare", CHECKOUT, place.origin)
-    git(place.origin, "branch", "--force", "main", "HEAD")
-    git(place.folder, "clone", "--quiet", place.origin, place.checkout)
-    state = place.checkout / ".novacron"
+    git(runner.directory, "clone", "--quiet", "--bare", CHECKOUT, runner.origin)
+    git(runner.origin, "branch", "--force", "main", "HEAD")
+    git(runner.directory, "clone", "--quiet", runner.origin, runner.checkout)
+    state = runner.checkout / ".novacron"
     state.mkdir()
-    shutil.move(place.folder / "built", state / "built")
+    shutil.move(runner.directory / "built", state / "built")
 
 
-def _look(place: Place) -> None:
+def _verify_images(runner: Runner) -> None:
     for role in ROLES:
-        name = f"{place.registry.host}/{OWNER.lower()}/novacron/{role.image}"
-        raw = _ask(place, "skopeo", "inspect", "--raw", f"docker://{name}:{VERSION}")
+        name = f"{runner.registry.host}/{OWNER.lower()}/novacron/{role.image}"
+        raw = _run_logged_in(runner, "skopeo", "inspect", "--raw", f"docker://{name}:{VERSION}")
         entries = json.loads(raw)["manifests"]
-        found = sorted(each["platform"]["architecture"] for each in entries)
-        if found != sorted(ARCHITECTURES):
-            raise CheckError(f"{name} is there for {found}")
-        key = ("--key", str(place.folder / "keys" / "cosign.pub"), "--insecure-ignore-tlog")
-        _ask(place, "cosign", "verify", *key, f"{name}@{_digest(place, role.image)}")
-        for each in entries:
-            proof = (*key, "--type", "spdxjson")
-            _ask(place, "cosign", "verify-attestation", *proof, f"{name}@{each['digest']}")
+        architectures = sorted(entry["platform"]["architecture"] for entry in entries)
+        if architectures != sorted(ARCHITECTURES):
+            raise CheckError(f"{name} is there for {architectures}")
+        key = ("--key", str(runner.directory / "keys" / "cosign.pub"), "--insecure-ignore-tlog")
+        _run_logged_in(runner, "cosign", "verify", *key, f"{name}@{_digest(runner, role.image)}")
+        for entry in entries:
+            attestation_args = (*key, "--type", "spdxjson")
+            _run_logged_in(
+                runner, "cosign", "verify-attestation", *attestation_args, f"{name}@{entry['digest']}"
+            )
 
 
-def _digest(place: Place, image: str) -> str:
-    fleet = yaml.safe_load(git(place.origin, "show", f"{BRANCH}:fleet/production.yaml"))
+def _digest(runner: Runner, image: str) -> str:
+    fleet = yaml.safe_load(git(runner.origin, "show", f"{BRANCH}:fleet/production.yaml"))
     return str(fleet["images"][IMAGES[image]]["digest"])
 
 
-def _read_request(place: Place) -> None:
-    told = Path(place.environment["GH_TOLD"]).read_text()
-    if told != "pr create --fill --base main\n":
-        raise CheckError(f"gh was told: {told}")
-    changed = git(place.origin, "diff", "--name-only", "main", BRANCH).splitlines()
+def _verify_pull_request(runner: Runner) -> None:
+    gh_args = Path(runner.environment["GH_TOLD"]).read_text()
+    if gh_args != "pr create --fill --base main\n":
+        raise CheckError(f"gh was told: {gh_args}")
+    changed = git(runner.origin, "diff", "--name-only", "main", BRANCH).splitlines()
     others = [path for path in changed if path.partition("/")[0] not in ("fleet", "generated", "argocd")]
     if others or not changed:
         raise CheckError(f"it changes {others or 'nothing'}")
 
 
-def _ask(place: Place, *command: str) -> str:
+def _run_logged_in(runner: Runner, *command: str) -> str:
     """What a program says to somebody who has logged in."""
     login = {
-        "REGISTRY_AUTH_FILE": f"{place.folder}/temp/config.json",
-        "DOCKER_CONFIG": f"{place.folder}/temp",
+        "REGISTRY_AUTH_FILE": f"{runner.directory}/temp/config.json",
+        "DOCKER_CONFIG": f"{runner.directory}/temp",
     }
-    return run(command, environment={**place.environment, **login})
+    return run(command, environment={**runner.environment, **login})

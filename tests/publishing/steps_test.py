@@ -7,16 +7,16 @@ import pytest
 from charts_py.contract.settings.images import Images
 from tests.harness.report import CheckError
 from tests.publishing.workflow import Job
-from tests.repository import GIT, ROOT, git, write_program
+from tests.repository import GIT_ENVIRONMENT, ROOT, git, write_program
 
 
 @pytest.fixture
 def checkout(tmp_path):
-    folder = tmp_path / "checkout"
-    folder.mkdir()
-    git(folder, "init", "--quiet", "--initial-branch", "main")
-    git(folder, "commit", "--quiet", "--allow-empty", "--message", "Begin")
-    return folder
+    directory = tmp_path / "checkout"
+    directory.mkdir()
+    git(directory, "init", "--quiet", "--initial-branch", "main")
+    git(directory, "commit", "--quiet", "--allow-empty", "--message", "Begin")
+    return directory
 
 
 def job(workflow, name, checkout, **environment):
@@ -30,13 +30,13 @@ def job(workflow, name, checkout, **environment):
     return Job(
         file=ROOT / ".github" / "workflows" / workflow,
         name=name,
-        folder=checkout,
+        directory=checkout,
         values={"github.token": "", "runner.temp": str(checkout.parent)},
-        environment={**GIT, **runner, **environment},
+        environment={**GIT_ENVIRONMENT, **runner, **environment},
     )
 
 
-SKOPEO = """\
+FAKE_SKOPEO = """\
 [ "$1" = login ] && exit
 for published in $PUBLISHED; do
   [ "$3" = "docker://ghcr.io/acme/novacron/consensus:$published" ] && exit
@@ -47,40 +47,42 @@ exit 1
 """Plays a registry that has the versions $PUBLISHED, and says $ANSWER of others."""
 
 
-def scanned(checkout, published, answer="manifest unknown"):
+def run_scan(checkout, published, error_message="manifest unknown"):
     """What the weekly scan is to look into, of a project with three tags."""
     for tag in ("v3.9.0", "v3.10.0-rc.1", "v3.10.0"):
         git(checkout, "tag", tag)
     output = checkout.parent / "output"
     output.touch()
-    write_program(checkout.parent / "bin/skopeo", SKOPEO)
-    told = {"GITHUB_OUTPUT": str(output), "PUBLISHED": published, "ANSWER": answer}
-    scan = job("scan.yaml", "images", checkout, **told)
+    write_program(checkout.parent / "bin/skopeo", FAKE_SKOPEO)
+    variables = {"GITHUB_OUTPUT": str(output), "PUBLISHED": published, "ANSWER": error_message}
+    scan = job("scan.yaml", "images", checkout, **variables)
     for step in scan.steps():
         scan.run(step)
     return output.read_text()
 
 
 @pytest.mark.parametrize(
-    ("published", "taken"),
+    ("published", "expected"),
     [
         ("3.9.0 3.10.0-rc.1 3.10.0", "image=ghcr.io/acme/novacron/consensus:3.10.0\n"),
         ("3.9.0", "image=ghcr.io/acme/novacron/consensus:3.9.0\n"),
         ("", ""),
     ],
 )
-def test_the_weekly_scan_takes_the_newest_release_that_was_published(checkout, published, taken):
-    assert scanned(checkout, published) == taken
+def test_weekly_scan_selects_newest_published_release(checkout, published, expected):
+    assert run_scan(checkout, published) == expected
 
 
-def test_the_weekly_scan_fails_where_the_registry_does_not_say_what_it_has(checkout):
+def test_weekly_scan_fails_if_registry_is_unreachable(checkout):
     with pytest.raises(CheckError, match="connection refused"):
-        scanned(checkout, "3.9.0", answer="connection refused")
+        run_scan(checkout, "3.9.0", error_message="connection refused")
 
 
 @pytest.mark.parametrize(("environment", "flat"), [({}, False), ({"IMAGE_PREFIX": "novacron-"}, True)])
-def test_images_are_pushed_under_the_names_that_fleets_expect(checkout, tmp_path, environment, flat):
-    programs, told = tmp_path / "bin", tmp_path / "told"
+def test_release_pushes_and_signs_images_under_names_that_fleets_expect(
+    checkout, tmp_path, environment, flat
+):
+    programs, call_log = tmp_path / "bin", tmp_path / "told"
     for program in ("skopeo", "cosign"):
         write_program(programs / program, 'echo "$*" >>"$TOLD"')
     (checkout / ".novacron/images").mkdir(parents=True)
@@ -89,33 +91,33 @@ def test_images_are_pushed_under_the_names_that_fleets_expect(checkout, tmp_path
         built = checkout / f".novacron/built/images-{arch}"
         built.mkdir(parents=True)
         (built / "release.txt").write_text("3.1.0\n--digest=api=sha256:22\n")
-    publish = job("release.yaml", "publish", checkout, TOLD=str(told), **environment)
+    publish = job("release.yaml", "publish", checkout, TOLD=str(call_log), **environment)
     publish.run(next(step for step in publish.steps() if step.name == "Push, sign and attest"))
 
     expected = Images(registry="ghcr.io/acme", flat=flat).reference("api", "3.1.0")
-    (pushed,) = (line.split()[-1] for line in told.read_text().splitlines() if line.startswith("copy "))
+    (pushed,) = (line.split()[-1] for line in call_log.read_text().splitlines() if line.startswith("copy "))
     assert pushed == f"docker://{expected}"
     name = expected.removesuffix(":3.1.0")
     signed = [
-        line.split()[-1] for line in told.read_text().splitlines() if line.startswith(("sign", "attest"))
+        line.split()[-1] for line in call_log.read_text().splitlines() if line.startswith(("sign", "attest"))
     ]
     assert signed == [f"{name}@sha256:11", f"{name}@sha256:22", f"{name}@sha256:22"]
 
 
-def test_a_release_that_is_run_again_renews_its_proposal(checkout, tmp_path):
+def test_rerun_of_release_updates_deployment_branch(checkout, tmp_path):
     origin = tmp_path / "origin.git"
     git(checkout, "clone", "--quiet", "--bare", ".", str(origin))
     programs = tmp_path / "bin"
     for run in ("first", "second"):
-        again = tmp_path / run
+        clone = tmp_path / run
         git(tmp_path, "clone", "--quiet", str(origin), run)
-        for folder in (".novacron/images", "fleet", "generated", "argocd"):
-            (again / folder).mkdir(parents=True)
-        (again / ".novacron/images/release.txt").write_text("3.1.0\n")
-        write_program(again / ".venv/bin/novacron", f"echo {run} >fleet/lab.yaml")
+        for directory in (".novacron/images", "fleet", "generated", "argocd"):
+            (clone / directory).mkdir(parents=True)
+        (clone / ".novacron/images/release.txt").write_text("3.1.0\n")
+        write_program(clone / ".venv/bin/novacron", f"echo {run} >fleet/lab.yaml")
         write_program(programs / "make", "touch generated/lab argocd/lab")
         write_program(programs / "gh", "")
-        publish = job("release.yaml", "publish", again, REGISTRY="r")
+        publish = job("release.yaml", "publish", clone, REGISTRY="r")
         publish.run(next(step for step in publish.steps() if step.name == "Open a deployment pull request"))
 
     assert git(origin, "show", "deploy-v3.1.0:fleet/lab.yaml") == "second\n"

@@ -35,32 +35,32 @@ class Job:
 
     file: Path
     name: str
-    folder: Path
+    directory: Path
     values: Mapping[str, str]
     environment: Mapping[str, str]
-    _learnt: dict[str, str] = field(default_factory=dict)
+    _exported: dict[str, str] = field(default_factory=dict)
 
     def steps(self) -> Iterator[Step]:
         """Those that run a script, in their order."""
         for step in self._job()["steps"]:
             if script := step.get("run"):
                 name = step.get("name", str(script).splitlines()[0])
-                yield Step(name=name, script=self._filled(script), environment=self._settings(step))
+                yield Step(name=name, script=self._expand(script), environment=self._env_of(step))
 
     def run(self, step: Step) -> str:
         """Run a step; returns what it prints. CheckError if it fails."""
-        told = self.folder.parent / "github-env"
-        told.touch()
-        done = subprocess.run(
+        env_file = self.directory.parent / "github-env"
+        env_file.touch()
+        result = subprocess.run(
             ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", step.script],
-            cwd=self.folder,
+            cwd=self.directory,
             env={
                 **os.environ,
-                **self._settings(self._job()),
+                **self._env_of(self._job()),
                 **self.environment,
-                **self._learnt,
+                **self._exported,
                 **step.environment,
-                "GITHUB_ENV": str(told),
+                "GITHUB_ENV": str(env_file),
             },
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -68,18 +68,18 @@ class Job:
             text=True,
             check=False,
         )
-        self._learnt |= dict(line.split("=", 1) for line in told.read_text().splitlines())
-        if done.returncode:
-            raise CheckError(f"it exits with {done.returncode}\n{done.stdout[-4000:]}")
-        return done.stdout
+        self._exported |= dict(line.split("=", 1) for line in env_file.read_text().splitlines())
+        if result.returncode:
+            raise CheckError(f"it exits with {result.returncode}\n{result.stdout[-4000:]}")
+        return result.stdout
 
     def _job(self) -> dict[str, Any]:
-        found: dict[str, Any] = yaml.safe_load(self.file.read_text())["jobs"][self.name]
-        return found
+        job: dict[str, Any] = yaml.safe_load(self.file.read_text())["jobs"][self.name]
+        return job
 
-    def _settings(self, of: Mapping[str, Any]) -> dict[str, str]:
-        return {name: self._filled(str(value)) for name, value in of.get("env", {}).items()}
+    def _env_of(self, section: Mapping[str, Any]) -> dict[str, str]:
+        return {name: self._expand(str(value)) for name, value in section.get("env", {}).items()}
 
-    def _filled(self, text: str) -> str:
+    def _expand(self, text: str) -> str:
         """The text with a value for each expression; KeyError for one that nobody has thought of."""
-        return _EXPRESSION.sub(lambda found: self.values[found[1]], text)
+        return _EXPRESSION.sub(lambda match: self.values[match[1]], text)

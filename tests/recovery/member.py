@@ -22,12 +22,12 @@ class Member:
     def __init__(self, supervisor: Supervisor) -> None:
         self._supervisor = supervisor
         self._network = worker.network()
-        self._data = supervisor.folder / "member"
+        self._data = supervisor.directory / "member"
         self._process: Process | None = None
         self.peers = f"lab-{{i}}={self._network}.{{i+1}}"
-        self._words = [
+        self._args = [
             *("--insecure", "--name", NAME, "--peers", self.peers, "--data", str(self._data)),
-            *("--tools", str(BINARIES), "--founding-grant", str(supervisor.folder / "grant")),
+            *("--tools", str(BINARIES), "--founding-grant", str(supervisor.directory / "grant")),
         ]
 
     def agent(self, ordinal: int) -> str:
@@ -38,31 +38,31 @@ class Member:
 
     def start(self) -> None:
         """With what its data folder holds, until it answers."""
-        words = ("consensus", *self._words, "--unsafe-no-fsync")
-        self._process = self._supervisor.start_runtime("member", *words, module="tests.fast_agent")
-        self._supervisor.ready(self._process, self.status)
+        args = ("consensus", *self._args, "--unsafe-no-fsync")
+        self._process = self._supervisor.start_runtime("member", *args, module="tests.fast_agent")
+        self._supervisor.wait_ready(self._process, self.status)
 
-    def lose(self) -> None:
+    def destroy(self) -> None:
         assert self._process is not None
         self._process.kill()
         shutil.rmtree(self._data)
 
     def recover(self, snapshot: Path, plan: Path) -> None:
         """As the runbook does it."""
-        command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", "consensus", "recover", *self._words]
+        command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", "consensus", "recover", *self._args]
         run([*command, "--snapshot", snapshot, "--save", plan], cwd=CHECKOUT)
         run([*command, "--execute", plan], cwd=CHECKOUT)
 
     def status(self) -> str:
         command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", "consensus", "status", "--json"]
-        done = subprocess.run(
+        result = subprocess.run(
             [*command, "--agent", self.agent(0)], cwd=CHECKOUT, capture_output=True, text=True, check=False
         )
-        return done.stdout
+        return result.stdout
 
     def put(self, key: str, value: bytes) -> None:
         key_client.put(self, 0, key, value)
 
     def get(self, key: str) -> bytes:
-        found: bytes = key_client.get(self, 0, key)
-        return found
+        value: bytes = key_client.get(self, 0, key)
+        return value

@@ -30,33 +30,33 @@ DAEMON_SET: Object = {
 }
 
 
-class NodeAgent:
+class FakeNodeAgent:
     """`volumes` has a folder for each namespace."""
 
-    def __init__(self, cluster: ControlPlane, volumes: Path, copies: Path) -> None:
+    def __init__(self, cluster: ControlPlane, volumes: Path, backups: Path) -> None:
         self._cluster = cluster
         self._volumes = volumes
-        self._copies = copies
-        copies.mkdir()
+        self._backups = backups
+        backups.mkdir()
 
-    def work(self, stop: threading.Event) -> None:
+    def run(self, stop: threading.Event) -> None:
         """Answer the server's orders."""
         while not stop.wait(0.3):
-            for order in self._open("podvolumebackups"):
-                name = order["metadata"]["name"]
-                shutil.copytree(self._volumes / order["spec"]["pod"]["namespace"], self._copies / name)
-                self._done("podvolumebackups", name, snapshotID=name)
-            for order in self._open("podvolumerestores"):
-                arriving = self._copies / f"{order['metadata']['name']}.new"
-                shutil.copytree(self._copies / order["spec"]["snapshotID"], arriving)
-                volume = self._volumes / order["spec"]["pod"]["namespace"]
+            for request in self._pending("podvolumebackups"):
+                name = request["metadata"]["name"]
+                shutil.copytree(self._volumes / request["spec"]["pod"]["namespace"], self._backups / name)
+                self._mark_completed("podvolumebackups", name, snapshotID=name)
+            for request in self._pending("podvolumerestores"):
+                staging = self._backups / f"{request['metadata']['name']}.new"
+                shutil.copytree(self._backups / request["spec"]["snapshotID"], staging)
+                volume = self._volumes / request["spec"]["pod"]["namespace"]
                 shutil.rmtree(volume, ignore_errors=True)
-                arriving.rename(volume)
-                self._done("podvolumerestores", order["metadata"]["name"])
+                staging.rename(volume)
+                self._mark_completed("podvolumerestores", request["metadata"]["name"])
 
-    def _open(self, plural: str) -> list[Object]:
-        found: list[Object] = self._cluster.ask(f"{_VELERO}/{plural}")["items"]
-        return [order for order in found if order.get("status", {}).get("phase") != "Completed"]
+    def _pending(self, plural: str) -> list[Object]:
+        requests: list[Object] = self._cluster.request(f"{_VELERO}/{plural}")["items"]
+        return [request for request in requests if request.get("status", {}).get("phase") != "Completed"]
 
-    def _done(self, plural: str, name: str, **status: str) -> None:
-        self._cluster.ask(f"{_VELERO}/{plural}/{name}", {"status": {"phase": "Completed", **status}})
+    def _mark_completed(self, plural: str, name: str, **status: str) -> None:
+        self._cluster.request(f"{_VELERO}/{plural}/{name}", {"status": {"phase": "Completed", **status}})

@@ -11,25 +11,32 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from charts_py.contract import names
-from charts_py.contract.processes.backup_drill import parse
+from charts_py.contract.processes.backup_drill import parse_drill_result
 from tests import worker
 from tests.e2e import apply
 from tests.e2e.control_plane import ControlPlane, start_control_plane, start_etcd
 from tests.e2e.kubectl import Object, as_list, run
 from tests.e2e.kwok import LocalCommands, nodes, start_nodes
-from tests.e2e.region_tree import RegionTree, issued, read_regions
+from tests.e2e.region_tree import RegionTree, certificate_secrets, read_regions
 from tests.guide_examples import example
 from tests.harness.background import background
 from tests.harness.processes import Supervisor
 from tests.harness.report import CheckError, Report
 from tests.harness.toolchain import BINARIES, CHECKOUT
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 from tests.recovery.member import Member
-from tests.recovery.node_agent import DAEMON_SET, NodeAgent
-from tests.recovery.velero import BUCKET, DEPLOYMENT, FAR_BUCKET, start_store, start_velero, velero
+from tests.recovery.node_agent import DAEMON_SET, FakeNodeAgent
+from tests.recovery.velero import (
+    BUCKET,
+    CROSS_REGION_BUCKET,
+    DEPLOYMENT,
+    start_s3_server,
+    start_velero,
+    velero,
+)
 from tests.repository import Repository, write_program
 
-PROGRAM = """\
+RUNTIME_WRAPPER = """\
 # dwcp-runtime as the pods of the backups have it, with the folders and addresses of this machine.
 case "$2" in
 save) set -- "$@" --insecure --peers "$PEERS" --to "$VOLUME" ;;
@@ -41,7 +48,7 @@ esac
 exec {python} -m dwcp_runtime.cli.runtime "$@" --tools "$TOOLS"
 """
 
-TOKENS: Object = {
+TOKENS_SECRET: Object = {
     "apiVersion": "v1",
     "kind": "Secret",
     "metadata": {"name": names.API_TOKENS, "namespace": names.NAMESPACE},
@@ -51,7 +58,7 @@ TOKENS: Object = {
 
 
 @dataclass(frozen=True, kw_only=True)
-class Site:
+class RecoveryContext:
     supervisor: Supervisor
     cluster: ControlPlane
     tree: RegionTree
@@ -61,47 +68,53 @@ class Site:
 
 
 def run_recovery(supervisor: Supervisor, report: Report) -> None:
-    up = "a region runs, and Velero reaches its bucket"
-    backed_up = "a backup holds one consensus snapshot, saved by Velero's own hook"
-    drilled = "a drill restores it beside the region, tells RTO and RPO, and leaves nothing behind"
-    lost = "the namespace, the member and its disk are gone"
-    restored = "the commands of `restore plan --after namespace` bring all of it back"
+    setup_step = "a region runs, and Velero reaches its bucket"
+    backup_step = "a backup holds one consensus snapshot, saved by Velero's own hook"
+    drill_step = "a drill restores it beside the region, tells RTO and RPO, and leaves nothing behind"
+    loss_step = "the namespace, the member and its disk are gone"
+    restore_step = "the commands of `restore plan --after namespace` bring all of it back"
     with ExitStack() as stack:
-        site = report.make(up, lambda: _start(supervisor, stack))
-        if site is None:
+        context = report.step_with_result(setup_step, lambda: _start(supervisor, stack))
+        if context is None:
             return
-        report.played.update(
+        report.simulated.update(
             {
                 "Velero's node agent": "copies folders of this machine, where pods would have volumes",
                 "kubelets": "KWOK: pods are Ready at once, and `exec` runs on this machine",
             }
         )
-        report.step(backed_up, lambda: _back_up(site), needs=up)
-        report.step("guide: velero backup create try", lambda: _try(site), needs=backed_up)
-        report.step(drilled, lambda: _drill(site), needs=backed_up)
-        report.step("the drills' account may order no other restore", lambda: _nothing_else(site), needs=up)
-        report.step(lost, lambda: _lose(site), needs=backed_up)
-        report.step(restored, lambda: _restore(site), needs=lost)
+        report.step(backup_step, lambda: _back_up(context), needs=setup_step)
+        report.step(
+            "guide: velero backup create try", lambda: _check_guide_backup(context), needs=backup_step
+        )
+        report.step(drill_step, lambda: _check_drill(context), needs=backup_step)
+        report.step(
+            "the drills' account may order no other restore",
+            lambda: _check_drill_account_restricted(context),
+            needs=setup_step,
+        )
+        report.step(loss_step, lambda: _destroy_region(context), needs=backup_step)
+        report.step(restore_step, lambda: _restore(context), needs=loss_step)
         report.step(
             "consensus comes back from that one snapshot, with every key of it",
-            lambda: _recover(site),
-            needs=restored,
+            lambda: _recover_consensus(context),
+            needs=restore_step,
         )
 
 
-def _start(supervisor: Supervisor, stack: ExitStack) -> Site:
-    repository, tree = _fleet(supervisor.folder / "fleet", start_store(supervisor))
+def _start(supervisor: Supervisor, stack: ExitStack) -> RecoveryContext:
+    repository, tree = _create_fleet(supervisor.directory / "fleet", start_s3_server(supervisor))
     cluster = start_control_plane(supervisor, start_etcd(supervisor), "recovery")
-    member, volumes = Member(supervisor), supervisor.folder / "volumes"
+    member, volumes = Member(supervisor), supervisor.directory / "volumes"
     (volumes / names.NAMESPACE).mkdir(parents=True)
-    programs = supervisor.folder / "programs"
-    write_program(programs / "dwcp-runtime", PROGRAM.format(python=sys.executable))
+    programs = supervisor.directory / "programs"
+    write_program(programs / "dwcp-runtime", RUNTIME_WRAPPER.format(python=sys.executable))
     shared = {"PEERS": member.peers, "TOOLS": str(BINARIES), "PYTHONPATH": str(CHECKOUT)}
-    inside = (names.NAMESPACE, names.DRILL_NAMESPACE, names.RESTORE_NAMESPACE)
+    namespaces = (names.NAMESPACE, names.DRILL_NAMESPACE, names.RESTORE_NAMESPACE)
     commands = LocalCommands(
         port=worker.port(),
         programs=programs,
-        variables={each: {**shared, "VOLUME": str(volumes / each)} for each in inside},
+        variables={each: {**shared, "VOLUME": str(volumes / each)} for each in namespaces},
     )
     kubectl = cluster.kubectl
     start_nodes(supervisor, cluster, nodes("local", ["a"]), commands=commands)
@@ -109,16 +122,16 @@ def _start(supervisor: Supervisor, stack: ExitStack) -> Site:
     kubectl.apply([DAEMON_SET, DEPLOYMENT])
     start_velero(supervisor, cluster)
     apply.apply_tree(kubectl, tree)
-    kubectl.apply([TOKENS, *issued(tree)])
+    kubectl.apply([TOKENS_SECRET, *certificate_secrets(tree)])
     apply.roll_out(kubectl, tree)
     member.start()
     member.put("vm/1", b"on")
-    stack.enter_context(background(NodeAgent(cluster, volumes, supervisor.folder / "copies").work))
+    stack.enter_context(background(FakeNodeAgent(cluster, volumes, supervisor.directory / "copies").run))
     kubectl(
         *("wait", "-n", names.VELERO_NAMESPACE, f"backupstoragelocations.velero.io/{names.BACKUP_LOCATION}"),
         *("--for=jsonpath={.status.phase}=Available", "--timeout=60s"),
     )
-    return Site(
+    return RecoveryContext(
         supervisor=supervisor,
         cluster=cluster,
         tree=tree,
@@ -128,12 +141,13 @@ def _start(supervisor: Supervisor, stack: ExitStack) -> Site:
     )
 
 
-def _fleet(folder: Path, store: str) -> tuple[Repository, RegionTree]:
-    lab = Repository.copy(folder, published=False, only="example")
-    near, far = (
-        f"{{name: {bucket}, region: us-east-1, endpoint: '{store}'}}" for bucket in (BUCKET, FAR_BUCKET)
+def _create_fleet(directory: Path, s3_url: str) -> tuple[Repository, RegionTree]:
+    lab = Repository.copy(directory, published=False, only="example")
+    primary, cross_region = (
+        f"{{name: {bucket}, region: us-east-1, endpoint: '{s3_url}'}}"
+        for bucket in (BUCKET, CROSS_REGION_BUCKET)
     )
-    backup = f"{{enabled: true, bucket: {near}, crossRegion: {far}}}"
+    backup = f"{{enabled: true, bucket: {primary}, crossRegion: {cross_region}}}"
     settings = f"    backup: {backup}\n    drill: {{}}\n    dwcp:\n"
     lab.change("fleet/example.yaml", "    dwcp:\n", settings)
     lab.synth()
@@ -141,64 +155,70 @@ def _fleet(folder: Path, store: str) -> tuple[Repository, RegionTree]:
     return lab, tree
 
 
-def _back_up(site: Site) -> None:
-    velero(site.cluster, "backup", "create", "first", "--from-schedule", names.HOURLY_BACKUP, "--wait")
-    status = site.cluster.kubectl.get("backups.velero.io/first", "-n", names.VELERO_NAMESPACE)["status"]
+def _back_up(context: RecoveryContext) -> None:
+    velero(context.cluster, "backup", "create", "first", "--from-schedule", names.HOURLY_BACKUP, "--wait")
+    status = context.cluster.kubectl.get("backups.velero.io/first", "-n", names.VELERO_NAMESPACE)["status"]
     if status["phase"] != "Completed" or status.get("hookStatus", {}).get("hooksAttempted") != 1:
-        raise CheckError(f"{json.dumps(status)}\n{velero(site.cluster, 'backup', 'logs', 'first')[-3000:]}")
-    copies = site.cluster.kubectl.items("podvolumebackups.velero.io", "-n", names.VELERO_NAMESPACE)
-    if len(copies) != 1:
-        raise CheckError(f"{len(copies)} volumes were copied, and only that of the snapshot should be")
+        raise CheckError(
+            f"{json.dumps(status)}\n{velero(context.cluster, 'backup', 'logs', 'first')[-3000:]}"
+        )
+    volume_backups = context.cluster.kubectl.items("podvolumebackups.velero.io", "-n", names.VELERO_NAMESPACE)
+    if len(volume_backups) != 1:
+        raise CheckError(
+            f"{len(volume_backups)} volumes were copied, and only that of the snapshot should be"
+        )
 
 
-def _try(site: Site) -> None:
-    said = site.cluster.kubectl.shell(example("velero backup create try"))
-    if len(re.findall(r"^try-\S+ +Completed", said, re.MULTILINE)) != 1:
-        raise CheckError(said)
+def _check_guide_backup(context: RecoveryContext) -> None:
+    output = context.cluster.kubectl.shell(example("velero backup create try"))
+    if len(re.findall(r"^try-\S+ +Completed", output, re.MULTILINE)) != 1:
+        raise CheckError(output)
 
 
-def _drill(site: Site) -> None:
-    kubectl = site.cluster.kubectl
-    folder = site.supervisor.folder / "drill-account"
-    account = site.cluster.write_account(folder, names.DRILL, names.DRILL_NAMESPACE)
+def _check_drill(context: RecoveryContext) -> None:
+    kubectl = context.cluster.kubectl
+    directory = context.supervisor.directory / "drill-account"
+    account = context.cluster.write_service_account(directory, names.DRILL, names.DRILL_NAMESPACE)
     command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", "operator", "drill"]
-    run([*command, "--server", site.cluster.server, "--account", account], cwd=CHECKOUT)
-    kept = kubectl.get(f"configmap/{names.DRILL}", "-n", names.DRILL_NAMESPACE)
-    result = parse(kept["data"])
+    run([*command, "--server", context.cluster.server, "--account", account], cwd=CHECKOUT)
+    config_map = kubectl.get(f"configmap/{names.DRILL}", "-n", names.DRILL_NAMESPACE)
+    result = parse_drill_result(config_map["data"])
     if result is None or not result.passed or not result.recovery_seconds or not result.loss_seconds:
-        raise CheckError(f"it tells {kept['data']}")
-    left = kubectl.items("pods", "-n", names.DRILL_NAMESPACE)
-    left += kubectl.items("restores.velero.io", "-n", names.VELERO_NAMESPACE)
-    if any("deletionTimestamp" not in each["metadata"] for each in left):
-        raise CheckError(f"left behind: {[each['metadata']['name'] for each in left]}")
+        raise CheckError(f"it tells {config_map['data']}")
+    leftovers = kubectl.items("pods", "-n", names.DRILL_NAMESPACE)
+    leftovers += kubectl.items("restores.velero.io", "-n", names.VELERO_NAMESPACE)
+    if any("deletionTimestamp" not in each["metadata"] for each in leftovers):
+        raise CheckError(f"left behind: {[each['metadata']['name'] for each in leftovers]}")
 
 
-def _nothing_else(site: Site) -> None:
-    order = {
+def _check_drill_account_restricted(context: RecoveryContext) -> None:
+    restore = {
         "apiVersion": "velero.io/v1",
         "kind": "Restore",
         "metadata": {"name": "elsewhere", "namespace": names.VELERO_NAMESPACE},
         "spec": {"backupName": "first", "includedNamespaces": [names.NAMESPACE]},
     }
     user = names.service_account_user(names.DRILL_NAMESPACE, names.DRILL)
-    said = site.cluster.kubectl.refusal("create", f"--as={user}", "-f", "-", stdin=as_list([order]))
-    if f"ValidatingAdmissionPolicy '{names.DRILL}'" not in said or "may only restore" not in said:
-        raise CheckError(f"said: {said or 'nothing, it was accepted'}")
+    stderr = context.cluster.kubectl.error_output(
+        "create", f"--as={user}", "-f", "-", stdin=as_list([restore])
+    )
+    if f"ValidatingAdmissionPolicy '{names.DRILL}'" not in stderr or "may only restore" not in stderr:
+        raise CheckError(f"said: {stderr or 'nothing, it was accepted'}")
 
 
-def _lose(site: Site) -> None:
+def _destroy_region(context: RecoveryContext) -> None:
     # A write after the backup is what is lost for good.
-    site.member.put("vm/2", b"too late")
-    site.member.lose()
-    shutil.rmtree(site.volumes / names.NAMESPACE)
-    site.cluster.kubectl("delete", "namespace", names.NAMESPACE, "--timeout=120s")
+    context.member.put("vm/2", b"too late")
+    context.member.destroy()
+    shutil.rmtree(context.volumes / names.NAMESPACE)
+    context.cluster.kubectl("delete", "namespace", names.NAMESPACE, "--timeout=120s")
 
 
-def _restore(site: Site) -> None:
+def _restore(context: RecoveryContext) -> None:
     """Type what the plan says. Argo CD is not here, so its step is the apply that stands for it."""
-    kubectl, file = site.cluster.kubectl, site.supervisor.folder / "restore.yaml"
-    words = ("restore", "plan", site.tree.region, "--after", "namespace", "--output", str(file), "--json")
-    planned = site.repository.novacron(*words)
+    kubectl, file = context.cluster.kubectl, context.supervisor.directory / "restore.yaml"
+    args = ("restore", "plan", context.tree.region, "--after", "namespace", "--output", str(file), "--json")
+    planned = context.repository.novacron(*args)
     if planned.returncode != 0:
         raise CheckError(planned.stdout + planned.stderr)
     for step in json.loads(planned.stdout)["steps"]:
@@ -206,33 +226,36 @@ def _restore(site: Site) -> None:
         if command.startswith("kubectl delete namespace"):
             command += " --ignore-not-found"
         if command.startswith("argocd "):
-            apply.apply_tree(kubectl, site.tree)
-            kubectl.apply(issued(site.tree))
-            apply.scale_consensus(kubectl, site.tree.consensus_members)
+            apply.apply_tree(kubectl, context.tree)
+            kubectl.apply(certificate_secrets(context.tree))
+            apply.scale_consensus(kubectl, context.tree.consensus_members)
         else:
             kubectl.shell(command)
-    tokens = until(
+    tokens = wait_until(
         "the Secret that people made",
         lambda: kubectl.find(f"secret/{names.API_TOKENS}", "-n", names.NAMESPACE),
         seconds=60,
     )
-    if tokens["data"] != TOKENS["data"]:
+    if tokens["data"] != TOKENS_SECRET["data"]:
         raise CheckError(f"the Secret came back as {tokens['data']}")
-    apply.roll_out(kubectl, site.tree)
+    apply.roll_out(kubectl, context.tree)
 
 
-def _recover(site: Site) -> None:
-    volume = site.volumes / names.RESTORE_NAMESPACE
+def _recover_consensus(context: RecoveryContext) -> None:
+    volume = context.volumes / names.RESTORE_NAMESPACE
     (snapshot,) = volume.glob("*.db")
-    site.member.start()
-    until(
-        "the member waits", lambda: '"waiting"' in site.member.status(), seconds=60, seen=site.member.status
+    context.member.start()
+    wait_until(
+        "the member waits",
+        lambda: '"waiting"' in context.member.status(),
+        seconds=60,
+        details=context.member.status,
     )
-    site.member.recover(snapshot, site.supervisor.folder / "plan.json")
-    if (found := site.member.get("vm/1")) != b"on":
-        raise CheckError(f"vm/1 is {found!r}")
+    context.member.recover(snapshot, context.supervisor.directory / "plan.json")
+    if (value := context.member.get("vm/1")) != b"on":
+        raise CheckError(f"vm/1 is {value!r}")
     try:
-        late = site.member.get("vm/2")
+        late = context.member.get("vm/2")
     except AssertionError:
         return
     raise CheckError(f"vm/2 was written after the backup, and is {late!r}")

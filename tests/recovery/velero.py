@@ -10,11 +10,11 @@ from tests.e2e.control_plane import ControlPlane
 from tests.e2e.kubectl import Object, run
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
-from tests.harness.wait import listens
+from tests.harness.wait import is_listening
 
 BUCKET = "backups"
-FAR_BUCKET = "far-backups"
-_ACCESS, _SECRET = "lab", "lab-secret"
+CROSS_REGION_BUCKET = "far-backups"
+_ACCESS_KEY, _SECRET_KEY = "lab", "lab-secret"
 
 
 DEPLOYMENT: Object = {
@@ -33,34 +33,36 @@ DEPLOYMENT: Object = {
 """What the server would come from. A restore of volumes takes the image of its helper from there."""
 
 
-def velero(cluster: ControlPlane, *words: str) -> str:
+def velero(cluster: ControlPlane, *args: str) -> str:
     """What a command prints. CommandError if it fails."""
-    return run([BINARIES / "velero", "--kubeconfig", cluster.kubeconfig, *words])
+    return run([BINARIES / "velero", "--kubeconfig", cluster.kubeconfig, *args])
 
 
-def start_store(supervisor: Supervisor) -> str:
+def start_s3_server(supervisor: Supervisor) -> str:
     """Start an S3 store with two empty buckets; its URL."""
-    port, folder = worker.port(), supervisor.folder / "s3"
-    for bucket in (BUCKET, FAR_BUCKET):
-        (folder / bucket).mkdir(parents=True)
+    port, directory = worker.port(), supervisor.directory / "s3"
+    for bucket in (BUCKET, CROSS_REGION_BUCKET):
+        (directory / bucket).mkdir(parents=True)
     process = supervisor.start(
         "versitygw",
-        [BINARIES / "versitygw", "--port", f"127.0.0.1:{port}", "posix", folder],
-        environment={"ROOT_ACCESS_KEY": _ACCESS, "ROOT_SECRET_KEY": _SECRET},
+        [BINARIES / "versitygw", "--port", f"127.0.0.1:{port}", "posix", directory],
+        environment={"ROOT_ACCESS_KEY": _ACCESS_KEY, "ROOT_SECRET_KEY": _SECRET_KEY},
     )
-    supervisor.ready(process, lambda: listens(port))
+    supervisor.wait_ready(process, lambda: is_listening(port))
     return f"http://127.0.0.1:{port}"
 
 
 def start_velero(supervisor: Supervisor, cluster: ControlPlane) -> None:
     """Install its definitions and start its server, as `velero install` would in a pod."""
-    home = supervisor.folder / "velero"
+    home = supervisor.directory / "velero"
     plugins = home / "plugins"
     plugins.mkdir(parents=True)
     # Velero takes no links for plugins.
     shutil.copy(BINARIES / "velero-plugin-for-aws", plugins)
     credentials = home / "aws-credentials"
-    credentials.write_text(f"[default]\naws_access_key_id={_ACCESS}\naws_secret_access_key={_SECRET}\n")
+    credentials.write_text(
+        f"[default]\naws_access_key_id={_ACCESS_KEY}\naws_secret_access_key={_SECRET_KEY}\n"
+    )
     velero(cluster, "install", "--crds-only")
     metrics = worker.port()
     process = supervisor.start(
@@ -82,4 +84,4 @@ def start_velero(supervisor: Supervisor, cluster: ControlPlane) -> None:
             "TMPDIR": str(home),
         },
     )
-    supervisor.ready(process, lambda: listens(metrics))
+    supervisor.wait_ready(process, lambda: is_listening(metrics))

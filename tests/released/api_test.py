@@ -15,22 +15,22 @@ LINE = "admin sha256:1c1afa01b88249603bafd173aba5641d65995b87d057f5a02e39a7db459
 """As `dwcp-runtime api token ann --role admin` of 954639e made them."""
 
 
-def test_a_released_token_lets_in(tmp_path):
+def test_released_token_still_authenticates(tmp_path):
     (tmp_path / "ann").write_text(LINE)
-    serving, metrics = free_ports(2)
-    command = ["dwcp-runtime", "api", "--listen", serving, "--metrics", metrics, "--tokens", str(tmp_path)]
+    address, metrics = free_ports(2)
+    command = ["dwcp-runtime", "api", "--listen", address, "--metrics", metrics, "--tokens", str(tmp_path)]
     command += ["--consensus", "127.0.0.1:1", "--agents", "127.0.0.1:1"]
     request = urllib.request.Request(
-        f"http://{serving}/v1/region", headers={"Authorization": f"Bearer {TOKEN}"}
+        f"http://{address}/v1/region", headers={"Authorization": f"Bearer {TOKEN}"}
     )
-    found = []
+    bodies = []
 
-    def ask() -> None:
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            found.append(json.load(answer))
+    def fetch_region() -> None:
+        with urllib.request.urlopen(request, timeout=10) as response:
+            bodies.append(json.load(response))
 
-    with running(command, ask):
-        assert found[0]["region"]
+    with running(command, fetch_region):
+        assert bodies[0]["region"]
 
 
 @pytest.mark.parametrize(
@@ -38,12 +38,12 @@ def test_a_released_token_lets_in(tmp_path):
     list(yaml.safe_load_all((HERE / "objects.yaml").read_text())),
     ids=lambda released: released["kind"],
 )
-def test_a_released_object_is_valid(released, monkeypatch):
+def test_released_custom_resource_is_still_valid(released, monkeypatch):
     monkeypatch.chdir(HERE.parents[1])
     (schema,) = (
         version["schema"]["openAPIV3Schema"]
-        for definition in definitions()
-        for version in definition["versions"]
-        if (definition["names"]["kind"], version["name"]) == (released["kind"], "v1")
+        for crd in definitions()
+        for version in crd["versions"]
+        if (crd["names"]["kind"], version["name"]) == (released["kind"], "v1")
     )
     jsonschema.validate(released, schema)

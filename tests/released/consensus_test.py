@@ -10,7 +10,7 @@ import pytest
 
 from tests.released import public
 from tests.released.data import unpack
-from tests.released.public_test import gone
+from tests.released.public_test import removed_names
 from tests.repository import ROOT
 
 METRICS_PORT = 18081
@@ -20,9 +20,9 @@ METRICS_PORT = 18081
 class Member:
     """A member with the released data, at an address of its own."""
 
-    def __init__(self, folder, archive="consensus"):
-        self.data = unpack(archive, folder)
-        self.host = public.own_host()
+    def __init__(self, directory, archive="consensus"):
+        self.data = unpack(archive, directory)
+        self.host = public.random_loopback_host()
         self.agent = f"http://{self.host}:9090"
 
     def command(self, *verb, data="member"):
@@ -46,24 +46,24 @@ def member(tmp_path):
     return Member(tmp_path)
 
 
-def test_a_member_starts_on_its_released_data_and_serves_what_was_written_then(member):
+def test_member_serves_its_released_data_and_public_interface(member):
     with public.running(member.command(), member.value):
         assert member.value() == b"node-7"
-        assert gone("member", public.member(member.host, metrics_port=METRICS_PORT)) == []
+        assert removed_names("member", public.member(member.host, metrics_port=METRICS_PORT)) == []
 
 
 @pytest.mark.slow
-def test_a_group_without_a_mark_gets_one_for_good(member):
-    def mark():
-        found = json.loads(urllib.request.urlopen(f"{member.agent}/status", timeout=10).read())["mark"]
+def test_released_cluster_without_an_id_gets_a_permanent_one(member):
+    def cluster_id():
+        reported = json.loads(urllib.request.urlopen(f"{member.agent}/status", timeout=10).read())["mark"]
         if json.loads((member.data / "grant").read_bytes()).get("mark") is None:
             raise FileNotFoundError
-        return found
+        return reported
 
-    with public.running(member.command(), mark):
-        given = mark()
+    with public.running(member.command(), cluster_id):
+        assigned = cluster_id()
     with public.running(member.command(), member.value):
-        assert mark() == given == json.loads((member.data / "grant").read_bytes())["mark"]
+        assert cluster_id() == assigned == json.loads((member.data / "grant").read_bytes())["mark"]
 
 
 @pytest.mark.slow
@@ -72,11 +72,11 @@ def test_member_keeps_the_data_and_cluster_id_of_release_c649cb13(tmp_path):
     grant = json.loads((member.data / "grant").read_bytes())
     with public.running(member.command(), member.value):
         assert member.value() == b"node-7"
-        assert public.ask(member.agent, "/status")[1]["mark"] == grant["mark"]
+        assert public.request_json(member.agent, "/status")[1]["mark"] == grant["mark"]
 
 
 @pytest.mark.slow
-def test_a_member_writes_a_lost_grant_anew_as_the_released_one_had_written_it(member):
+def test_member_recreates_a_lost_bootstrap_grant_in_the_released_format(member):
     grant = member.data / "grant"
     released = json.loads(grant.read_bytes())
     grant.unlink()
@@ -85,7 +85,7 @@ def test_a_member_writes_a_lost_grant_anew_as_the_released_one_had_written_it(me
 
 
 @pytest.mark.slow
-def test_a_member_knows_by_its_released_data_that_its_group_was_made_anew_without_it(member):
+def test_member_sets_released_data_aside_after_a_recovery_without_it(member):
     grant = json.loads((member.data / "grant").read_bytes())
     (member.data / "grant").write_text(json.dumps({**grant, "holder": "another", "epoch": 2}))
 
@@ -94,16 +94,16 @@ def test_a_member_knows_by_its_released_data_that_its_group_was_made_anew_withou
             raise FileNotFoundError
 
     with public.running(member.command(), set_aside):
-        assert public.ask(member.agent, "/ready")[0] == 503
+        assert public.request_json(member.agent, "/ready")[0] == 503
 
 
 @pytest.mark.slow
-def test_a_released_snapshot_makes_a_group_anew_where_all_else_is_lost(member):
-    def recover(*words):
-        command = [*member.command("recover", data="new"), *words]
+def test_released_snapshot_recovers_a_cluster_after_total_loss(member):
+    def recover(*options):
+        command = [*member.command("recover", data="new"), *options]
         command[0] = str(Path(sys.executable).parent / command[0])
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-        assert done.returncode == 0, done.stderr
+        result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        assert result.returncode == 0, result.stderr
 
     (member.data / "new").mkdir()
     snapshot = max((member.data / "member/snapshots").glob("*.db"))

@@ -15,50 +15,50 @@ HERE = Path(__file__).parent
 BLOCK = 1 << 20
 
 
-def unpack_unchanged(name: str, folder: Path) -> Path:
+def unpack_unchanged(name: str, directory: Path) -> Path:
     """The files of an archive, in `folder`."""
     with tarfile.open(HERE / f"{name}.tar.xz") as archive:
         # An attribute instead of `filter=`, which Python accepts only since 3.11.4.
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
-        archive.extractall(folder)
-    return folder
+        archive.extractall(directory)
+    return directory
 
 
-def unpack(name: str, folder: Path) -> Path:
+def unpack(name: str, directory: Path) -> Path:
     """The same as if written now: a receiver removes old stages."""
-    unpack_unchanged(name, folder)
-    for path in folder.rglob("*"):
+    unpack_unchanged(name, directory)
+    for path in directory.rglob("*"):
         os.utime(path)
-    return folder
+    return directory
 
 
-def released_dwcp(name: str, folder: Path) -> tuple[str, ...]:
+def released_dwcp(name: str, directory: Path) -> tuple[str, ...]:
     """Unpack a released `dwcp` into `folder`, and return a command that runs it with its own modules."""
     program = (
         "import sys; sys.path.insert(0, sys.argv.pop(1)); from dwcp_runtime.cli.dwcp import enter; enter()"
     )
-    return (sys.executable, "-c", program, str(unpack(name, folder) / "dwcp"))
+    return (sys.executable, "-c", program, str(unpack(name, directory) / "dwcp"))
 
 
 # A transfer is known by where its source lies on the disk, and an index by where its image does. The next two
 # write what the released programs would have written here; the rest stays theirs.
 
 
-def move_journal(journal: Path, source: Path, name: str) -> None:
+def relocate_journal(journal: Path, source: Path, name: str) -> None:
     """Let a journal be of the transfer of `source` to `name`."""
     _, _, *rest = struct.unpack_from(">8s16sQI32s", data := journal.read_bytes())
-    found = source.stat()
-    facts = struct.pack(">QQQqq", found.st_size, found.st_dev, found.st_ino, found.st_mtime_ns, BLOCK)
-    header = struct.pack(">8s16sQI32s", data[:8], blake3(facts + name.encode()).digest(16), *rest)
+    stat = source.stat()
+    identity = struct.pack(">QQQqq", stat.st_size, stat.st_dev, stat.st_ino, stat.st_mtime_ns, BLOCK)
+    header = struct.pack(">8s16sQI32s", data[:8], blake3(identity + name.encode()).digest(16), *rest)
     journal.write_bytes(header + xxhash.xxh3_64_digest(header) + data[len(header) + 8 :])
 
 
-def move_index(index: Path, image: Path) -> Path:
+def relocate_index(index: Path, image: Path) -> Path:
     """Let the index of an image's pages be of `image`; where it is then."""
     head = struct.Struct(">8sQQQ32sQH")
     magic, size, _, _, root, pages, label = head.unpack_from(data := index.read_bytes())
-    found, name = image.stat(), os.fsencode(image)
-    body = head.pack(magic, size, found.st_mtime_ns, found.st_ino, root, pages, len(name)) + name
+    stat, name = image.stat(), os.fsencode(image)
+    body = head.pack(magic, size, stat.st_mtime_ns, stat.st_ino, root, pages, len(name)) + name
     body += data[head.size + label : -8]
     index.unlink()
     moved = index.with_name(f"{blake3(name).hexdigest(16)}.pages")

@@ -8,7 +8,7 @@ import pytest
 
 from charts_py.tree.generator_version import VERSION_FILE
 from tests.released.data import unpack
-from tests.repository import ROOT, Repository, differing
+from tests.repository import ROOT, Repository, changed_paths
 
 # Patterns of manifests that are made otherwise on purpose, each with the reason why clusters take it well.
 # Components that are wholly new need none.
@@ -66,11 +66,11 @@ def repository(tmp_path):
     return Repository(root=root)
 
 
-def compared(files):
+def normalized(files):
     """The files without the line that says who made them, and without their sync waves: those are fewer now,
     so that a merge reaches pods sooner."""
-    left_out = rb"^# Made by novacron.*|\n *argocd\.argoproj\.io/sync-wave:.*"
-    return {path: re.sub(left_out, b"", text) for path, text in files.items()}
+    ignored = rb"^# Made by novacron.*|\n *argocd\.argoproj\.io/sync-wave:.*"
+    return {path: re.sub(ignored, b"", text) for path, text in files.items()}
 
 
 def component(path):
@@ -79,14 +79,16 @@ def component(path):
 
 
 @pytest.mark.slow
-def test_the_released_fleet_files_give_the_released_tree(repository):
-    before = compared(repository.published())
-    done = repository.novacron("synth")
-    assert done.returncode == 0, done.stdout + done.stderr
-    there = [component(path) for path in before]
+def test_released_fleet_files_generate_the_released_manifests(repository):
+    before = normalized(repository.generated_files())
+    result = repository.novacron("synth")
+    assert result.returncode == 0, result.stdout + result.stderr
+    known_components = [component(path) for path in before]
     # What a component that is wholly new brings changes nothing that was there.
     changed = {
-        path for path in differing(before, compared(repository.published())) if component(path) in there
+        path
+        for path in changed_paths(before, normalized(repository.generated_files()))
+        if component(path) in known_components
     }
     unexplained = {path for path in changed if not any(fnmatch(path, each) for each in CHANGED)}
     assert unexplained == set(), "take the change back, or say in CHANGED why clusters take it well"
@@ -96,17 +98,20 @@ def test_the_released_fleet_files_give_the_released_tree(repository):
 
 
 @pytest.mark.slow
-def test_the_released_lists_of_own_files_say_what_may_go_and_foreign_files_stay(repository):
+def test_synth_prunes_files_in_a_released_index_and_keeps_foreign_files(repository):
     (index,) = (repository.root / "generated/staging").glob("*/.novacron-index")
     foreign = index.parent / "core/mine.yaml"
     foreign.write_text("mine\n")
     for name in ("production", "staging"):
         (repository.root / f"fleet/{name}.yaml").unlink()
     assert repository.novacron("synth", "--check").returncode == 1
-    done = repository.novacron("synth")
-    assert done.returncode == 0, done.stdout + done.stderr
-    left = repository.published().keys() - {VERSION_FILE}
-    assert {path.split("/")[1] for path in left if path.startswith("generated/")} == {"example", "staging"}
-    assert [path for path in left if path.startswith("generated/staging/")] == [
+    result = repository.novacron("synth")
+    assert result.returncode == 0, result.stdout + result.stderr
+    remaining = repository.generated_files().keys() - {VERSION_FILE}
+    assert {path.split("/")[1] for path in remaining if path.startswith("generated/")} == {
+        "example",
+        "staging",
+    }
+    assert [path for path in remaining if path.startswith("generated/staging/")] == [
         foreign.relative_to(repository.root).as_posix()
     ]

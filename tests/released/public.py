@@ -25,7 +25,7 @@ from typing import Any, Final
 
 import yaml
 
-Public = dict[str, list[str]]
+PublicNames = dict[str, list[str]]
 """What there is, in words, and the names of it."""
 
 COMMANDS: Final = (
@@ -70,7 +70,7 @@ COMMANDS: Final = (
     "novacron secrets",
     "novacron synth",
 )
-ENDS: Final = (
+EXIT_CODE_COMMANDS: Final = (
     "dwcp receive /dev/null --insecure",
     "dwcp send missing 127.0.0.1:1/name --insecure",
     "dwcp send pyproject.toml 127.0.0.1:1/name --insecure --patience 0",
@@ -84,7 +84,7 @@ ENDS: Final = (
 )
 """Lines of a shell that end the same way on every machine, one for each thing that an exit code says."""
 
-ANSWERS: Final = (
+JSON_COMMANDS: Final = (
     "dwcp send pyproject.toml 127.0.0.1:1/name --insecure --patience 0 --json",
     "novacron diff HEAD --json",
     "novacron doctor --json",
@@ -95,7 +95,7 @@ ANSWERS: Final = (
 )
 
 
-ENDLESS: Final = ("/v1/watch",)
+STREAMING_ROUTES: Final = ("/v1/watch",)
 """Routes whose answer goes on for ever."""
 
 IMPORTS: Final = (
@@ -107,7 +107,7 @@ IMPORTS: Final = (
 )
 """What a page tells people to write into components of their own."""
 
-_TRY: Final = """
+_TRY_IMPORTS: Final = """
 import sys
 import charts_py
 from dwcp_runtime import consensus_client
@@ -146,85 +146,89 @@ def shell(line: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def commands() -> Public:
+def commands() -> PublicNames:
     """Options and documented exit codes of every command."""
-    found = {}
+    names = {}
     texts = shell(shlex.join([sys.executable, "-c", _HELP, *COMMANDS])).stdout
     for command, text in json.loads(texts).items():
-        heads = re.findall(r"^  (-.*?)(?:  |$)", text, re.MULTILINE)
-        found[f"options of {command}"] = sorted(
-            {each for head in heads for each in re.findall(r"--[\w-]+", head)}
+        option_lines = re.findall(r"^  (-.*?)(?:  |$)", text, re.MULTILINE)
+        names[f"options of {command}"] = sorted(
+            {each for head in option_lines for each in re.findall(r"--[\w-]+", head)}
         )
         if codes := re.findall(r"^  (\d+)  ", text, re.MULTILINE):
-            found[f"exit codes of {command}"] = codes
-    return found
+            names[f"exit codes of {command}"] = codes
+    return names
 
 
-def ends() -> Public:
+def ends() -> PublicNames:
     """How commands end."""
-    return {"exit codes of command lines": [f"{shell(line).returncode}: {line}" for line in ENDS]}
+    return {
+        "exit codes of command lines": [f"{shell(line).returncode}: {line}" for line in EXIT_CODE_COMMANDS]
+    }
 
 
-def answers() -> Public:
+def answers() -> PublicNames:
     """The fields of what commands say as JSON."""
-    return {f"fields of {line}": fields(json.loads(shell(line).stdout)) for line in ANSWERS}
+    return {f"fields of {line}": fields(json.loads(shell(line).stdout)) for line in JSON_COMMANDS}
 
 
-def library() -> Public:
+def library() -> PublicNames:
     """What Python programs may import."""
-    done = subprocess.run(
-        [sys.executable, "-c", _TRY, *IMPORTS], stdout=subprocess.PIPE, text=True, check=True
+    result = subprocess.run(
+        [sys.executable, "-c", _TRY_IMPORTS, *IMPORTS], stdout=subprocess.PIPE, text=True, check=True
     )
-    return {"imports": done.stdout.splitlines()}
+    return {"imports": result.stdout.splitlines()}
 
 
-def fleet() -> Public:
+def fleet() -> PublicNames:
     """Every key of a fleet file, by the schema that fleet files name for editors."""
     schema = json.loads(Path("schemas/fleet.schema.json").read_bytes())
     return {"keys of a fleet file": sorted(set(_keys(schema, "")))}
 
 
-def _keys(schema: Any, at: str) -> Iterator[str]:
+def _keys(schema: Any, prefix: str) -> Iterator[str]:
     if isinstance(schema, list):
         for each in schema:
-            yield from _keys(each, at)
+            yield from _keys(each, prefix)
     if not isinstance(schema, dict):
         return
     for name, inner in schema.get("properties", {}).items():
-        yield f"{at}{name}"
-        yield from _keys(inner, f"{at}{name}.")
-    for word in ("items", "additionalProperties", "allOf", "anyOf", "oneOf"):
-        yield from _keys(schema.get(word), at)
+        yield f"{prefix}{name}"
+        yield from _keys(inner, f"{prefix}{name}.")
+    for keyword in ("items", "additionalProperties", "allOf", "anyOf", "oneOf"):
+        yield from _keys(schema.get(keyword), prefix)
 
 
-def objects() -> Public:
+def objects() -> PublicNames:
     """Every field of our own kinds in a cluster."""
     return {
-        f"fields of {definition['names']['kind']} {version['name']}": sorted(
+        f"fields of {crd['names']['kind']} {version['name']}": sorted(
             set(_keys(version["schema"]["openAPIV3Schema"], ""))
         )
-        for definition in definitions()
-        for version in definition["versions"]
+        for crd in definitions()
+        for version in crd["versions"]
     }
 
 
 def definitions() -> list[dict[str, Any]]:
     """The published definitions of our own kinds."""
-    folder = Path("generated/example/local/core/operator")
-    return [yaml.safe_load(path.read_bytes())["spec"] for path in sorted(folder.glob("CustomResourceDef*"))]
+    directory = Path("generated/example/local/core/operator")
+    return [
+        yaml.safe_load(path.read_bytes())["spec"] for path in sorted(directory.glob("CustomResourceDef*"))
+    ]
 
 
-def api() -> Public:
+def api() -> PublicNames:
     """What the regional API serves, by its own description."""
-    with tempfile.TemporaryDirectory() as folder:
-        serving, metrics = free_ports(2)
-        command = ["dwcp-runtime", "api", "--listen", serving, "--metrics", metrics, "--tokens", folder]
+    with tempfile.TemporaryDirectory() as directory:
+        address, metrics = free_ports(2)
+        command = ["dwcp-runtime", "api", "--listen", address, "--metrics", metrics, "--tokens", directory]
         command += ["--consensus", "127.0.0.1:1", "--agents", "127.0.0.1:1"]
-        with running(command, lambda: ask(f"http://{serving}", "/healthz")):
-            _, told = ask(f"http://{serving}", "/openapi.json")
+        with running(command, lambda: request_json(f"http://{address}", "/healthz")):
+            _, openapi = request_json(f"http://{address}", "/openapi.json")
             text = urllib.request.urlopen(f"http://{metrics}/metrics", timeout=10).read().decode()
-    routes = [f"{method.upper()} {path}" for path, methods in told["paths"].items() for method in methods]
-    schemas = told["components"]["schemas"]
+    routes = [f"{method.upper()} {path}" for path, methods in openapi["paths"].items() for method in methods]
+    schemas = openapi["components"]["schemas"]
     return {
         "routes of dwcp-runtime api": sorted(routes),
         "metrics of dwcp-runtime api": sorted(re.findall(r"^# TYPE (\S+ \S+)$", text, re.MULTILINE)),
@@ -232,28 +236,30 @@ def api() -> Public:
     }
 
 
-def agent() -> Public:
+def agent() -> PublicNames:
     """What the node agent serves."""
-    with tempfile.TemporaryDirectory() as folder:
-        config = Path(folder, "dwcp.yaml")
+    with tempfile.TemporaryDirectory() as directory:
+        config = Path(directory, "dwcp.yaml")
         config.write_text(
             "environment: lab\nregion: lab-1\npeers:\n- region: lab-2\n  endpoint: 127.0.0.1:1\n"
         )
         # Not the default ports: an agent that listens on all addresses would answer for this one.
         transfers, admin = free_ports(2)
-        command = ["dwcp-runtime", "network", "--insecure", "--config", str(config), "--data", folder]
+        command = ["dwcp-runtime", "network", "--insecure", "--config", str(config), "--data", directory]
         url = f"http://{admin}"
         options = ["--listen", transfers, "--admin", admin]
-        with running([*command, *options], lambda: ask(url, "/healthz")):
-            return served(url, f"{url}/metrics", "dwcp-runtime network")
+        with running([*command, *options], lambda: request_json(url, "/healthz")):
+            return http_interface(url, f"{url}/metrics", "dwcp-runtime network")
 
 
-def member(host: str, *, metrics_port: int = 8081) -> Public:
+def member(host: str, *, metrics_port: int = 8081) -> PublicNames:
     """What a consensus member at `host` serves."""
-    return served(f"http://{host}:9090", f"http://{host}:{metrics_port}/metrics", "dwcp-runtime consensus")
+    return http_interface(
+        f"http://{host}:9090", f"http://{host}:{metrics_port}/metrics", "dwcp-runtime consensus"
+    )
 
 
-def own_host() -> str:
+def random_loopback_host() -> str:
     """A loopback address that nobody else uses, most likely."""
     return f"127.{random.randint(20, 250)}.{random.randint(0, 250)}.1"
 
@@ -267,57 +273,57 @@ def free_ports(count: int) -> list[str]:
         return [f"127.0.0.1:{probe.getsockname()[1]}" for probe in probes]
 
 
-def served(url: str, metrics: str, who: str) -> Public:
+def http_interface(url: str, metrics: str, program: str) -> PublicNames:
     """Routes, fields and metrics of a process that serves HTTP; it tells itself what there is."""
-    _, paths = ask(url, "/no-such-path")
-    routes, found = [], {}
+    _, paths = request_json(url, "/no-such-path")
+    routes, route_fields = [], {}
     for path in paths["allowed"].split(", "):
-        refusal, methods = ask(url, re.sub(r"\{.*?\}", "x", path), method="TRACE")
-        assert refusal == 405, methods
+        status, methods = request_json(url, re.sub(r"\{.*?\}", "x", path), method="TRACE")
+        assert status == 405, methods
         routes += [f"{method} {path}" for method in methods["allowed"].split(", ") if method != "HEAD"]
-        if f"GET {path}" not in routes or "{" in path or path in ENDLESS:
+        if f"GET {path}" not in routes or "{" in path or path in STREAMING_ROUTES:
             continue
-        if said := ask(url, path)[1]:
-            found[f"fields of GET {path} of {who}"] = fields(said)
+        if body := request_json(url, path)[1]:
+            route_fields[f"fields of GET {path} of {program}"] = fields(body)
     text = urllib.request.urlopen(metrics, timeout=10).read().decode()
-    found[f"metrics of {who}"] = sorted(re.findall(r"^# TYPE (\S+ \S+)$", text, re.MULTILINE))
-    return {f"routes of {who}": sorted(routes), **found}
+    route_fields[f"metrics of {program}"] = sorted(re.findall(r"^# TYPE (\S+ \S+)$", text, re.MULTILINE))
+    return {f"routes of {program}": sorted(routes), **route_fields}
 
 
-def ask(url: str, path: str, *, method: str = "GET") -> tuple[int, Any]:
+def request_json(url: str, path: str, *, method: str = "GET") -> tuple[int, Any]:
     """Status and JSON of an answer; None for one that is no JSON."""
     try:
-        answer = urllib.request.urlopen(urllib.request.Request(url + path, method=method), timeout=10)
-    except urllib.error.HTTPError as refusal:
-        answer = refusal
-    with answer:
-        as_json = answer.headers.get_content_type() == "application/json"
-        return answer.status, json.loads(answer.read()) if as_json else None
+        response = urllib.request.urlopen(urllib.request.Request(url + path, method=method), timeout=10)
+    except urllib.error.HTTPError as error:
+        response = error
+    with response:
+        as_json = response.headers.get_content_type() == "application/json"
+        return response.status, json.loads(response.read()) if as_json else None
 
 
-def fields(value: Any, at: str = "") -> list[str]:
+def fields(value: Any, prefix: str = "") -> list[str]:
     """The names of all fields in some JSON, with those around them."""
-    found = set()
+    names = set()
     if isinstance(value, dict):
         for name, inner in value.items():
-            found |= {f"{at}{name}", *fields(inner, f"{at}{name}.")}
+            names |= {f"{prefix}{name}", *fields(inner, f"{prefix}{name}.")}
     elif isinstance(value, list):
-        found = {each for inner in value for each in fields(inner, at)}
-    return sorted(found)
+        names = {each for inner in value for each in fields(inner, prefix)}
+    return sorted(names)
 
 
 @contextmanager
 def running(command: Sequence[str], alive: Callable[[], Any]) -> Iterator[None]:
     """A process for as long as the context lasts, from when `alive` raises no OSError any more."""
     program = str(Path(sys.executable).parent / command[0])
-    with tempfile.TemporaryFile("w+") as said:
-        process = subprocess.Popen([program, *command[1:]], stderr=said)
-        end = time.monotonic() + 60
+    with tempfile.TemporaryFile("w+") as stderr:
+        process = subprocess.Popen([program, *command[1:]], stderr=stderr)
+        deadline = time.monotonic() + 60
         try:
-            while not _holds(alive):
-                if process.poll() is not None or time.monotonic() > end:
-                    said.seek(0)
-                    raise RuntimeError(f"{command} does not answer: {said.read()}")
+            while not _succeeds(alive):
+                if process.poll() is not None or time.monotonic() > deadline:
+                    stderr.seek(0)
+                    raise RuntimeError(f"{command} does not answer: {stderr.read()}")
                 time.sleep(0.05)
             yield
         finally:
@@ -325,7 +331,7 @@ def running(command: Sequence[str], alive: Callable[[], Any]) -> Iterator[None]:
             process.wait(60)
 
 
-def _holds(condition: Callable[[], Any]) -> bool:
+def _succeeds(condition: Callable[[], Any]) -> bool:
     try:
         condition()
     except OSError:
@@ -338,9 +344,9 @@ PARTS: Final = (agent, answers, api, commands, ends, fleet, library, objects)
 
 def main() -> None:
     """Print everything; a consensus member has to run at the address that is given."""
-    found = {part.__name__: part() for part in PARTS}
-    found["member"] = member(sys.argv[1])
-    print(json.dumps(found, indent=1, sort_keys=True))
+    report = {part.__name__: part() for part in PARTS}
+    report["member"] = member(sys.argv[1])
+    print(json.dumps(report, indent=1, sort_keys=True))
 
 
 if __name__ == "__main__":

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.released.data import BLOCK, move_index, move_journal, released_dwcp, unpack
+from tests.released.data import BLOCK, released_dwcp, relocate_index, relocate_journal, unpack
 from tests.released.public import free_ports, running
 
-TODAY = (str(Path(sys.executable).parent / "dwcp"),)
+CURRENT = (str(Path(sys.executable).parent / "dwcp"),)
 
 
 @pytest.fixture
@@ -30,26 +30,26 @@ def released(tmp_path):
 def receive():
     """Starts a receiver that stores in a folder; where it listens. A sender waits until it does."""
 
-    def start(folder, dwcp=TODAY):
+    def start(directory, dwcp=CURRENT):
         (host,) = free_ports(1)
-        return host, running([*dwcp, "receive", str(folder), "--insecure", "--listen", host], lambda: None)
+        return host, running([*dwcp, "receive", str(directory), "--insecure", "--listen", host], lambda: None)
 
     return start
 
 
-def send(source, target, *options, dwcp=TODAY):
+def send(source, target, *options, dwcp=CURRENT):
     """Send a file; what the sender says of it."""
     command = [*dwcp, "send", str(source), target, "--insecure", "--json", *options]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout)
+    result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == 0, result.stderr
+    return json.loads(result.stdout)
 
 
 @pytest.mark.slow
-def test_a_half_arrived_transfer_is_finished_and_only_the_rest_is_sent(data, receive):
+def test_released_partial_transfer_resumes_and_sends_only_the_rest(data, receive):
     source = data / "sent/half.img"
     (journal,) = (data / "received/.dwcp/incoming").glob("*.journal")
-    move_journal(journal, source, "vm42/half.img")
+    relocate_journal(journal, source, "vm42/half.img")
     host, receiver = receive(data / "received")
     with receiver:
         sent = send(source, f"{host}/vm42/half.img", "--level", "0")
@@ -59,20 +59,20 @@ def test_a_half_arrived_transfer_is_finished_and_only_the_rest_is_sent(data, rec
 
 
 @pytest.mark.slow
-def test_a_file_that_was_received_whole_is_not_sent_again(data, receive):
+def test_file_completed_by_the_release_is_not_sent_again(data, receive):
     source = data / "sent/whole.img"
-    (published,) = (data / "received/.dwcp/incoming").glob("*.done")
-    move_journal(published, source, "vm42/whole.img")
+    (journal,) = (data / "received/.dwcp/incoming").glob("*.done")
+    relocate_journal(journal, source, "vm42/whole.img")
     host, receiver = receive(data / "received")
     with receiver:
         assert send(source, f"{host}/vm42/whole.img")["wire"] == 0
 
 
 @pytest.mark.slow
-def test_an_image_that_was_received_is_known_and_its_next_version_costs_what_is_new(data, receive):
+def test_released_page_index_is_reused_to_send_only_changed_pages(data, receive):
     image, state = data / "received/vm42/whole.img", data / "received/.dwcp/inventory"
     (index,) = state.glob("*.pages")
-    index = move_index(index, image)
+    index = relocate_index(index, image)
     # Another one of the same name would say that the image had to be read again.
     os.link(index, data / "index")
     other, new = data / "other.img", data / "new.img"
@@ -93,32 +93,34 @@ def test_an_image_that_was_received_is_known_and_its_next_version_costs_what_is_
 
 
 @pytest.mark.slow
-def test_who_gets_a_file_from_the_release_is_told_to_update_it(data, released, receive):
+def test_get_from_a_released_receiver_asks_for_an_upgrade(data, released, receive):
     host, receiver = receive(data / "sent", released)
     with receiver:
-        command = [*TODAY, "get", f"{host}/half.img", str(data / "got"), "--insecure"]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 7
-    assert "upgrade NovaCron there" in done.stderr
+        command = [*CURRENT, "get", f"{host}/half.img", str(data / "got"), "--insecure"]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == 7
+    assert "upgrade NovaCron there" in result.stderr
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("sender", ["released", "today"])
-def test_released_and_later_ends_move_files_to_each_other(data, released, receive, tmp_path, sender):
+def test_released_and_current_versions_transfer_files_in_both_directions(
+    data, released, receive, tmp_path, sender
+):
     old, new = data / "sent/half.img", data / "new.img"
     new.write_bytes(old.read_bytes().replace(b"half007", b"changed"))
-    here, there = (released, TODAY) if sender == "released" else (TODAY, released)
-    host, receiver = receive(tmp_path / "there", there)
+    sending_dwcp, receiving_dwcp = (released, CURRENT) if sender == "released" else (CURRENT, released)
+    host, receiver = receive(tmp_path / "there", receiving_dwcp)
     with receiver:
-        send(old, f"{host}/old.img", dwcp=here)
-        sent = send(new, f"{host}/new.img", "--baseline", str(old), dwcp=here)
+        send(old, f"{host}/old.img", dwcp=sending_dwcp)
+        sent = send(new, f"{host}/new.img", "--baseline", str(old), dwcp=sending_dwcp)
     assert (tmp_path / "there/new.img").read_bytes() == new.read_bytes()
     assert sent["baseline_used"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "words",
+    "argv",
     [
         ["send", "-", "{}/x", "--command", "echo x"],
         ["send", "--dry-run", "{sent}", "{}/x"],
@@ -131,22 +133,22 @@ def test_released_and_later_ends_move_files_to_each_other(data, released, receiv
     ],
     ids=" ".join,
 )
-def test_what_a_released_receiver_does_not_know_is_refused_before_anything_is_sent(
-    data, released, receive, tmp_path, words
+def test_feature_that_a_released_receiver_lacks_is_refused_before_sending(
+    data, released, receive, tmp_path, argv
 ):
     host, receiver = receive(tmp_path / "there", released)
     with receiver:
-        filled = [word.replace("{}", host).replace("{sent}", str(data / "sent")) for word in words]
-        command = [*TODAY, *filled, "--insecure"]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-        assert done.returncode == 7, done.stderr
-        assert "upgrade" in done.stderr
+        filled = [word.replace("{}", host).replace("{sent}", str(data / "sent")) for word in argv]
+        command = [*CURRENT, *filled, "--insecure"]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        assert result.returncode == 7, result.stderr
+        assert "upgrade" in result.stderr
     assert [path.name for path in (tmp_path / "there").iterdir()] == [".dwcp"]
     assert not list((tmp_path / "there/.dwcp").rglob("*.part"))
 
 
 @pytest.mark.slow
-def test_a_released_receiver_gets_the_files_of_a_folder_one_by_one(data, released, receive, tmp_path):
+def test_directory_is_sent_to_a_released_receiver_file_by_file(data, released, receive, tmp_path):
     host, receiver = receive(tmp_path / "there", released)
     with receiver:
         sent = send(data / "sent", f"{host}/copy")

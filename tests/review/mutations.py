@@ -13,10 +13,10 @@ import yaml
 
 from charts_py.contract.manifest import Manifest
 
-SHOP: Final = Path(__file__).with_name("shop")
+SHOP_DIR: Final = Path(__file__).with_name("shop")
 """A user's application: a Deployment, routes, a configuration file, a database and a hook."""
 
-Steps = tuple[str | int, ...]
+KeyPath = tuple[str | int, ...]
 _IDENTITY: Final = (
     ("apiVersion",),
     ("kind",),
@@ -26,37 +26,37 @@ _IDENTITY: Final = (
 )
 
 
-def shop() -> list[Manifest]:
-    return [each for file in sorted(SHOP.glob("*.yaml")) for each in yaml.safe_load_all(file.read_text())]
+def shop_manifests() -> list[Manifest]:
+    return [each for file in sorted(SHOP_DIR.glob("*.yaml")) for each in yaml.safe_load_all(file.read_text())]
 
 
 def mutated(
-    manifest: Manifest, kind: str, chance: random.Random, below: Steps = ()
+    manifest: Manifest, kind: str, rng: random.Random, prefix: KeyPath = ()
 ) -> tuple[Manifest, str] | None:
     """A copy with one of the `MUTATIONS`, and its path; None if the object has no place for it."""
     applies, mutate = MUTATIONS[kind]
     new = copy.deepcopy(manifest)
-    places = [
-        each for each in _places(new, ()) if each[0][: len(below)] == below and applies(each[1][each[0][-1]])
+    candidates = [
+        each for each in _walk(new, ()) if each[0][: len(prefix)] == prefix and applies(each[1][each[0][-1]])
     ]
-    if not places:
+    if not candidates:
         return None
-    steps, holder = chance.choice(places)
-    mutate(holder, steps[-1], chance)
+    steps, parent = rng.choice(candidates)
+    mutate(parent, steps[-1], rng)
     return new, ".".join(map(str, steps))
 
 
-def _places(value: Any, steps: Steps) -> Iterator[tuple[Steps, Any]]:
+def _walk(value: Any, steps: KeyPath) -> Iterator[tuple[KeyPath, Any]]:
     entries = (
         value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
     )
     for key, entry in entries:
         if (*steps, key) not in _IDENTITY:
             yield (*steps, key), value
-        yield from _places(entry, (*steps, key))
+        yield from _walk(entry, (*steps, key))
 
 
-def _another(value: Any) -> Any:
+def _different_value(value: Any) -> Any:
     """A different value that is likely to be valid in the same field."""
     if isinstance(value, bool):
         return not value
@@ -66,44 +66,44 @@ def _another(value: Any) -> Any:
     return f"{int(number[1]) + 1}{number[2]}" if number else f"{value}x"
 
 
-def _set(holder: Any, key: Any, _: random.Random) -> None:
-    holder[key] = _another(holder[key])
+def _set(parent: Any, key: Any, _: random.Random) -> None:
+    parent[key] = _different_value(parent[key])
 
 
-def _retype(holder: Any, key: Any, chance: random.Random) -> None:
+def _retype(parent: Any, key: Any, rng: random.Random) -> None:
     values: list[Any] = [None, True, 1, 0, False, "", [], {}, [[1]], "x"]
-    holder[key] = chance.choice([each for each in values if repr(each) != repr(holder[key])])
+    parent[key] = rng.choice([each for each in values if repr(each) != repr(parent[key])])
 
 
-def _remove(holder: Any, key: Any, _: random.Random) -> None:
-    del holder[key]
+def _remove(parent: Any, key: Any, _: random.Random) -> None:
+    del parent[key]
 
 
-def _insert(holder: Any, key: Any, chance: random.Random) -> None:
-    target = holder[key]
+def _insert(parent: Any, key: Any, rng: random.Random) -> None:
+    target = parent[key]
     if isinstance(target, dict):
         target[f"example.com/added-{len(target)}"] = "yes"
         return
-    entry = copy.deepcopy(chance.choice(target))
+    entry = copy.deepcopy(rng.choice(target))
     if isinstance(entry, dict) and isinstance(entry.get("name"), str):
         entry["name"] += f"-{len(target)}"
     target.insert(
-        chance.randint(0, len(target)), entry if isinstance(entry, dict | list) else _another(entry)
+        rng.randint(0, len(target)), entry if isinstance(entry, dict | list) else _different_value(entry)
     )
 
 
-def _reorder(holder: Any, key: Any, chance: random.Random) -> None:
-    target = holder[key]
-    one = chance.randrange(len(target))
-    other = chance.choice([index for index, each in enumerate(target) if each != target[one]])
+def _reorder(parent: Any, key: Any, rng: random.Random) -> None:
+    target = parent[key]
+    one = rng.randrange(len(target))
+    other = rng.choice([index for index, each in enumerate(target) if each != target[one]])
     target[one], target[other] = target[other], target[one]
 
 
-def _edit_text(holder: Any, key: Any, chance: random.Random) -> None:
-    lines = holder[key].split("\n")
-    for index in chance.sample(range(len(lines)), 2):
-        lines[index] += chance.choice([" ", " # edited", "0"])
-    holder[key] = "\n".join(lines)
+def _edit_text(parent: Any, key: Any, rng: random.Random) -> None:
+    lines = parent[key].split("\n")
+    for index in rng.sample(range(len(lines)), 2):
+        lines[index] += rng.choice([" ", " # edited", "0"])
+    parent[key] = "\n".join(lines)
 
 
 MUTATIONS: Final[Mapping[str, tuple[Callable[[Any], bool], Callable[[Any, Any, random.Random], None]]]] = {
@@ -124,16 +124,16 @@ def patched(manifest: Manifest, changes: Iterable[Mapping[str, Any]]) -> Manifes
         *steps, last = (
             step.replace("~1", "/").replace("~0", "~") for step in change["pointer"].split("/")[1:]
         )
-        holder: Any = result
+        parent: Any = result
         for step in steps:
-            holder = holder[int(step) if isinstance(holder, list) else step]
-        key = int(last) if isinstance(holder, list) else last
+            parent = parent[int(step) if isinstance(parent, list) else step]
+        key = int(last) if isinstance(parent, list) else last
         if change["op"] != "add":
-            assert holder[key] == change["old"], change
+            assert parent[key] == change["old"], change
         if change["op"] == "remove":
-            del holder[key]
-        elif change["op"] == "add" and isinstance(holder, list):
-            holder.insert(int(key), change["new"])
+            del parent[key]
+        elif change["op"] == "add" and isinstance(parent, list):
+            parent.insert(int(key), change["new"])
         else:
-            holder[key] = change["new"]
+            parent[key] = change["new"]
     return result

@@ -14,7 +14,7 @@ from typing import Final
 import cmarkgfm  # type: ignore[import-untyped]
 from cmarkgfm.cmark import Options  # type: ignore[import-untyped]
 
-from tests.in_process_cli import ended
+from tests.in_process_cli import novacron_output
 from tests.repository import ROOT
 from tests.review.pull_requests import PULL_REQUESTS, open_pull_request, production
 from tests.web_ui.harness import browser
@@ -56,14 +56,14 @@ def _page(markdown: str) -> str:
     return f'<!doctype html><meta charset="utf-8"><style>{_STYLE}</style><article>{body}</article>'
 
 
-def take(pictures: dict[str, Path]) -> None:
+def take_screenshots(pictures: dict[str, Path]) -> None:
     """Write a picture of the comment for each named pull request."""
     with tempfile.TemporaryDirectory() as directory, browser() as chromium:
         repository = production(Path(directory))
         tab = chromium.new_page(viewport={"width": _WIDTH, "height": 200}, device_scale_factor=1.5)
         for name, file in pictures.items():
             open_pull_request(repository, name)
-            tab.set_content(_page(ended(repository, "diff", "--markdown", "--report-url", _URL)))
+            tab.set_content(_page(novacron_output(repository, "diff", "--markdown", "--report-url", _URL)))
             tab.screenshot(path=file, full_page=True)
             print(f"Wrote {file}. Look at it before you commit it.")
 
@@ -72,7 +72,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.review.picture", description=__doc__)
     parser.add_argument("--all", type=Path, metavar="DIR", help="write all three examples to DIR instead")
     directory = parser.parse_args().all
-    take(
+    take_screenshots(
         {name: directory / f"{name}.png" for name in PULL_REQUESTS}
         if directory
         else {"dangerous-change": PICTURE}

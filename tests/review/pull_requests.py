@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.version import VERSION
-from tests.in_process_cli import ended
+from tests.in_process_cli import novacron_output
 from tests.repository import ROOT, Repository, git
-from tests.review.mutations import SHOP
+from tests.review.mutations import SHOP_DIR
 
 FLEET: Final = "fleet/production.yaml"
 MANIFESTS: Final = "fleet/manifests/production"
@@ -19,7 +19,7 @@ MANIFESTS: Final = "fleet/manifests/production"
 def production(directory: Path) -> Repository:
     """The three production regions and a user's application, committed on `main`."""
     repository = Repository(root=directory)
-    shutil.copytree(SHOP, directory / MANIFESTS)
+    shutil.copytree(SHOP_DIR, directory / MANIFESTS)
     shutil.copy(ROOT / FLEET, directory / FLEET)
     repository.change(FLEET, "namespace: shop", "namespace: vms")
     (directory / ".gitignore").write_text("/.novacron/\n")
@@ -29,7 +29,7 @@ def production(directory: Path) -> Repository:
 
 
 def commit(repository: Repository) -> None:
-    ended(repository, "synth")
+    novacron_output(repository, "synth")
     git(repository.root, "add", "--all")
     git(repository.root, "commit", "-qm", "Change the fleet")
 

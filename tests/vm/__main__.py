@@ -10,8 +10,8 @@ from pathlib import Path
 
 from tests.harness.processes import Supervisor
 from tests.harness.report import Report
-from tests.harness.runner import whole_run
-from tests.vm.guest import guest, missing
+from tests.harness.runner import run_suite
+from tests.vm.guest import build_guest, missing_requirements
 from tests.vm.site import SCENARIOS, Site
 
 
@@ -28,22 +28,22 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     for module in sorted(Path(__file__).parent.glob("*_scenarios.py")):
         import_module(f"tests.vm.{module.stem}")
-    chosen = [name for name in SCENARIOS if not options.only or any(word in name for word in options.only)]
-    if options.list or not chosen:
+    selected = [name for name in SCENARIOS if not options.only or any(word in name for word in options.only)]
+    if options.list or not selected:
         print("\n".join(SCENARIOS))
         return 0 if options.list else 2
-    if reason := missing():
+    if reason := missing_requirements():
         print(f"error: {reason}", file=sys.stderr)
         return 2
 
     def run(supervisor: Supervisor, report: Report) -> None:
-        made = guest()
-        for number, name in enumerate(chosen):
+        guest_image = build_guest()
+        for number, name in enumerate(selected):
             with supervisor.scope():
-                site = Site(supervisor=supervisor, guest=made, name=f"web-{number}")
+                site = Site(supervisor=supervisor, guest=guest_image, name=f"web-{number}")
                 report.step(name, lambda site=site, name=name: SCENARIOS[name](site))
 
-    return whole_run(run, {}, keep=options.keep)
+    return run_suite(run, {}, keep=options.keep)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from typing import Final
 from tests.harness.toolchain import CHECKOUT
 
 CACHE: Final = CHECKOUT / ".novacron" / "vm"
-OLDER: Final = 3
+MAX_TIMESTAMP_LAG_SECONDS: Final = 3
 """Seconds by which the last time on a disk may lie before its instant: one between two writes, one because
 whole seconds are written, and one because the guest sets its clock by whole seconds."""
 
@@ -54,10 +54,10 @@ MODULES: Final = (
 )
 """Drivers that aren't in the kernel itself, in the order in which they can be loaded."""
 
-AGENT: Final = "org.qemu.guest_agent.0"
+AGENT_PORT: Final = "org.qemu.guest_agent.0"
 """What the port of the guest agent is called."""
 
-INIT: Final = r"""#!/bin/busybox sh
+INIT_SCRIPT: Final = r"""#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t devtmpfs dev /dev; mount -t proc proc /proc; mount -t sysfs sys /sys
 for module in MODULES; do insmod /lib/$module.ko; done
@@ -104,37 +104,37 @@ class Guest:
     """What starts a machine, whatever its disks hold."""
 
     kernel: Path
-    first_files: Path
+    initramfs: Path
 
 
-def missing() -> str | None:
+def missing_requirements() -> str | None:
     """Why no machine can be made here, and what to do."""
-    lacking = [program for program in PROGRAMS if _which(program) is None]
-    return f"{', '.join(lacking)} not found; apt-get install {PACKAGES}" if lacking else None
+    absent = [program for program in PROGRAMS if _which(program) is None]
+    return f"{', '.join(absent)} not found; apt-get install {PACKAGES}" if absent else None
 
 
-def guest() -> Guest:
+def build_guest() -> Guest:
     """Made once in a checkout: the packages come from the machine's own Debian."""
-    version = hashlib.sha256(INIT.encode()).hexdigest()[:12]
-    found = Guest(kernel=CACHE / "kernel", first_files=CACHE / f"first-files-{version}")
-    if not found.first_files.exists():
+    version = hashlib.sha256(INIT_SCRIPT.encode()).hexdigest()[:12]
+    guest = Guest(kernel=CACHE / "kernel", initramfs=CACHE / f"first-files-{version}")
+    if not guest.initramfs.exists():
         shutil.rmtree(CACHE, ignore_errors=True)
-        _make(found)
-    return found
+        _build(guest)
+    return guest
 
 
-def _make(found: Guest) -> None:
+def _build(guest: Guest) -> None:
     packages, root = CACHE / "packages", CACHE / "root"
     packages.mkdir(parents=True)
     # The kernel for clouds is small. Its newest version is what this package needs.
-    needs = _run("apt-cache", "depends", "linux-image-cloud-amd64")
-    kernel = re.search(r"Depends: (linux-image-\S+)", needs)
-    assert kernel, needs
-    _run("apt-get", "-qq", "download", kernel[1], "qemu-guest-agent", folder=packages)
+    dependencies = _run("apt-cache", "depends", "linux-image-cloud-amd64")
+    kernel = re.search(r"Depends: (linux-image-\S+)", dependencies)
+    assert kernel, dependencies
+    _run("apt-get", "-qq", "download", kernel[1], "qemu-guest-agent", cwd=packages)
     for package in packages.glob("*.deb"):
         _run("dpkg-deb", "-x", package, packages)
-    for folder in ("bin", "lib", "dev", "proc", "sys", "disks", "tmp"):
-        (root / folder).mkdir(parents=True)
+    for directory in ("bin", "lib", "dev", "proc", "sys", "disks", "tmp"):
+        (root / directory).mkdir(parents=True)
     for module in MODULES:
         (driver,) = packages.rglob(f"{module}.ko")
         shutil.copy(driver, root / "lib")
@@ -144,11 +144,11 @@ def _make(found: Guest) -> None:
     agent = packages / "usr/sbin/qemu-ga"
     shutil.copy(agent, root / "bin")
     for library in re.findall(r"(/\S+) \(0x", _run("ldd", agent)):
-        place = root / library.lstrip("/")
-        place.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(library, place)
+        destination = root / library.lstrip("/")
+        destination.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(library, destination)
     init = root / "init"
-    init.write_text(INIT.replace("MODULES", " ".join(MODULES)).replace("AGENT", AGENT))
+    init.write_text(INIT_SCRIPT.replace("MODULES", " ".join(MODULES)).replace("AGENT", AGENT_PORT))
     init.chmod(0o755)
     files = "\n".join(str(each.relative_to(root)) for each in root.rglob("*"))
     archive = subprocess.run(
@@ -158,10 +158,10 @@ def _make(found: Guest) -> None:
         cwd=root,
         check=True,
     )
-    shutil.copy(next(packages.glob("boot/vmlinuz-*")), found.kernel)
+    shutil.copy(next(packages.glob("boot/vmlinuz-*")), guest.kernel)
     shutil.rmtree(packages)
     shutil.rmtree(root)
-    found.first_files.write_bytes(archive.stdout)
+    guest.initramfs.write_bytes(archive.stdout)
 
 
 def make_disk(path: Path, *, mebibytes: int = 16, random: int = 0) -> None:
@@ -179,7 +179,7 @@ def make_disk(path: Path, *, mebibytes: int = 16, random: int = 0) -> None:
     raw.unlink()
 
 
-def counts(disk: Path) -> Sequence[tuple[int, int]]:
+def read_counter(disk: Path) -> Sequence[tuple[int, int]]:
     """What the guest has written to a raw disk: numbers, and the seconds since 1970 when it did. The disk
     stays as it is."""
     copy = disk.with_name(f"{disk.name}.mended")
@@ -196,9 +196,9 @@ def _which(program: str) -> str | None:
     return shutil.which(program) or shutil.which(program, path="/usr/sbin:/sbin")
 
 
-def _run(program: str, *words: str | Path, folder: Path | None = None, codes: Collection[int] = (0,)) -> str:
-    found = _which(program)
-    assert found, program
-    done = subprocess.run([found, *map(str, words)], capture_output=True, text=True, cwd=folder)
-    assert done.returncode in codes, f"{program} ended with {done.returncode}: {done.stderr}"
-    return done.stdout
+def _run(program: str, *args: str | Path, cwd: Path | None = None, codes: Collection[int] = (0,)) -> str:
+    executable = _which(program)
+    assert executable, program
+    result = subprocess.run([executable, *map(str, args)], capture_output=True, text=True, cwd=cwd)
+    assert result.returncode in codes, f"{program} ended with {result.returncode}: {result.stderr}"
+    return result.stdout

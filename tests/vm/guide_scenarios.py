@@ -10,10 +10,10 @@ from typing import Final
 
 from dwcp_runtime.vms.recovery_points import store_layout
 from tests import worker
-from tests.doc_examples import examples, with_novacron
+from tests.doc_examples import activated_environment, examples
 from tests.fakes.bit_rot import flip_bit
 from tests.vm.libvirt import Libvirt
-from tests.vm.site import Region, Site, last_count, scenario
+from tests.vm.site import Region, Site, count_at_boot, scenario
 
 FAILBACK: Final = "vm-failback.md"
 FILES: Final = "vm-restore-files.md"
@@ -36,29 +36,29 @@ def _run(site: Site, text: str, replacements: Mapping[str, str], host: Libvirt |
         **replacements,
     }
     pattern = "|".join(map(re.escape, sorted(replacements, key=len, reverse=True)))
-    script = f"cd {_directory(site)}\n{re.sub(pattern, lambda found: replacements[found[0]], text)}"
+    script = f"cd {_directory(site)}\n{re.sub(pattern, lambda match: replacements[match[0]], text)}"
     log = _directory(site) / "output"
     with log.open("w") as output:
-        done = subprocess.run(
-            [*(host.inside if host else ()), "bash", "-e", "-o", "pipefail", "-c", script],
+        result = subprocess.run(
+            [*(host.prefix if host else ()), "bash", "-e", "-o", "pipefail", "-c", script],
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
-            env=with_novacron(),
+            env=activated_environment(),
             timeout=900,
         )
-    assert done.returncode == 0, f"{script}\nexited with {done.returncode}:\n{log.read_text()}"
+    assert result.returncode == 0, f"{script}\nexited with {result.returncode}:\n{log.read_text()}"
     return log.read_text()
 
 
 def _directory(site: Site) -> Path:
-    path = site.supervisor.folder / f"{site.name}-shell"
+    path = site.supervisor.directory / f"{site.name}-shell"
     path.mkdir(exist_ok=True)
     return path
 
 
 def _receiver(site: Site, host: Libvirt) -> str:
-    return f"127.0.0.1:{site.port} --insecure --state {host.folder}/state"
+    return f"127.0.0.1:{site.port} --insecure --state {host.directory}/state"
 
 
 def _api(region: Region) -> dict[str, str]:
@@ -77,8 +77,8 @@ def _restore_counter(site: Site, source: str, replacements: Mapping[str, str]) -
 
 @scenario("guides: two replicas, a single-file restore, a failover past a damaged point, and a failback")
 def failback(site: Site) -> None:
-    recovery, (home, home_region) = site.region(), site.second()
-    old, console = site.domain(site.images())
+    recovery, (home, home_region) = site.start_region(), site.start_second_region()
+    old, console = site.start_domain(site.create_images())
     old.virsh("autostart", site.name)
     written = console.count
     receivers = {
@@ -86,7 +86,7 @@ def failback(site: Site) -> None:
         "dwcp.ap-south-1.example --tls /etc/novacron-tls-ap": _receiver(home, old),
     }
     for _ in range(2):
-        console.counts_on(beyond=console.count)
+        console.wait_for_count(beyond=console.count)
         _run(site, _block(SECOND, "dwcp protect"), receivers, old)
     assert len(home_region.points(site.name)) == 2
     good, damaged = recovery.points(site.name)
@@ -97,25 +97,25 @@ def failback(site: Site) -> None:
     assert good in _run(site, _block(FILES, "Accept: text/plain"), api)
     assert _restore_counter(site, _block(FILES, "qemu-img convert"), api) >= written
 
-    _damage_own_block(store_layout.machine(site.received, site.name), damaged, other=good)
+    _damage_own_block(store_layout.vm_directory(site.received_dir, site.name), damaged, other=good)
     new = site.libvirt("-recovery")
-    site.bring_kernel(new)
+    site.install_kernel(new)
     output = _run(site, f"dwcp recover {' '.join(recovery.options)} --source-is-off", {}, new)
     assert f"skipped damaged recovery point {damaged}" in output, output
     assert recovery.vm(site.name)["takeover"]["point"] == good
     assert site.name in new.virsh("list", "--autostart", "--name")
     at_recovery_site = new.console(site.name)
-    at_recovery_site.counts_on()
+    at_recovery_site.wait_for_count()
 
     to_home = {"dwcp.us-east-1.example": _receiver(home, new), **_api(home_region)}
     _run(site, _block(FAILBACK, "virsh autostart --disable"), {}, old)
     _run(site, _block(FAILBACK, "dwcp protect web-1 dwcp.us-east-1").strip() + " --once", to_home, new)
     _run(site, _block(FAILBACK, "virsh dumpxml"), {}, old)
-    site.bring_kernel(old)
+    site.install_kernel(old)
     _run(site, _block(FAILBACK, "--only web-1 --dry-run"), to_home, old)
     _run(site, _block(FAILBACK, "dwcp move web-1 dwcp.us-east-1"), to_home, new)
     _run(site, _block(FAILBACK, "--only web-1 --source-is-off"), to_home, old)
-    assert last_count(old.console(site.name)) >= at_recovery_site.count
+    assert count_at_boot(old.console(site.name)) >= at_recovery_site.count
 
     to_recovery = {"dwcp.eu-west-1.example": _receiver(site, old)}
     _run(site, _block(FAILBACK, "dwcp protect web-1 dwcp.eu-west-1"), to_recovery, old)
@@ -133,41 +133,41 @@ def _damage_own_block(vm: Path, point: str, *, other: str) -> None:
 
 @scenario("guides: a receiver's directory restored by tar passes a drill, yields a file, and fails over")
 def restored_directory(site: Site) -> None:
-    receiver = site.receive()
-    old, console = site.domain(site.images())
+    receiver = site.start_receiver()
+    old, console = site.start_domain(site.create_images())
     written = console.count
     point = site.protect(old)["point"]
-    old.end()
+    old.destroy()
     receiver.kill()
     restored = _directory(site) / "restored"
-    paths = {"/srv/copies": str(site.received), "/srv/restored": str(restored)}
+    paths = {"/srv/copies": str(site.received_dir), "/srv/restored": str(restored)}
     _run(site, _block(SECOND, "tar --sparse") + _block(SECOND, "tar -xf"), paths)
 
     paths = {"/srv/copies": str(restored), EXAMPLE_POINT: point}
     assert _restore_counter(site, _block(FILES, "cp --sparse"), paths) >= written
 
     new = site.libvirt("-recovery")
-    site.bring_kernel(new)
+    site.install_kernel(new)
     ports = {f":{port}": f":{worker.port()}" for port in (8888, 9101, 8080, 8081)}
     _run(site, _block("vm-failover.md", "dwcp-runtime network"), paths | ports, new)
-    assert last_count(new.console(site.name)) >= written
+    assert count_at_boot(new.console(site.name)) >= written
 
 
 @scenario("guides: a VM that was shut down is defined by a failover, and started by --boot-stopped")
 def stopped_vm(site: Site) -> None:
-    region = site.region()
-    old, console = site.domain(site.images())
+    region = site.start_region()
+    old, console = site.start_domain(site.create_images())
     site.protect(old)
     old.virsh("destroy", site.name)
     written = console.count
     site.protect(old)
-    old.end()
+    old.destroy()
 
     new = site.libvirt("-recovery")
-    site.bring_kernel(new)
+    site.install_kernel(new)
     command = f"dwcp recover {' '.join(region.options)} --source-is-off"
     assert "0 of 1 VMs booted" in _run(site, f"{command} --drill --scratch .", {})
     assert "1 left off" in _run(site, command, {}, new)
     assert "shut off" in new.virsh("domstate", site.name)
     _run(site, f"{command} --boot-stopped", {}, new)
-    assert last_count(new.console(site.name)) >= written
+    assert count_at_boot(new.console(site.name)) >= written

@@ -16,13 +16,13 @@ from pathlib import Path
 from typing import Any, Final
 from uuid import uuid4
 
-from dwcp_runtime.vms.recovery_points.store_layout import newest
-from tests.harness.wait import until
+from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point
+from tests.harness.wait import wait_until
 from tests.released.data import released_dwcp
-from tests.vm.other_tool import Line
+from tests.vm.other_tool import QmpConnection
 from tests.vm.proxmox import ProxmoxHost
-from tests.vm.qemu_vm import Running
-from tests.vm.site import COMMAND, Site, scenario, told
+from tests.vm.qemu_vm import QemuVm
+from tests.vm.site import DWCP_COMMAND, Site, run_json, scenario
 
 SIZE: Final = 4 << 20
 
@@ -49,9 +49,9 @@ class Images:
     def __init__(self, site: Site, vm: str) -> None:
         self._site = site
         self._vm = vm
-        self._directory = site.supervisor.folder / f"{site.name}-images"
+        self._directory = site.supervisor.directory / f"{site.name}-images"
         self._directory.mkdir()
-        self.wrong: list[str] = []
+        self.mismatches: list[str] = []
 
     def random(self, name: str) -> Path:
         raw, image = self._directory / "raw", self._directory / f"{name}.qcow2"
@@ -65,23 +65,23 @@ class Images:
         return image
 
     def is_replicated(self, disk: str, image: Path) -> bool:
-        point = newest(self._site.received, self._vm)
+        point = find_newest_point(self._site.received_dir, self._vm)
         assert point is not None
         raw = self._directory / "raw"
         _qemu_img("convert", "--force-share", "-O", "raw", image, raw)
         return point.disk(disk).read_bytes() == raw.read_bytes()
 
     def check(self, change: str, **disks: Path) -> None:
-        self.wrong += [
+        self.mismatches += [
             f"{disk} after {change}" for disk, image in disks.items() if not self.is_replicated(disk, image)
         ]
 
 
 def _released(site: Site, command: Sequence[str]) -> list[str]:
     """The same command line with the `dwcp` of release c649cb13, which identifies disks by name and size."""
-    start = command.index(COMMAND[0])
-    program = released_dwcp("c649cb13/dwcp", site.supervisor.folder / f"{site.name}-released")
-    return [*command[:start], *program, *command[start + len(COMMAND) :]]
+    start = command.index(DWCP_COMMAND[0])
+    program = released_dwcp("c649cb13/dwcp", site.supervisor.directory / f"{site.name}-released")
+    return [*command[:start], *program, *command[start + len(DWCP_COMMAND) :]]
 
 
 class Domain:
@@ -97,7 +97,7 @@ class Domain:
 
     def start(self, **disks: Path) -> None:
         devices = "".join(DISK.format(name=name, path=path) for name, path in disks.items())
-        definition = self.host.folder / "domain.xml"
+        definition = self.host.directory / "domain.xml"
         definition.write_text(DOMAIN.format(name=self._site.name, uuid=self._uuid, disks=devices))
         self.host.virsh("define", str(definition))
         self.virsh("start", "--paused")
@@ -113,7 +113,7 @@ class Domain:
 
 @scenario("disk identity under libvirt: renamed and swapped disks are read in full")
 def swapped_disks_under_libvirt(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     one, two = images.random("one"), images.random("two")
     domain.start(sda=one, sdb=two)
@@ -151,7 +151,7 @@ def swapped_disks_under_libvirt(site: Site) -> None:
     domain.virsh("attach-disk", str(remaining), "sda", "--subdriver", "qcow2", "--targetbus", "scsi")
     domain.protect()
     images.check("sdb was attached as sda", sda=remaining)
-    assert not images.wrong, images.wrong
+    assert not images.mismatches, images.mismatches
 
     assert domain.protect() == 0, "the next recovery point must be incremental again"
     for checkpoint in domain.virsh("checkpoint-list", "--name").split():
@@ -163,7 +163,7 @@ def swapped_disks_under_libvirt(site: Site) -> None:
 
 @scenario("disk identity under libvirt: a disk with a changed backing file is read in full")
 def backing_files_under_libvirt(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     disks = {"sda": images.overlay("overlay", images.random("first")), "sdb": images.random("data")}
     overlay, base = disks["sda"], images.random("base")
@@ -191,21 +191,21 @@ def backing_files_under_libvirt(site: Site) -> None:
     domain.protect()
     restart()
     images.check("the backing file was replaced while the VM was running", **disks)
-    assert not images.wrong, images.wrong
+    assert not images.mismatches, images.mismatches
     assert compared == SIZE, "only the rebased disk must be read in full"
 
 
 @scenario("disk identity under libvirt: an upgrade repairs recovery points that hold the wrong disk")
 def upgrade_under_libvirt(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     one, two = images.random("one"), images.random("two")
-    released = _released(site, site.command(domain.host, "--once", "--json"))
+    released = _released(site, site.protect_command(domain.host, "--once", "--json"))
     domain.start(sda=one, sdb=two)
-    told(released)
+    run_json(released)
     domain.stop()
     domain.start(sda=two)
-    told(released)
+    run_json(released)
     assert not images.is_replicated("sda", two), "the released version was expected to keep the wrong disk"
     old = set(domain.virsh("checkpoint-list", "--name").split())
     domain.protect()
@@ -218,7 +218,7 @@ def upgrade_under_libvirt(site: Site) -> None:
     "disk identity under libvirt: checkpoints survive a crash and an external snapshot without piling up"
 )
 def checkpoints_under_libvirt(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     disks = {"sda": images.random("one"), "sdb": images.random("two"), "sdc": images.random("old")}
     _qemu_img("amend", "-o", "compat=0.10", disks["sdc"])
@@ -234,9 +234,9 @@ def checkpoints_under_libvirt(site: Site) -> None:
     assert domain.virsh("checkpoint-list", "--name") == before, "a failed sync must not leave checkpoints"
     assert domain.protect() == SIZE
 
-    pid = (domain.host.folder / f"run/libvirt/qemu/{site.name}.pid").read_text()
-    subprocess.run([*domain.host.inside, "sh", "-c", f"kill -KILL {int(pid)}"], check=True)
-    until("libvirt notices the crash", lambda: "shut off" in domain.virsh("domstate"), seconds=60)
+    pid = (domain.host.directory / f"run/libvirt/qemu/{site.name}.pid").read_text()
+    subprocess.run([*domain.host.prefix, "sh", "-c", f"kill -KILL {int(pid)}"], check=True)
+    wait_until("libvirt notices the crash", lambda: "shut off" in domain.virsh("domstate"), seconds=60)
     domain.start(**disks)
     assert domain.protect() == 3 * SIZE
     assert len(domain.virsh("checkpoint-list", "--name").split()) == 3, "one per tracked disk, and `foreign`"
@@ -245,7 +245,7 @@ def checkpoints_under_libvirt(site: Site) -> None:
     domain.protect()
     assert domain.protect() == SIZE, "a snapshot must cause only one full read"
     images.check("a snapshot", **disks)
-    assert not images.wrong, images.wrong
+    assert not images.mismatches, images.mismatches
     checkpoints = domain.virsh("checkpoint-list", "--name").split()
     assert "foreign" in checkpoints
     assert len(checkpoints) == 5, f"expected two per tracked disk, and `foreign`: {checkpoints}"
@@ -256,7 +256,7 @@ class Qemu:
 
     def __init__(self, site: Site, *, proxmox: bool) -> None:
         self.vm = "101" if proxmox else site.name
-        self._socket = site.supervisor.folder / f"{site.name}.qmp"
+        self._socket = site.supervisor.directory / f"{site.name}.qmp"
         host = ProxmoxHost(site.supervisor, site.name) if proxmox else None
         if host:
             self._socket = host.root / f"var/run/qemu-server/{self.vm}.qmp"
@@ -266,17 +266,17 @@ class Qemu:
         process = site.supervisor.start(
             site.name, [*shlex.split(line), f"unix:{self._socket},server=on,wait=off"]
         )
-        until("QEMU listens", self._socket.exists, seconds=60)
+        wait_until("QEMU listens", self._socket.exists, seconds=60)
         if host:
             self.command = host.command(site, self.vm, "--once", "--json")
         else:
-            self.command = site.command(Running(process, *[self._socket] * 3), "--once", "--json")
+            self.command = site.protect_command(QemuVm(process, *[self._socket] * 3), "--once", "--json")
 
     def do(self, command: str, **arguments: Any) -> Any:
-        with closing(Line(self._socket)) as monitor:
+        with closing(QmpConnection(self._socket)) as monitor:
             monitor.read()
-            monitor.do("qmp_capabilities")
-            return monitor.do(command, **arguments)
+            monitor.execute("qmp_capabilities")
+            return monitor.execute(command, **arguments)
 
     def add_image(self, node: str, image: Path, **options: Any) -> None:
         file = {"driver": "file", "node-name": f"{node}-file", "filename": str(image)}
@@ -292,7 +292,7 @@ class Qemu:
     def swap(self, **drives: str) -> None:
         for disk in drives:
             self.do("device_del", id=disk)
-        until("QEMU has released the disks", lambda: not self.do("query-block"), seconds=60)
+        wait_until("QEMU has released the disks", lambda: not self.do("query-block"), seconds=60)
         self.attach(**drives)
 
     def reopen(self, node: str, **options: str) -> None:
@@ -300,7 +300,7 @@ class Qemu:
 
     def protect(self) -> int:
         """Create a recovery point, and return the number of bytes that were compared."""
-        return int(told(self.command)["compared"])
+        return int(run_json(self.command)["compared"])
 
 
 @scenario(
@@ -310,7 +310,7 @@ class Qemu:
     "disk identity under Proxmox VE: swapped, replaced and rebased disks are read in full", proxmox=True
 )
 def changed_disks_under_qemu(site: Site, *, proxmox: bool) -> None:
-    site.receive()
+    site.start_receiver()
     qemu = Qemu(site, proxmox=proxmox)
     images = Images(site, qemu.vm)
     one, two = images.random("one"), images.random("two")
@@ -319,9 +319,9 @@ def changed_disks_under_qemu(site: Site, *, proxmox: bool) -> None:
         qemu.add_drive(f"drive-{node}", node)
     qemu.attach(scsi0="drive-one", scsi1="drive-two")
     released = _released(site, qemu.command)
-    told(released)
+    run_json(released)
     qemu.swap(scsi0="drive-two", scsi1="drive-one")
-    told(released)
+    run_json(released)
     assert not images.is_replicated("scsi0", two), "the released version was expected to keep the wrong disk"
     qemu.protect()
     images.check("an upgrade", scsi0=two, scsi1=one)
@@ -346,7 +346,7 @@ def changed_disks_under_qemu(site: Site, *, proxmox: bool) -> None:
     qemu.reopen("overlay", driver="qcow2", file="overlay-file", backing="second")
     qemu.protect()
     images.check("a live rebase", scsi0=second)
-    assert not images.wrong, images.wrong
+    assert not images.mismatches, images.mismatches
 
     qemu.do("human-monitor-command", command_line='qemu-io -d scsi0 "write -P 7 0 64k"')
     assert qemu.protect() == 64 << 10, "a write to an overlay must not cause a full read"

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.harness.processes import Process, Supervisor
-from tests.harness.report import NotRunError
-from tests.vm.guest import AGENT, Guest
+from tests.harness.report import StepSkippedError
+from tests.vm.guest import AGENT_PORT, Guest
 from tests.vm.qemu_vm import Console
 
 SCRIPT = """\
@@ -36,7 +36,7 @@ libvirtd & wait
 """Security drivers and control groups are the machine's own, and a test must leave them alone."""
 
 
-STATE = Path("/var/lib/libvirt")
+STATE_DIR = Path("/var/lib/libvirt")
 
 
 class Libvirt:
@@ -44,41 +44,41 @@ class Libvirt:
 
     def __init__(self, supervisor: Supervisor, name: str) -> None:
         if os.geteuid() != 0 or not shutil.which("libvirtd"):
-            raise NotRunError("needs root, and Debian's libvirt-daemon-system")
-        self.folder = supervisor.folder / f"{name}-libvirt"
-        self.folder.mkdir()
+            raise StepSkippedError("needs root, and Debian's libvirt-daemon-system")
+        self.directory = supervisor.directory / f"{name}-libvirt"
+        self.directory.mkdir()
         # Its machines are nobody's children. They end with the shell, which buries them, too.
         command = ["unshare", "--mount", "--pid", "--mount-proc", "--fork", "--kill-child"]
-        command += ["--propagation", "private", "sh", "-c", SCRIPT, "sh", str(self.folder)]
+        command += ["--propagation", "private", "sh", "-c", SCRIPT, "sh", str(self.directory)]
         self._process: Process = supervisor.start(f"{name}-libvirtd", command)
-        supervisor.ready(self._process, lambda: self.virsh("version", check=False))
+        supervisor.wait_ready(self._process, lambda: self.virsh("version", check=False))
 
     @property
-    def inside(self) -> Sequence[str]:
+    def prefix(self) -> Sequence[str]:
         """What goes before a command."""
         parent = self._process.handle.pid
-        first = Path(f"/proc/{parent}/task/{parent}/children").read_text().strip()
-        return ["nsenter", "--mount", "--pid", f"--target={first}", f"--wd={Path.cwd()}"]
+        init_pid = Path(f"/proc/{parent}/task/{parent}/children").read_text().strip()
+        return ["nsenter", "--mount", "--pid", f"--target={init_pid}", f"--wd={Path.cwd()}"]
 
-    def virsh(self, *words: str, check: bool = True) -> str:
-        done = subprocess.run([*self.inside, "virsh", *words], capture_output=True, text=True)
-        assert not check or done.returncode == 0, f"virsh {' '.join(words)}: {done.stderr}"
-        return done.stdout if done.returncode == 0 else ""
+    def virsh(self, *args: str, check: bool = True) -> str:
+        result = subprocess.run([*self.prefix, "virsh", *args], capture_output=True, text=True)
+        assert not check or result.returncode == 0, f"virsh {' '.join(args)}: {result.stderr}"
+        return result.stdout if result.returncode == 0 else ""
 
-    def end(self) -> None:
+    def destroy(self) -> None:
         """Kill it with all its machines, and remove what it had."""
         os.killpg(self._process.handle.pid, signal.SIGKILL)
         self._process.handle.wait()
-        shutil.rmtree(self.folder)
+        shutil.rmtree(self.directory)
 
     def console(self, name: str) -> Console:
         """That of a domain that writes it to a file."""
-        found = re.search(r"<serial type='file'>\s*<source path='([^']+)'", self.virsh("dumpxml", name))
-        assert found, self.virsh("dumpxml", name)
-        inside = Path(found[1])
-        if inside.is_relative_to(STATE):
-            return Console(self.folder / "lib" / inside.relative_to(STATE))
-        return Console(inside)
+        match = re.search(r"<serial type='file'>\s*<source path='([^']+)'", self.virsh("dumpxml", name))
+        assert match, self.virsh("dumpxml", name)
+        path = Path(match[1])
+        if path.is_relative_to(STATE_DIR):
+            return Console(self.directory / "lib" / path.relative_to(STATE_DIR))
+        return Console(path)
 
     def start(
         self,
@@ -86,41 +86,41 @@ class Libvirt:
         name: str,
         disks: Sequence[Path],
         *,
-        kernel_words: str = "",
+        kernel_args: str = "",
         has_network: bool = False,
     ) -> Console:
         """With a network it has no guest agent."""
-        console = self.folder / f"{name}.console"
-        definition = self.folder / f"{name}.xml"
-        definition.write_text(_definition(guest, name, disks, console, kernel_words, has_network))
+        console = self.directory / f"{name}.console"
+        definition = self.directory / f"{name}.xml"
+        definition.write_text(_domain_xml(guest, name, disks, console, kernel_args, has_network))
         self.virsh("define", str(definition))
         self.virsh("start", name)
         return Console(console)
 
 
-def _definition(
-    guest: Guest, name: str, disks: Sequence[Path], console: Path, kernel_words: str, has_network: bool
+def _domain_xml(
+    guest: Guest, name: str, disks: Sequence[Path], console: Path, kernel_args: str, has_network: bool
 ) -> str:
-    shown = "".join(
+    disk_xml = "".join(
         f"<disk type='file'><driver name='qemu' type='{disk.suffix[1:]}'/><source file='{disk}'/>"
         f"<target dev='vd{'abcdef'[number]}' bus='virtio'/></disk>"
         for number, disk in enumerate(disks)
     )
-    own = f"<channel type='unix'><target type='virtio' name='{AGENT}'/></channel>"
+    extra_device = f"<channel type='unix'><target type='virtio' name='{AGENT_PORT}'/></channel>"
     if has_network:
-        own = "<interface type='user'><model type='virtio'/></interface>"
+        extra_device = "<interface type='user'><model type='virtio'/></interface>"
     return f"""\
 <domain type='qemu'>
   <name>{name}</name><memory unit='MiB'>256</memory>
   <os>
-    <type arch='x86_64'>hvm</type><kernel>{guest.kernel}</kernel><initrd>{guest.first_files}</initrd>
-    <cmdline>console=ttyS0 quiet panic=-1 {kernel_words}</cmdline>
+    <type arch='x86_64'>hvm</type><kernel>{guest.kernel}</kernel><initrd>{guest.initramfs}</initrd>
+    <cmdline>console=ttyS0 quiet panic=-1 {kernel_args}</cmdline>
   </os>
   <features><acpi/></features>
   <devices>
-    {shown}
+    {disk_xml}
     <serial type='file'><source path='{console}'/></serial>
-    {own}
+    {extra_device}
   </devices>
 </domain>
 """

@@ -13,11 +13,11 @@ from dataclasses import replace
 from pathlib import Path
 from uuid import uuid4
 
-from dwcp_runtime.vms.recovery_points.store_layout import points
+from dwcp_runtime.vms.recovery_points.store_layout import list_points
 from tests import worker
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 from tests.vm.identity_scenarios import DOMAIN, SIZE, Domain, Images, Qemu
-from tests.vm.site import HERE, Site, scenario, told
+from tests.vm.site import CHECKOUT_ENV, Site, run_json, scenario
 
 WRITE = 64 << 10
 
@@ -47,7 +47,7 @@ def _write_untracked(image: Path, offset: int) -> None:
 
 @scenario("life cycle: writes that changed block tracking missed are found and repaired")
 def untracked_writes(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     disks = {"sda": images.random("one"), "sdb": images.random("two")}
     domain.start(**disks)
@@ -64,17 +64,17 @@ def untracked_writes(site: Site) -> None:
     _write_untracked(disks["sdb"], 0)
     assert site.protect(domain.host, "--compare-all")["compared"] == 2 * SIZE
     images.check("--compare-all", **disks)
-    assert not images.wrong, images.wrong
+    assert not images.mismatches, images.mismatches
 
 
 @scenario("life cycle: a shut-off VM gets one final recovery point")
 def final_point(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     one, overlay = images.random("one"), images.overlay("overlay", images.random("base"))
     domain.start(sda=one, sdb=overlay)
     domain.protect()
-    assert (site.newest().record.stopped, site.newest().record.autostart) == (False, False)
+    assert (site.newest_point().record.stopped, site.newest_point().record.autostart) == (False, False)
 
     domain.stop()
     _write(overlay)
@@ -84,7 +84,7 @@ def final_point(site: Site) -> None:
     assert "has not changed since its final recovery point" in site.protect(domain.host, code=3)["error"]
     domain.virsh("autostart")
     domain.protect()
-    assert (site.newest().record.stopped, site.newest().record.autostart) == (True, True)
+    assert (site.newest_point().record.stopped, site.newest_point().record.autostart) == (True, True)
 
     # A final recovery point of another image must not leave its digests for the original one.
     domain.start(sda=images.random("other"), sdb=overlay)
@@ -96,37 +96,37 @@ def final_point(site: Site) -> None:
     images.check("a restart", sda=one, sdb=overlay)
 
     domain.virsh("snapshot-create-as", "--disk-only", "--no-metadata")
-    pid = int((domain.host.folder / f"run/libvirt/qemu/{site.name}.pid").read_text())
-    _run(*domain.host.inside, "sh", "-c", f"kill -KILL {pid}")
-    until("libvirt notices the crash", lambda: "shut off" in domain.virsh("domstate"), seconds=60)
+    pid = int((domain.host.directory / f"run/libvirt/qemu/{site.name}.pid").read_text())
+    _run(*domain.host.prefix, "sh", "-c", f"kill -KILL {pid}")
+    wait_until("libvirt notices the crash", lambda: "shut off" in domain.virsh("domstate"), seconds=60)
     result = site.protect(domain.host)
     assert (result["stopped"], result["frozen"]) == (False, False), "a failover must start a crashed VM"
     images.check("a snapshot and a crash", sda=one, sdb=overlay)
     site.protect(domain.host, code=3)
-    assert not images.wrong, images.wrong
+    assert not images.mismatches, images.mismatches
 
 
 @scenario("life cycle: a VM can start during its final sync, which then creates no recovery point")
 def start_during_final_sync(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     disk = images.random("one")
     domain.start(sda=disk)
     domain.stop()
-    sender = site.protecting(domain.host, "--once", "--rate", "1M")
-    until("the sync begins", lambda: "final recovery point" in sender.log.read_text(), seconds=60)
+    sender = site.start_sender(domain.host, "--once", "--rate", "1M")
+    wait_until("the sync begins", lambda: "final recovery point" in sender.log.read_text(), seconds=60)
     domain.virsh("start", "--paused")
-    assert sender.handle.wait(60) == 3, sender.log_end()
-    assert "was started during the sync" in sender.log.read_text(), sender.log_end()
-    assert not points(site.received, site.name)
+    assert sender.handle.wait(60) == 3, sender.log_tail()
+    assert "was started during the sync" in sender.log.read_text(), sender.log_tail()
+    assert not list_points(site.received_dir, site.name)
     domain.stop()
 
-    sender = site.protecting(domain.host, "--once", "--rate", "1M")
-    until("the sync begins", lambda: "final recovery point" in sender.log.read_text(), seconds=60)
+    sender = site.start_sender(domain.host, "--once", "--rate", "1M")
+    wait_until("the sync begins", lambda: "final recovery point" in sender.log.read_text(), seconds=60)
     os.killpg(sender.handle.pid, signal.SIGKILL)
-    until(
+    wait_until(
         "qemu-nbd exits with its client",
-        lambda: "qemu-nbd" not in _run(*domain.host.inside, "sh", "-c", "cat /proc/*/cmdline || true"),
+        lambda: "qemu-nbd" not in _run(*domain.host.prefix, "sh", "-c", "cat /proc/*/cmdline || true"),
         seconds=60,
     )
     domain.protect()
@@ -135,57 +135,59 @@ def start_during_final_sync(site: Site) -> None:
 
 @scenario("life cycle: --all sends a final recovery point, and names a VM that it never saw running")
 def final_points_of_all_vms(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     domain.start(sda=images.random("one"))
     domain.stop()
-    command = replace(site, name="--all").command(domain.host, "--every", "1")
-    command += ["--state", str(site.supervisor.folder / f"{site.name}-state")]
-    service = site.supervisor.start(f"{site.name}-all", command, environment=HERE)
-    until("--all names it", lambda: f"skipping {site.name}: shut off" in service.log.read_text(), seconds=60)
+    command = replace(site, name="--all").protect_command(domain.host, "--every", "1")
+    command += ["--state", str(site.supervisor.directory / f"{site.name}-state")]
+    service = site.supervisor.start(f"{site.name}-all", command, environment=CHECKOUT_ENV)
+    wait_until(
+        "--all names it", lambda: f"skipping {site.name}: shut off" in service.log.read_text(), seconds=60
+    )
 
     def stopped() -> list[bool]:
-        return [each.record.stopped for each in points(site.received, site.name)]
+        return [each.record.stopped for each in list_points(site.received_dir, site.name)]
 
     domain.virsh("start", "--paused")
-    until("it is replicated", lambda: bool(stopped()), seconds=60, seen=service.log_end)
+    wait_until("it is replicated", lambda: bool(stopped()), seconds=60, details=service.log_tail)
     domain.stop()
-    until(
+    wait_until(
         "the final recovery point is complete",
         lambda: "is complete" in service.log.read_text().partition("its final recovery point")[2],
         seconds=60,
-        seen=service.log_end,
+        details=service.log_tail,
     )
     service.kill()
-    subprocess.run([*command, "--once"], check=True, env={**os.environ, **HERE})
+    subprocess.run([*command, "--once"], check=True, env={**os.environ, **CHECKOUT_ENV})
     assert sum(stopped()) == 1, stopped()
 
 
 @scenario("life cycle: plain QEMU with -no-shutdown gets one final recovery point")
 def final_point_under_qemu(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     qemu = Qemu(site, proxmox=False)
     qemu.add_image("one", Images(site, qemu.vm).random("one"))
     qemu.attach(scsi0="one")
-    assert not told(qemu.command)["stopped"]
+    assert not run_json(qemu.command)["stopped"]
     qemu.do("set-action", reboot="shutdown", shutdown="pause")
     qemu.do("cont")
     qemu.do("system_reset")
-    until("the guest is off", lambda: qemu.do("query-status")["status"] == "shutdown", seconds=60)
-    assert told(qemu.command)["stopped"]
-    assert "has not changed" in told(qemu.command, code=3)["error"]
+    wait_until("the guest is off", lambda: qemu.do("query-status")["status"] == "shutdown", seconds=60)
+    assert run_json(qemu.command)["stopped"]
+    assert "has not changed" in run_json(qemu.command, code=3)["error"]
     qemu.do("human-monitor-command", command_line='qemu-io -d scsi0 "aio_write -P 7 0 64k"')
     assert qemu.protect() == WRITE
 
 
 @scenario("life cycle: bitmaps do not pile up after a rename, a reattached disk or a transient restart")
 def leftover_bitmaps(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     host, one, two = domain.host, images.random("one"), images.random("two")
     domain.start(sda=one, sdb=two)
     second = replace(site, name=f"{site.name}-second", port=worker.port())
-    second.receive()
+    second.start_receiver()
     domain.virsh("checkpoint-create-as", "foreign")
     replace(site, port=second.port).protect(host)
     neighbors = set(domain.virsh("checkpoint-list", "--name").split())
@@ -204,13 +206,13 @@ def leftover_bitmaps(site: Site) -> None:
     domain.virsh("domrename", "renamed")
     host.virsh("start", "renamed", "--paused")
     renamed = replace(site, name="renamed")
-    state = ("--state", str(site.supervisor.folder / f"{site.name}-state"))
+    state = ("--state", str(site.supervisor.directory / f"{site.name}-state"))
     renamed.protect(host, *state)
     checkpoints = set(host.virsh("checkpoint-list", "renamed", "--name").split())
     assert old.isdisjoint(checkpoints), checkpoints
     assert neighbors <= checkpoints, checkpoints
 
-    definition = host.folder / "transient.xml"
+    definition = host.directory / "transient.xml"
     definition.write_text(host.virsh("dumpxml", "renamed", "--inactive"))
     host.virsh("undefine", "renamed", "--checkpoints-metadata")
     for _ in range(2):
@@ -225,7 +227,7 @@ def leftover_bitmaps(site: Site) -> None:
 
 @scenario("life cycle: block devices and pool volumes get a final recovery point")
 def block_device_and_volume(site: Site) -> None:
-    site.receive()
+    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     volume = images.random("volume")
     raw = volume.with_name("device.raw")
@@ -238,7 +240,7 @@ def block_device_and_volume(site: Site) -> None:
             "<disk type='volume'><driver name='qemu' type='qcow2'/>"
             f"<source pool='images' volume='{volume.name}'/><target dev='sdb' bus='scsi'/></disk>"
         )
-        definition = domain.host.folder / "domain.xml"
+        definition = domain.host.directory / "domain.xml"
         definition.write_text(DOMAIN.format(name=site.name, uuid=uuid4(), disks=disks))
         domain.host.virsh("define", str(definition))
         assert "another host may be writing" in site.protect(domain.host, code=3)["error"]
@@ -249,6 +251,6 @@ def block_device_and_volume(site: Site) -> None:
         _run("qemu-io", "-f", "raw", "-c", f"write -P 7 0 {WRITE}", device)
         domain.protect()
         images.check("a write to the device", sda=Path(device), sdb=volume)
-        assert not images.wrong, images.wrong
+        assert not images.mismatches, images.mismatches
     finally:
         _run("losetup", "--detach", device)

@@ -8,126 +8,138 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
 
-from tests.vm.guest import OLDER, counts
+from tests.vm.guest import MAX_TIMESTAMP_LAG_SECONDS, read_counter
 from tests.vm.libvirt import Libvirt
-from tests.vm.qemu_vm import Console, Running
-from tests.vm.site import HERE, Region, Site, last_count, scenario, told
-from tests.vm.ssh import let_in
+from tests.vm.qemu_vm import Console, QemuVm
+from tests.vm.site import CHECKOUT_ENV, Region, Site, count_at_boot, run_json, scenario
+from tests.vm.ssh import start_sshd
 
-RANDOM: Final = 20
+STATIC_DATA_MIB: Final = 20
 """MiB on the machine's disk that nobody writes to."""
 
-NEW: Final = "kvm-2.example"
+TARGET_HOST: Final = "kvm-2.example"
 
 
 @scenario("a machine runs at another place and comes home, and its old host replaces nothing")
-def lost_and_home(site: Site) -> None:
-    there, (home, at_home) = site.region(), site.second()
-    images = site.images(mebibytes=3 * RANDOM, random=RANDOM)
-    machine = site.start(images)
-    for each in (home, site):
-        each.protect(machine)
-    machine.process.kill()
+def failover_and_failback(site: Site) -> None:
+    recovery_region, (home, home_region) = site.start_region(), site.start_second_region()
+    images = site.create_images(mebibytes=3 * STATIC_DATA_MIB, random=STATIC_DATA_MIB)
+    vm = site.start(images)
+    for target in (home, site):
+        target.protect(vm)
+    vm.process.kill()
 
-    elsewhere = _started(site, there, "elsewhere")
-    told = home.protect(elsewhere)
-    assert told["late"] is None, told
-    assert told["sent"] < RANDOM << 19, f"{told['sent']} bytes came to a region that has the disk"
+    failed_over = _fail_over(site, recovery_region, "elsewhere")
+    result = home.protect(failed_over)
+    assert result["late"] is None, result
+    assert result["sent"] < STATIC_DATA_MIB << 19, (
+        f"{result['sent']} bytes came to a region that has the disk"
+    )
 
     old = site.start(images)
-    for each, region in ((home, at_home), (site, there)):
-        late = each.protect(old)
-        assert "Shut down this instance" in late["late"], late
-        assert late["point"] != region.vm(site.name)["newest"]["point"]
+    for target, region in ((home, home_region), (site, recovery_region)):
+        diverged = target.protect(old)
+        assert "Shut down this instance" in diverged["late"], diverged
+        assert diverged["point"] != region.vm(site.name)["newest"]["point"]
     old.process.kill()
-    assert at_home.vm(site.name)["newest"]["point"] == told["point"]
+    assert home_region.vm(site.name)["newest"]["point"] == result["point"]
 
-    elsewhere.counts_on()
-    last = home.protect(elsewhere)
-    elsewhere.process.kill()
-    back = _started(site, at_home, "back")
-    assert at_home.vm(site.name)["takeover"]["point"] == last["point"]
-    told = site.protect(back)
-    found = there.vm(site.name)
-    assert (told["late"], found["newest"]["point"], found["takeover"]) == (None, told["point"], None), found
+    failed_over.wait_for_count()
+    last = home.protect(failed_over)
+    failed_over.process.kill()
+    failed_back = _fail_over(site, home_region, "back")
+    assert home_region.vm(site.name)["takeover"]["point"] == last["point"]
+    result = site.protect(failed_back)
+    status = recovery_region.vm(site.name)
+    assert (result["late"], status["newest"]["point"], status["takeover"]) == (None, result["point"], None), (
+        status
+    )
 
 
-def _started(site: Site, region: Region, where: str) -> Running:
+def _fail_over(site: Site, region: Region, suffix: str) -> QemuVm:
     """The machine as the region's commands start it. It goes on from no earlier than the region had said."""
     newest = region.vm(site.name)["newest"]
-    machine = site.elsewhere(region, where)
-    machine.counts_on()
-    stored = region.folder / "recovery-points" / site.name / newest["point"] / "vda.raw"
-    last, written = counts(stored)[-1]
-    assert last_count(machine) == last, "it began behind what its copy has"
-    older = datetime.fromisoformat(newest["instant"]).timestamp() - written
-    assert older <= OLDER, f"the copy is {older:.1f} s older than was said"
-    return machine
+    vm = site.fail_over_to_qemu(region, suffix)
+    vm.wait_for_count()
+    stored = region.directory / "recovery-points" / site.name / newest["point"] / "vda.raw"
+    last, written = read_counter(stored)[-1]
+    assert count_at_boot(vm) == last, "it began behind what its copy has"
+    lag = datetime.fromisoformat(newest["instant"]).timestamp() - written
+    assert lag <= MAX_TIMESTAMP_LAG_SECONDS, f"the copy is {lag:.1f} s older than was said"
+    return vm
 
 
 @scenario("a machine moves to another host and home again by one command, and no write is missing")
-def there_and_home(site: Site) -> None:
+def migration_and_back(site: Site) -> None:
     """`site` has what receives elsewhere."""
-    there, (home, at_home) = site.region(), site.second()
+    remote_region, (home, home_region) = site.start_region(), site.start_second_region()
     old, new = site.libvirt("-old"), site.libvirt("-new")
-    site.bring_kernel(old)
-    console = old.start(site.guest, site.name, site.images(mebibytes=3 * RANDOM, random=RANDOM))
-    console.counts_on(beyond=2)
+    site.install_kernel(old)
+    console = old.start(
+        site.guest, site.name, site.create_images(mebibytes=3 * STATIC_DATA_MIB, random=STATIC_DATA_MIB)
+    )
+    console.wait_for_count(beyond=2)
     home.protect(old)
 
-    command, environment = _command(site, there, old, new)
-    lacks = told(command, 2, environment)
-    assert (lacks["error"].count("\n- "), "The VM is running on this host" in lacks["said"]) == (2, True), (
-        lacks
-    )
-    site.bring_kernel(new)
-    assert told(command, 0, environment)["runs"] == NEW
-    _goes_on(console, new.console(site.name))
+    command, environment = _move_command(site, remote_region, old, new)
+    preflight = run_json(command, 2, environment)
+    assert (preflight["error"].count("\n- "), "The VM is running on this host" in preflight["said"]) == (
+        2,
+        True,
+    ), preflight
+    site.install_kernel(new)
+    assert run_json(command, 0, environment)["runs"] == TARGET_HOST
+    _assert_no_writes_lost(console, new.console(site.name))
     assert "shut off" in old.virsh("domstate", site.name)
     back = home.protect(new)
-    assert (back["late"], back["sent"] < RANDOM << 19) == (None, True), back
+    assert (back["late"], back["sent"] < STATIC_DATA_MIB << 19) == (None, True), back
 
     before = new.console(site.name)
-    command, environment = _command(home, at_home, new, old)
+    command, environment = _move_command(home, home_region, new, old)
     killed = site.supervisor.start(f"{site.name}-killed", command, environment=environment)
-    site.supervisor.ready(killed, lambda: "transferring the VM to" in killed.log.read_text(), seconds=240)
+    site.supervisor.wait_ready(
+        killed, lambda: "transferring the VM to" in killed.log.read_text(), seconds=240
+    )
     killed.kill()
     assert "paused" in new.virsh("domstate", site.name)
-    told(command, 0, environment)
-    _goes_on(before, old.console(site.name))
+    run_json(command, 0, environment)
+    _assert_no_writes_lost(before, old.console(site.name))
     site.protect(old)
-    numbers = [number for number, _ in counts(site.newest().disk("vda"))]
+    numbers = [number for number, _ in read_counter(site.newest_point().disk("vda"))]
     assert numbers == list(range(1, len(numbers) + 1)), numbers
 
 
 @scenario("a machine is off for whoever starts it elsewhere, or goes on where that can't be")
-def for_another_host(site: Site) -> None:
-    region = site.region()
-    host, console = site.domain(site.images(), beyond=3)
-    command, _ = _command(site, region, host)
-    refused = ["http://127.0.0.1:1" if each == region.url else each for each in command]
-    told(refused, 3)
-    console.counts_on()
+def migration_without_target(site: Site) -> None:
+    region = site.start_region()
+    host, console = site.start_domain(site.create_images(), beyond=3)
+    command, _ = _move_command(site, region, host)
+    unreachable_api = ["http://127.0.0.1:1" if each == region.url else each for each in command]
+    run_json(unreachable_api, 3)
+    console.wait_for_count()
 
-    moved = told(command)
+    moved = run_json(command)
     assert "shut off" in host.virsh("domstate", site.name)
     assert f"start?for=libvirt&point={moved['point']}" in moved["said"], moved
-    assert counts(site.newest().disk("vda"))[-1][0] >= console.count
+    assert read_counter(site.newest_point().disk("vda"))[-1][0] >= console.count
 
 
-def _goes_on(before: Console, after: Console) -> None:
-    after.counts_on()
-    assert last_count(after) >= before.count, f"it wrote {before.count}, and {last_count(after)} is there"
+def _assert_no_writes_lost(before: Console, after: Console) -> None:
+    after.wait_for_count()
+    assert count_at_boot(after) >= before.count, (
+        f"it wrote {before.count}, and {count_at_boot(after)} is there"
+    )
 
 
-def _command(
-    site: Site, region: Region, here: Libvirt, there: Libvirt | None = None
+def _move_command(
+    site: Site, region: Region, source: Libvirt, target: Libvirt | None = None
 ) -> tuple[list[str], Mapping[str, str]]:
     """With the environment in which `ssh` finds the new host."""
     command = [
-        "move" if each == "protect" else each for each in site.command(here, *region.options, "--json")
+        "move" if each == "protect" else each
+        for each in site.protect_command(source, *region.options, "--json")
     ]
-    if there is None:
-        return command, HERE
-    path = let_in(site.supervisor, there, NEW)
-    return [*command, "--to", NEW], {**HERE, "PATH": f"{path}:{os.environ['PATH']}"}
+    if target is None:
+        return command, CHECKOUT_ENV
+    path = start_sshd(site.supervisor, target, TARGET_HOST)
+    return [*command, "--to", TARGET_HOST], {**CHECKOUT_ENV, "PATH": f"{path}:{os.environ['PATH']}"}

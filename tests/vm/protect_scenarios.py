@@ -13,48 +13,48 @@ from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.vms.protect.nbd import NbdError
-from dwcp_runtime.vms.protect.qemu import QemuMachine
-from dwcp_runtime.vms.recovery_points.store_layout import points
-from dwcp_runtime.vms.recovery_points.vm_config import left_out
+from dwcp_runtime.vms.protect.qemu import QemuVm
+from dwcp_runtime.vms.recovery_points.store_layout import list_points
+from dwcp_runtime.vms.recovery_points.vm_config import excluded_disks
 from tests.harness.processes import Process
-from tests.harness.report import NotRunError
+from tests.harness.report import StepSkippedError
 from tests.harness.toolchain import CHECKOUT
-from tests.harness.wait import until
-from tests.vm.guest import counts
+from tests.harness.wait import wait_until
+from tests.vm.guest import read_counter
 from tests.vm.qemu_vm import Console
-from tests.vm.site import HERE, Site, scenario
+from tests.vm.site import CHECKOUT_ENV, Site, scenario
 
-PAGE: Final = CHECKOUT / "docs/guides/vm-replication.md"
+GUIDE: Final = CHECKOUT / "docs/guides/vm-replication.md"
 
 
 @scenario("after the first copy only what changed is read")
-def sends_changes(site: Site) -> None:
-    site.receive()
-    machine = site.machine(mebibytes=256)
-    first = site.protect(machine)
-    machine.counts_on()
-    second = site.protect(machine)
+def incremental_sync(site: Site) -> None:
+    site.start_receiver()
+    vm = site.start_new_vm(mebibytes=256)
+    first = site.protect(vm)
+    vm.wait_for_count()
+    second = site.protect(vm)
     assert first["compared"] == 256 << 20, first
     assert second["compared"] < 16 << 20, second
 
 
 @scenario("where the scratch file is full the view breaks, and the machine counts on")
-def breaks_alone(site: Site) -> None:
+def full_scratch_space(site: Site) -> None:
     if os.geteuid() != 0:
-        raise NotRunError("needs root, for a small file system")
-    machine = site.machine(mebibytes=64, kernel_words="busy=20")
-    small = site.supervisor.folder / f"{site.name}-small"
-    small.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4M", "small", small], check=True)
+        raise StepSkippedError("needs root, for a small file system")
+    vm = site.start_new_vm(mebibytes=64, kernel_args="busy=20")
+    scratch_dir = site.supervisor.directory / f"{site.name}-small"
+    scratch_dir.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4M", "small", scratch_dir], check=True)
     try:
-        asyncio.run(_read_until_it_breaks(QemuMachine(path=machine.qmp, key="test", scratch=small)))
+        asyncio.run(_read_until_export_fails(QemuVm(path=vm.qmp, key="test", scratch=scratch_dir)))
     finally:
-        subprocess.run(["umount", small], check=True)
-    machine.counts_on()
+        subprocess.run(["umount", scratch_dir], check=True)
+    vm.wait_for_count()
 
 
-async def _read_until_it_breaks(machine: QemuMachine) -> None:
-    async with machine.view("mark", since=None) as view:
+async def _read_until_export_fails(vm: QemuVm) -> None:
+    async with vm.view("mark", since=None) as view:
         connection = view.disks[0].connections[0]
         with suppress(NbdError):
             async with asyncio.timeout(60):
@@ -63,45 +63,45 @@ async def _read_until_it_breaks(machine: QemuMachine) -> None:
 
 
 @scenario("a machine whose QEMU would not stand it is left alone")
-def left_alone(site: Site) -> None:
-    site.receive()
-    machine = site.machine(io_thread=True)
-    assert "the VM has I/O threads" in site.protect(machine, code=2)["said"]
-    machine.counts_on()
+def io_threads_are_refused(site: Site) -> None:
+    site.start_receiver()
+    vm = site.start_new_vm(io_thread=True)
+    assert "the VM has I/O threads" in site.protect(vm, code=2)["said"]
+    vm.wait_for_count()
 
 
 @scenario("under libvirt, copies are frozen, of one moment and of what changed")
-def copies_under_libvirt(site: Site) -> None:
-    site.receive()
-    libvirt, console = site.domain(site.images(2, mebibytes=64))
+def replicates_under_libvirt(site: Site) -> None:
+    site.start_receiver()
+    libvirt, console = site.start_domain(site.create_images(2, mebibytes=64))
     libvirt.virsh("checkpoint-create-as", site.name, "somebody-elses")
     first = site.protect(libvirt)
     assert first["frozen"], first
     for _ in range(3):
-        told = site.protect(libvirt)
-        assert told["compared"] < 16 << 20, told
-        one, other = (counts(site.newest().disk(disk))[-1][0] for disk in ("vda", "vdb"))
+        result = site.protect(libvirt)
+        assert result["compared"] < 16 << 20, result
+        one, other = (read_counter(site.newest_point().disk(disk))[-1][0] for disk in ("vda", "vdb"))
         assert one - other in (0, 1), f"one disk is of {one}, the other of {other}"
     assert "somebody-elses" in libvirt.virsh("checkpoint-list", site.name, "--name")
-    console.counts_on()
+    console.wait_for_count()
 
 
 @scenario("under libvirt, the backup and the freeze of another program stay")
-def leaves_others_alone(site: Site) -> None:
-    site.receive()
-    libvirt, console = site.domain(site.images(mebibytes=64), beyond=5, kernel_words="busy=20")
-    theirs = libvirt.folder / "theirs.xml"
-    server = f"<server transport='unix' socket='{libvirt.folder}/theirs'/>"
-    theirs.write_text(f"<domainbackup mode='pull'>{server}</domainbackup>")
+def preserves_foreign_backup_and_freeze(site: Site) -> None:
+    site.start_receiver()
+    libvirt, console = site.start_domain(site.create_images(mebibytes=64), beyond=5, kernel_args="busy=20")
+    foreign_backup = libvirt.directory / "theirs.xml"
+    server = f"<server transport='unix' socket='{libvirt.directory}/theirs'/>"
+    foreign_backup.write_text(f"<domainbackup mode='pull'>{server}</domainbackup>")
 
-    protecting = site.protecting(libvirt, "--rate", "2M")
-    site.arrives()
+    sender = site.start_sender(libvirt, "--rate", "2M")
+    site.wait_for_partial_sync()
     libvirt.virsh("domjobabort", site.name)
-    libvirt.virsh("backup-begin", site.name, str(theirs))
-    until("the copy is given up", lambda: "no recovery point" in protecting.log.read_text(), seconds=60)
-    protecting.kill()
+    libvirt.virsh("backup-begin", site.name, str(foreign_backup))
+    wait_until("the copy is given up", lambda: "no recovery point" in sender.log.read_text(), seconds=60)
+    sender.kill()
     site.protect(libvirt, code=3)
-    assert str(libvirt.folder) in libvirt.virsh("backup-dumpxml", site.name), "their backup is gone"
+    assert str(libvirt.directory) in libvirt.virsh("backup-dumpxml", site.name), "their backup is gone"
     libvirt.virsh("domjobabort", site.name)
 
     libvirt.virsh("domfsfreeze", site.name)
@@ -109,44 +109,44 @@ def leaves_others_alone(site: Site) -> None:
     status = libvirt.virsh("qemu-agent-command", site.name, '{"execute": "guest-fsfreeze-status"}')
     assert "frozen" in status, "the guest was thawed"
     libvirt.virsh("domfsthaw", site.name)
-    console.counts_on()
+    console.wait_for_count()
 
 
 @scenario("under libvirt, a machine counts on when what copies it is killed")
 def survives_a_kill_under_libvirt(site: Site) -> None:
-    site.receive()
-    libvirt, console = site.domain(site.images(2, mebibytes=64), beyond=5, kernel_words="busy=20")
+    site.start_receiver()
+    libvirt, console = site.start_domain(site.create_images(2, mebibytes=64), beyond=5, kernel_args="busy=20")
     for _ in range(3):
-        protecting = site.protecting(libvirt, "--rate", "2M")
-        site.arrives()
-        protecting.kill()
-        console.counts_on(beyond=console.count + 2)
+        sender = site.start_sender(libvirt, "--rate", "2M")
+        site.wait_for_partial_sync()
+        sender.kill()
+        console.wait_for_count(beyond=console.count + 2)
     site.protect(libvirt)
-    console.counts_on()
+    console.wait_for_count()
     assert "backup" not in libvirt.virsh("domjobinfo", site.name).lower(), "a backup goes on"
 
 
 @scenario("under libvirt, an old qcow2 disk is copied, too")
-def old_disk(site: Site) -> None:
-    site.receive()
-    images = site.images()
+def old_qcow2_format(site: Site) -> None:
+    site.start_receiver()
+    images = site.create_images()
     subprocess.run(["qemu-img", "amend", "-o", "compat=0.10", images[0]], check=True)
-    host, _ = site.domain(images)
+    host, _ = site.start_domain(images)
     for _ in range(2):
         assert "every sync reads vda in full" in site.protect(host)["said"]
 
 
 @scenario("under libvirt, a protected machine goes back to a snapshot by documented commands")
-def back_to_a_snapshot(site: Site) -> None:
-    site.receive()
-    host, _ = site.domain(site.images())
+def snapshot_revert(site: Site) -> None:
+    site.start_receiver()
+    host, _ = site.start_domain(site.create_images())
     host.virsh("snapshot-create-as", site.name, "before")
     assert "before you run `virsh snapshot-revert`" in site.protect(host)["said"]
-    found = re.search(r"^for checkpoint in .*\n.*snapshot-revert.*", PAGE.read_text(), re.MULTILINE)
-    assert found, f"{PAGE} has no commands for this"
-    commands = found[0].replace("web-1", site.name).replace("SNAPSHOT", "before")
-    done = subprocess.run([*host.inside, "sh", "-ec", commands], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
+    match = re.search(r"^for checkpoint in .*\n.*snapshot-revert.*", GUIDE.read_text(), re.MULTILINE)
+    assert match, f"{GUIDE} has no commands for this"
+    commands = match[0].replace("web-1", site.name).replace("SNAPSHOT", "before")
+    result = subprocess.run([*host.prefix, "sh", "-ec", commands], capture_output=True, text=True)
+    assert result.returncode == 0, result.stderr
     assert "running" in host.virsh("domstate", site.name)
     assert site.protect(host)["late"] is None
 
@@ -157,63 +157,71 @@ class Host:
     def __init__(self, site: Site) -> None:
         self.site = site
         self.libvirt = site.libvirt()
-        self.state = ("--state", str(site.supervisor.folder / f"{site.name}-state"))
+        self.state = ("--state", str(site.supervisor.directory / f"{site.name}-state"))
         self._services = 0
 
     def start(self, name: str, *, disks: int = 1) -> Console:
-        images = replace(self.site, name=f"{self.site.name}-{name}").images(disks)
-        return self.libvirt.start(self.site.guest, name, images, kernel_words="pause=2")
+        images = replace(self.site, name=f"{self.site.name}-{name}").create_images(disks)
+        return self.libvirt.start(self.site.guest, name, images, kernel_args="pause=2")
 
-    def serve(self, name: str, *words: str) -> Process:
+    def start_service(self, name: str, *args: str) -> Process:
         self._services += 1
-        command = replace(self.site, name=name).command(self.libvirt, *self.state, "--every", "5", *words)
-        return self.site.supervisor.start(f"{self.site.name}-all-{self._services}", command, environment=HERE)
+        command = replace(self.site, name=name).protect_command(
+            self.libvirt, *self.state, "--every", "5", *args
+        )
+        return self.site.supervisor.start(
+            f"{self.site.name}-all-{self._services}", command, environment=CHECKOUT_ENV
+        )
 
-    def copied(self, name: str, *, more: int = 1) -> None:
+    def wait_for_points(self, name: str, *, count: int = 1) -> None:
         """Wait for so many further copies."""
-        before = self._copies(name)
-        until(f"{name} is copied", lambda: len(self._copies(name) - before) >= more, seconds=120)
+        before = self._point_paths(name)
+        wait_until(f"{name} is copied", lambda: len(self._point_paths(name) - before) >= count, seconds=120)
 
-    def _copies(self, name: str) -> set[Path]:
-        return {each.path for each in points(self.site.received, name)}
+    def _point_paths(self, name: str) -> set[Path]:
+        return {each.path for each in list_points(self.site.received_dir, name)}
 
 
 @scenario("one service copies each machine of a host, also one that comes, and no other")
-def one_service_for_a_host(site: Site) -> None:
-    site.receive()
+def protect_all_vms(site: Site) -> None:
+    site.start_receiver()
     host = Host(site)
     console = host.start("db", disks=2)
     host.start("test-1")
-    console.counts_on()
-    but = ("--except", "test-*", "--except", "db:vdb")
-    service = host.serve("--all", *but)
-    host.copied("db", more=2)
+    console.wait_for_count()
+    exclusions = ("--except", "test-*", "--except", "db:vdb")
+    service = host.start_service("--all", *exclusions)
+    host.wait_for_points("db", count=2)
     service.kill()
 
-    service = host.serve("--all", *but)
-    host.copied("db")
+    service = host.start_service("--all", *exclusions)
+    host.wait_for_points("db")
     log = service.log.read_text()
     assert "skipping test-1: matched by --except" in log, log
     assert "initial sync" not in log, "it began anew after a kill"
-    late = host.start("web")
-    late.counts_on()
-    host.copied("web")
+    new_vm = host.start("web")
+    new_vm.wait_for_count()
+    host.wait_for_points("web")
     # It ends without a word.
     host.libvirt.virsh("destroy", "web")
-    host.copied("db", more=3)
+    host.wait_for_points("db", count=3)
     assert "no recovery point" not in service.log.read_text(), service.log.read_text()
 
     # Whoever names a machine has it, and hears of the others.
     replace(site, name="db").protect(host.libvirt, *host.state)
-    own = host.serve("db")
-    until("--all leaves it", lambda: "skipping db: already replicated" in service.log.read_text(), seconds=60)
-    host.copied("db", more=2)
-    until("it tells of others", lambda: "not replicated: test-1;" in own.log.read_text(), seconds=60)
-    own.kill()
-    host.copied("db", more=2)
+    dedicated = host.start_service("db")
+    wait_until(
+        "--all leaves it", lambda: "skipping db: already replicated" in service.log.read_text(), seconds=60
+    )
+    host.wait_for_points("db", count=2)
+    wait_until(
+        "it tells of others", lambda: "not replicated: test-1;" in dedicated.log.read_text(), seconds=60
+    )
+    dedicated.kill()
+    host.wait_for_points("db", count=2)
 
-    found = next(each for each in points(site.received, "db") if left_out(each.record))
-    assert left_out(found.record) == ("vdb",), "the copy passes for whole"
-    assert [disk.name for disk in found.record.disks] == ["vda"]
-    assert not points(site.received, "test-1")
-    console.counts_on()
+    point = next(each for each in list_points(site.received_dir, "db") if excluded_disks(each.record))
+    assert excluded_disks(point.record) == ("vdb",), "the copy passes for whole"
+    assert [disk.name for disk in point.record.disks] == ["vda"]
+    assert not list_points(site.received_dir, "test-1")
+    console.wait_for_count()

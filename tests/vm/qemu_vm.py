@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.harness.processes import Process, Supervisor
-from tests.harness.wait import until
-from tests.vm.guest import AGENT, Guest
+from tests.harness.wait import wait_until
+from tests.vm.guest import AGENT_PORT, Guest
 
 
 class Console:
@@ -25,29 +25,29 @@ class Console:
     @property
     def count(self) -> int:
         """The last number that it has written; 0 before the first."""
-        found = re.findall(r"vm: count (\d+)", self.text)
-        return int(found[-1]) if found else 0
+        matches = re.findall(r"vm: count (\d+)", self.text)
+        return int(matches[-1]) if matches else 0
 
-    def counts_on(self, *, beyond: int | None = None) -> int:
+    def wait_for_count(self, *, beyond: int | None = None) -> int:
         """Wait until it writes a higher number, and return that."""
-        least = self.count if beyond is None else beyond
-        until(
-            f"the machine counts beyond {least}",
-            lambda: self.count > least,
+        threshold = self.count if beyond is None else beyond
+        wait_until(
+            f"the machine counts beyond {threshold}",
+            lambda: self.count > threshold,
             seconds=180,
-            seen=lambda: self.text[-1000:],
+            details=lambda: self.text[-1000:],
         )
         return self.count
 
 
-class Running(Console):
+class QemuVm(Console):
     """A QEMU with its monitor's socket, one for other programs, and that of its guest agent."""
 
-    def __init__(self, process: Process, qmp: Path, others: Path, agent: Path) -> None:
+    def __init__(self, process: Process, qmp: Path, second_qmp: Path, agent: Path) -> None:
         super().__init__(process.log)
         self.process = process
         self.qmp = qmp
-        self.others = others
+        self.second_qmp = second_qmp
         self.agent = agent
 
 
@@ -60,25 +60,25 @@ def start(
     agent: bool = False,
     io_thread: bool = False,
     drives: bool = False,
-    kernel_words: str = "",
-) -> Running:
+    kernel_args: str = "",
+) -> QemuVm:
     """Start a machine; it counts some seconds later. `agent`: with a guest agent. `io_thread`: its disks have
     one of their own. `drives`: others know its disks by the names of drives, not by those of nodes."""
-    sockets = [supervisor.folder / f"{name}.{each}" for each in ("qmp", "others", "agent")]
-    line = f"""qemu-system-x86_64 -accel tcg -m 256 -nodefaults -no-user-config -display none -no-reboot
-        -serial stdio -kernel {guest.kernel} -initrd {guest.first_files}
-        -append 'console=ttyS0 quiet panic=-1 {kernel_words}'
+    sockets = [supervisor.directory / f"{name}.{each}" for each in ("qmp", "others", "agent")]
+    command = f"""qemu-system-x86_64 -accel tcg -m 256 -nodefaults -no-user-config -display none -no-reboot
+        -serial stdio -kernel {guest.kernel} -initrd {guest.initramfs}
+        -append 'console=ttyS0 quiet panic=-1 {kernel_args}'
         -qmp unix:{sockets[0]},server=on,wait=off -qmp unix:{sockets[1]},server=on,wait=off"""
     if io_thread:
-        line += " -object iothread,id=io"
+        command += " -object iothread,id=io"
     for letter, disk in zip("abcdef", disks, strict=False):
         kind, node = disk.suffix[1:], f"disk-{letter}"
         if drives:
-            line += f" -drive if=none,id={node},format={kind},file={disk}"
+            command += f" -drive if=none,id={node},format={kind},file={disk}"
         else:
-            line += f" -blockdev driver={kind},node-name={node},file.driver=file,file.filename={disk}"
-        line += f" -device virtio-blk-pci,drive={node},id=vd{letter}{',iothread=io' * io_thread}"
+            command += f" -blockdev driver={kind},node-name={node},file.driver=file,file.filename={disk}"
+        command += f" -device virtio-blk-pci,drive={node},id=vd{letter}{',iothread=io' * io_thread}"
     if agent:
-        line += f""" -chardev socket,path={sockets[2]},server=on,wait=off,id=agent -device virtio-serial
-            -device virtserialport,chardev=agent,name={AGENT}"""
-    return Running(supervisor.start(name, shlex.split(line)), *sockets)
+        command += f""" -chardev socket,path={sockets[2]},server=on,wait=off,id=agent -device virtio-serial
+            -device virtserialport,chardev=agent,name={AGENT_PORT}"""
+    return QemuVm(supervisor.start(name, shlex.split(command)), *sockets)

@@ -8,46 +8,48 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from tests.harness.wait import until
+from tests.harness.wait import wait_until
 from tests.vm.libvirt import Libvirt
-from tests.vm.site import COMMAND, HERE, Region, Site, scenario, told
+from tests.vm.site import CHECKOUT_ENV, DWCP_COMMAND, Region, Site, run_json, scenario
 
-ORDER: Final = "recovery: {order: [{machines: [db-*]}]}\n"
+BOOT_ORDER: Final = "recovery: {order: [{machines: [db-*]}]}\n"
 
 
 @scenario(
     "a region is lost, and one command starts all of its machines, the database first, and goes on where it "
     "was killed"
 )
-def whole_region(site: Site) -> None:
-    region, names = _lost(site)
+def site_failover(site: Site) -> None:
+    region, names = _replicate_and_lose_vms(site)
     host = site.libvirt("-elsewhere")
-    recover = command(site, region, host)
+    recover = recover_command(site, region, host)
 
-    missing = told([*recover, "--dry-run"], code=8)["missing"]
+    missing = run_json([*recover, "--dry-run"], code=8)["missing"]
     assert [each["machines"] for each in missing] == [[name] for name in names for _ in range(2)], missing
-    assert not (host.folder / "lib/images" / names[0]).exists()
+    assert not (host.directory / "lib/images" / names[0]).exists()
     for name in names:
-        replace(site, name=name).bring_kernel(host)
-    assert told([*recover, "--dry-run"])["missing"] == []
+        replace(site, name=name).install_kernel(host)
+    assert run_json([*recover, "--dry-run"])["missing"] == []
 
-    first = site.supervisor.start(f"{site.name}-recover", [*recover, "--old-side-is-off"], environment=HERE)
-    until(
+    first = site.supervisor.start(
+        f"{site.name}-recover", [*recover, "--old-side-is-off"], environment=CHECKOUT_ENV
+    )
+    wait_until(
         "the database answers, and others are on their way",
-        lambda: f"{names[0]}: running" in first.log.read_text() and _disks(host, names[1:]),
+        lambda: f"{names[0]}: running" in first.log.read_text() and _disk_files(host, names[1:]),
         seconds=240,
-        seen=first.log_end,
+        details=first.log_tail,
     )
     first.kill()
-    started = told([*recover, "--old-side-is-off"])["machines"]
+    started = run_json([*recover, "--old-side-is-off"])["machines"]
     assert [(each["vm"], each["group"], each["state"]) for each in started] == [
         (name, number, "answered") for name, number in zip(names, (1, 2, 2, 2), strict=True)
     ], started
     assert started[0]["got"] is None, "the database was started anew"
     for name in names:
         if not name.startswith("c-"):
-            host.console(name).counts_on()
-        log = host.folder / f"log/qemu/{name}.log"
+            host.console(name).wait_for_count()
+        log = host.directory / f"log/qemu/{name}.log"
         assert log.read_text().count("starting up") == 1, log.read_text()
         assert region.vm(name)["takeover"] is not None
 
@@ -57,47 +59,49 @@ def whole_region(site: Site) -> None:
     "tells of it"
 )
 def drill(site: Site) -> None:
-    region, names = _lost(site, has_network=True)
+    region, names = _replicate_and_lose_vms(site, has_network=True)
     before = {name: region.vm(name) for name in names}
-    tried = told([*command(site, region), "--drill", "--expect", "vm: ready"])["machines"]
-    assert [(each["vm"], each["state"]) for each in tried] == [(name, "answered") for name in names], tried
-    last = json.loads(region.ask("/v1/vms"))["drill"]
+    results = run_json([*recover_command(site, region), "--drill", "--expect", "vm: ready"])["machines"]
+    assert [(each["vm"], each["state"]) for each in results] == [(name, "answered") for name in names], (
+        results
+    )
+    last = json.loads(region.request("/v1/vms"))["drill"]
     assert (last["machines"], last["answered"], last["held"]) == (3, 3, last["at"]), last
-    for name, machine in before.items():
+    for name, status in before.items():
         assert region.vm(name)["takeover"] is None
-        assert region.points(name) == [machine["newest"]["point"]]
-    assert not list(site.supervisor.folder.glob("dwcp-drill-*"))
+        assert region.points(name) == [status["newest"]["point"]]
+    assert not list(site.supervisor.directory.glob("dwcp-drill-*"))
 
 
-def _lost(site: Site, *, has_network: bool = False) -> tuple[Region, Sequence[str]]:
+def _replicate_and_lose_vms(site: Site, *, has_network: bool = False) -> tuple[Region, Sequence[str]]:
     """Copies of three machines that are gone, the database last by its name. In a network, the others are
     ready when they reach the database."""
-    region = site.region(ORDER)
+    region = site.start_region(BOOT_ORDER)
     names = [f"db-{site.name}", f"a-{site.name}", f"b-{site.name}"]
     old = site.libvirt()
     for number, name in enumerate(names, start=1):
-        one = replace(site, name=name)
-        words = f"address=192.0.2.{number}" + (" peer=192.0.2.1" if number > 1 else "")
-        how: dict[str, Any] = {"has_network": True, "kernel_words": words} if has_network else {}
-        old.start(site.guest, name, one.images(), **how).counts_on()
-        one.protect(old)
+        vm_site = replace(site, name=name)
+        kernel_args = f"address=192.0.2.{number}" + (" peer=192.0.2.1" if number > 1 else "")
+        options: dict[str, Any] = {"has_network": True, "kernel_words": kernel_args} if has_network else {}
+        old.start(site.guest, name, vm_site.create_images(), **options).wait_for_count()
+        vm_site.protect(old)
         old.virsh("destroy", name)
     if not has_network:
         # One was no libvirt's: here it gets a console that is a terminal.
         plain = replace(site, name=f"c-{site.name}")
         names.append(plain.name)
-        machine = plain.machine()
-        plain.protect(machine)
-        machine.process.kill()
-    old.end()
+        vm = plain.start_new_vm()
+        plain.protect(vm)
+        vm.process.kill()
+    old.destroy()
     return region, names
 
 
-def command(site: Site, region: Region, host: Libvirt | None = None) -> list[str]:
-    words = ["recover", *region.options, "--json", "--expect", "vm: up"]
-    words += ["--scratch", str(site.supervisor.folder)]
-    return [*(host.inside if host else []), *COMMAND, *words]
+def recover_command(site: Site, region: Region, host: Libvirt | None = None) -> list[str]:
+    args = ["recover", *region.options, "--json", "--expect", "vm: up"]
+    args += ["--scratch", str(site.supervisor.directory)]
+    return [*(host.prefix if host else []), *DWCP_COMMAND, *args]
 
 
-def _disks(host: Libvirt, names: Sequence[str]) -> list[Path]:
-    return [each for name in names for each in (host.folder / "lib/images" / name).glob("*.qcow2*")]
+def _disk_files(host: Libvirt, names: Sequence[str]) -> list[Path]:
+    return [each for name in names for each in (host.directory / "lib/images" / name).glob("*.qcow2*")]

@@ -15,17 +15,17 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from dwcp_runtime.vms.recovery_points import store_layout
-from dwcp_runtime.vms.recovery_points.store_layout import Point
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
 from tests import worker
 from tests.harness.processes import DWCP, RUNTIME, Process, Supervisor
 from tests.harness.toolchain import CHECKOUT
-from tests.harness.wait import answers, until
+from tests.harness.wait import responds_ok, wait_until
 from tests.vm.guest import Guest, make_disk
-from tests.vm.libvirt import STATE, Libvirt
-from tests.vm.qemu_vm import Console, Running, start
+from tests.vm.libvirt import STATE_DIR, Libvirt
+from tests.vm.qemu_vm import Console, QemuVm, start
 
-COMMAND = (sys.executable, "-m", DWCP)
-HERE = {"PYTHONPATH": str(CHECKOUT)}
+DWCP_COMMAND = (sys.executable, "-m", DWCP)
+CHECKOUT_ENV = {"PYTHONPATH": str(CHECKOUT)}
 
 SCENARIOS: Final[dict[str, Callable[[Site], None]]] = {}
 """By what holds in words."""
@@ -33,14 +33,14 @@ SCENARIOS: Final[dict[str, Callable[[Site], None]]] = {}
 _F = TypeVar("_F", bound=Callable[..., None])
 
 
-def scenario(what: str, **how: Any) -> Callable[[_F], _F]:
+def scenario(name: str, **options: Any) -> Callable[[_F], _F]:
     """Have a function run for this, with these arguments."""
 
-    def noted(function: _F) -> _F:
-        SCENARIOS[what] = partial(function, **how)
+    def register(function: _F) -> _F:
+        SCENARIOS[name] = partial(function, **options)
         return function
 
-    return noted
+    return register
 
 
 @dataclass(kw_only=True)
@@ -49,7 +49,7 @@ class Region:
     again."""
 
     supervisor: Supervisor
-    folder: Path
+    directory: Path
     """Of the store."""
     port: int
     """Where the store takes copies."""
@@ -57,17 +57,17 @@ class Region:
     """More lines for the configuration of the store."""
 
     def __post_init__(self) -> None:
-        self.name = self.folder.name
+        self.name = self.directory.name
         self._admin, self._http, self._metrics = (f"127.0.0.1:{worker.port()}" for _ in range(3))
-        self._configuration = self.folder.with_suffix(".yaml")
+        self._configuration = self.directory.with_suffix(".yaml")
         self._configuration.write_text(f"environment: lab\nregion: lab-2\n{self.settings}")
-        self._tokens = self.folder.with_suffix(".tokens")
-        words = ("api", "token", "ann", "--role", "admin", "--json", "--into", self._tokens)
-        made = subprocess.run(
-            [sys.executable, "-m", RUNTIME, *words], capture_output=True, check=True, cwd=CHECKOUT
+        self._tokens = self.directory.with_suffix(".tokens")
+        args = ("api", "token", "ann", "--role", "admin", "--json", "--into", self._tokens)
+        result = subprocess.run(
+            [sys.executable, "-m", RUNTIME, *args], capture_output=True, check=True, cwd=CHECKOUT
         )
-        self.token: str = json.loads(made.stdout)["token"]
-        token_file = self.folder.with_suffix(".token")
+        self.token: str = json.loads(result.stdout)["token"]
+        token_file = self.directory.with_suffix(".token")
         token_file.write_text(f"{self.token}\n")
         self.start_store()
         self.start_api()
@@ -82,10 +82,10 @@ class Region:
         """Start the store, also after it was killed; it listens when this returns."""
         self.store = self.supervisor.start_runtime(
             f"{self.name}-store",
-            *("network", "--config", self._configuration, "--insecure", "--data", self.folder),
+            *("network", "--config", self._configuration, "--insecure", "--data", self.directory),
             *("--listen", f"127.0.0.1:{self.port}", "--admin", self._admin),
         )
-        self.supervisor.ready(self.store, lambda: answers(f"http://{self._admin}/ready"))
+        self.supervisor.wait_ready(self.store, lambda: responds_ok(f"http://{self._admin}/ready"))
 
     def start_api(self) -> None:
         """The same for the API."""
@@ -94,17 +94,17 @@ class Region:
             *("api", "--listen", self._http, "--metrics", self._metrics, "--tokens", self._tokens),
             *("--agents", self._admin, "--store", self._admin, "--consensus", self._admin),
         )
-        self.supervisor.ready(self.api, lambda: answers(f"{self.url}/ready"))
+        self.supervisor.wait_ready(self.api, lambda: responds_ok(f"{self.url}/ready"))
 
-    def ask(self, path: str, *, method: str = "GET", accept: str = "application/json") -> str:
+    def request(self, path: str, *, method: str = "GET", accept: str = "application/json") -> str:
         headers = {"Authorization": f"Bearer {self.token}", "Accept": accept}
         request = urllib.request.Request(f"{self.url}{path}", method=method, headers=headers)
-        with urllib.request.urlopen(request, timeout=60) as answer:
-            return str(answer.read().decode())
+        with urllib.request.urlopen(request, timeout=60) as response:
+            return str(response.read().decode())
 
     def vms(self) -> Mapping[str, dict[str, Any]]:
         """All machines of which it has copies."""
-        return {each["name"]: each for each in json.loads(self.ask("/v1/vms"))["vms"]}
+        return {each["name"]: each for each in json.loads(self.request("/v1/vms"))["vms"]}
 
     def vm(self, name: str) -> dict[str, Any]:
         return self.vms()[name]
@@ -112,20 +112,20 @@ class Region:
     def points(self, name: str) -> list[str]:
         if name not in self.vms():
             return []
-        return [each["point"] for each in json.loads(self.ask(f"/v1/vms/{name}"))["points"]]
+        return [each["point"] for each in json.loads(self.request(f"/v1/vms/{name}"))["points"]]
 
-    def script(self, name: str, place: str, wishes: str = "") -> Path:
+    def start_script(self, name: str, hypervisor: str, query: str = "") -> Path:
         """What starts the machine there, as a file. `wishes` are further words of the query."""
-        path = self.supervisor.folder / f"{self.name}-start-{name}-{place}.sh"
-        path.write_text(self.ask(f"/v1/vms/{name}/start?for={place}{wishes}", accept="text/plain"))
+        path = self.supervisor.directory / f"{self.name}-start-{name}-{hypervisor}.sh"
+        path.write_text(self.request(f"/v1/vms/{name}/start?for={hypervisor}{query}", accept="text/plain"))
         return path
 
-    def start(self, host: Libvirt, name: str, wishes: str = "", code: int = 0) -> str:
+    def fail_over(self, host: Libvirt, name: str, query: str = "", code: int = 0) -> str:
         """Run the commands that start the machine under libvirt; what they say."""
-        script = self.script(name, "libvirt", wishes)
-        done = subprocess.run([*host.inside, "sh", script], capture_output=True, text=True)
-        assert done.returncode == code, f"{done.stdout}{done.stderr}"
-        return done.stdout + done.stderr
+        script = self.start_script(name, "libvirt", query)
+        result = subprocess.run([*host.prefix, "sh", script], capture_output=True, text=True)
+        assert result.returncode == code, f"{result.stdout}{result.stderr}"
+        return result.stdout + result.stderr
 
 
 @dataclass(kw_only=True)
@@ -141,114 +141,122 @@ class Site:
     """Where the machine runs, if there are several: each remembers for itself what was sent."""
 
     @property
-    def received(self) -> Path:
-        return self.supervisor.folder / f"{self.name}-received"
+    def received_dir(self) -> Path:
+        return self.supervisor.directory / f"{self.name}-received"
 
-    def receive(self) -> Process:
+    def start_receiver(self) -> Process:
         """Start the receiver; it listens when this returns."""
-        words = ("receive", self.received, "--insecure", "--listen", f"127.0.0.1:{self.port}")
-        process = self.supervisor.start_runtime(f"{self.name}-receiver", *words, module=DWCP)
-        self.supervisor.ready(process, lambda: "listening on" in process.log.read_text())
+        args = ("receive", self.received_dir, "--insecure", "--listen", f"127.0.0.1:{self.port}")
+        process = self.supervisor.start_runtime(f"{self.name}-receiver", *args, module=DWCP)
+        self.supervisor.wait_ready(process, lambda: "listening on" in process.log.read_text())
         return process
 
-    def region(self, settings: str = "") -> Region:
+    def start_region(self, settings: str = "") -> Region:
         """Start a store and an API that keep the copies, in the place of the receiver."""
-        return Region(supervisor=self.supervisor, folder=self.received, port=self.port, settings=settings)
+        return Region(
+            supervisor=self.supervisor, directory=self.received_dir, port=self.port, settings=settings
+        )
 
-    def second(self) -> tuple[Site, Region]:
+    def start_second_region(self) -> tuple[Site, Region]:
         """Another region that keeps copies of the same machine."""
-        other, home = replace(self, port=worker.port()), self.supervisor.folder / f"{self.name}-home"
-        return other, Region(supervisor=self.supervisor, folder=home, port=other.port)
+        other, home = replace(self, port=worker.port()), self.supervisor.directory / f"{self.name}-home"
+        return other, Region(supervisor=self.supervisor, directory=home, port=other.port)
 
-    def images(self, disks: int = 1, *, mebibytes: int = 16, random: int = 0) -> list[Path]:
-        found = [self.supervisor.folder / f"{self.name}-{number}.qcow2" for number in range(disks)]
-        for image in found:
+    def create_images(self, disks: int = 1, *, mebibytes: int = 16, random: int = 0) -> list[Path]:
+        paths = [self.supervisor.directory / f"{self.name}-{number}.qcow2" for number in range(disks)]
+        for image in paths:
             make_disk(image, mebibytes=mebibytes, random=random)
-        return found
+        return paths
 
-    def machine(self, *, disks: int = 1, mebibytes: int = 16, **how: Any) -> Running:
+    def start_new_vm(self, *, disks: int = 1, mebibytes: int = 16, **options: Any) -> QemuVm:
         """Start a machine with new disks; it counts when this returns."""
-        return self.start(self.images(disks, mebibytes=mebibytes), **how)
+        return self.start(self.create_images(disks, mebibytes=mebibytes), **options)
 
-    def start(self, images: Sequence[Path], **how: Any) -> Running:
-        running = start(self.supervisor, self.guest, self.name, images, **how)
-        running.counts_on()
-        return running
+    def start(self, images: Sequence[Path], **options: Any) -> QemuVm:
+        vm = start(self.supervisor, self.guest, self.name, images, **options)
+        vm.wait_for_count()
+        return vm
 
-    def libvirt(self, where: str = "") -> Libvirt:
-        return Libvirt(self.supervisor, f"{self.name}{where}")
+    def libvirt(self, suffix: str = "") -> Libvirt:
+        return Libvirt(self.supervisor, f"{self.name}{suffix}")
 
-    def domain(self, images: Sequence[Path], *, beyond: int = 0, **how: Any) -> tuple[Libvirt, Console]:
+    def start_domain(
+        self, images: Sequence[Path], *, beyond: int = 0, **options: Any
+    ) -> tuple[Libvirt, Console]:
         """The same under a libvirt of its own."""
         host = self.libvirt()
-        console = host.start(self.guest, self.name, images, **how)
-        console.counts_on(beyond=beyond)
+        console = host.start(self.guest, self.name, images, **options)
+        console.wait_for_count(beyond=beyond)
         return host, console
 
-    def bring_kernel(self, place: Path | Libvirt) -> None:
+    def install_kernel(self, target: Path | Libvirt) -> None:
         """What the region's commands say that has to be there: in a folder, or for this libvirt."""
-        inside = place.inside if isinstance(place, Libvirt) else ()
-        folder = STATE / "images" / self.name if isinstance(place, Libvirt) else place
-        subprocess.run([*inside, "mkdir", "-p", folder], check=True)
-        subprocess.run([*inside, "cp", self.guest.kernel, self.guest.first_files, folder], check=True)
+        prefix = target.prefix if isinstance(target, Libvirt) else ()
+        directory = STATE_DIR / "images" / self.name if isinstance(target, Libvirt) else target
+        subprocess.run([*prefix, "mkdir", "-p", directory], check=True)
+        subprocess.run([*prefix, "cp", self.guest.kernel, self.guest.initramfs, directory], check=True)
 
-    def elsewhere(self, region: Region, where: str = "elsewhere", script: Path | None = None) -> Running:
+    def fail_over_to_qemu(
+        self, region: Region, suffix: str = "elsewhere", script: Path | None = None
+    ) -> QemuVm:
         """The machine as the region's commands start it under a plain QEMU."""
-        folder = self.supervisor.folder / f"{self.name}-{where}"
-        own = folder / self.name
-        self.bring_kernel(own)
-        script = script or region.script(self.name, "qemu")
-        process = self.supervisor.start(folder.name, ["sh", script], cwd=folder)
-        return Running(process, *(own / f"{self.name}.{each}" for each in ("qmp", "others", "agent")))
+        directory = self.supervisor.directory / f"{self.name}-{suffix}"
+        vm_dir = directory / self.name
+        self.install_kernel(vm_dir)
+        script = script or region.start_script(self.name, "qemu")
+        process = self.supervisor.start(directory.name, ["sh", script], cwd=directory)
+        return QemuVm(process, *(vm_dir / f"{self.name}.{each}" for each in ("qmp", "others", "agent")))
 
-    def command(self, machine: Running | Libvirt, *words: str) -> list[str]:
-        state = self.supervisor.folder / f"{self.name}{self.host}-state"
-        command = [*COMMAND, "protect", self.name, f"127.0.0.1:{self.port}", "--insecure"]
-        command += ["--state", str(state), *words]
-        if isinstance(machine, Running):
-            return [*command, "--qmp", str(machine.qmp)]
-        return [*machine.inside, *command]
+    def protect_command(self, source: QemuVm | Libvirt, *args: str) -> list[str]:
+        state = self.supervisor.directory / f"{self.name}{self.host}-state"
+        command = [*DWCP_COMMAND, "protect", self.name, f"127.0.0.1:{self.port}", "--insecure"]
+        command += ["--state", str(state), *args]
+        if isinstance(source, QemuVm):
+            return [*command, "--qmp", str(source.qmp)]
+        return [*source.prefix, *command]
 
-    def protect(self, machine: Running | Libvirt, *words: str, code: int = 0) -> dict[str, Any]:
+    def protect(self, source: QemuVm | Libvirt, *args: str, code: int = 0) -> dict[str, Any]:
         """Make one copy, and return what its line of JSON says."""
-        return told(self.command(machine, "--once", "--json", *words), code)
+        return run_json(self.protect_command(source, "--once", "--json", *args), code)
 
-    def drill(self, *words: str | Path, vm: str | None = None) -> dict[str, Any]:
-        return told([*COMMAND, "drill", vm or self.name, "--json", *map(str, words)])
+    def drill(self, *args: str | Path, vm: str | None = None) -> dict[str, Any]:
+        return run_json([*DWCP_COMMAND, "drill", vm or self.name, "--json", *map(str, args)])
 
-    def protecting(self, machine: Running | Libvirt, *words: str) -> Process:
-        command = self.command(machine, *words)
-        return self.supervisor.start(f"{self.name}-protect", command, environment=HERE)
+    def start_sender(self, source: QemuVm | Libvirt, *args: str) -> Process:
+        command = self.protect_command(source, *args)
+        return self.supervisor.start(f"{self.name}-protect", command, environment=CHECKOUT_ENV)
 
-    def arrives(self) -> None:
-        stages = self.received / ".dwcp/incoming"
-        until(
+    def wait_for_partial_sync(self) -> None:
+        incoming = self.received_dir / ".dwcp/incoming"
+        wait_until(
             "a part of a copy arrives",
-            lambda: any(each.stat().st_blocks > 2048 for each in stages.glob("*")),
+            lambda: any(each.stat().st_blocks > 2048 for each in incoming.glob("*")),
             seconds=60,
         )
 
-    def newest(self) -> Point:
-        found = store_layout.newest(self.received, self.name)
-        assert found, "the receiver has no complete copy"
-        return found
+    def newest_point(self) -> StoredPoint:
+        point = store_layout.find_newest_point(self.received_dir, self.name)
+        assert point, "the receiver has no complete copy"
+        return point
 
 
-def told(command: Sequence[str], code: int = 0, environment: Mapping[str, str] = HERE) -> dict[str, Any]:
+def run_json(
+    command: Sequence[str], code: int = 0, environment: Mapping[str, str] = CHECKOUT_ENV
+) -> dict[str, Any]:
     """What its line of JSON says, and all that it says to people."""
-    whole = {**os.environ, **environment}
-    done = subprocess.run(command, capture_output=True, text=True, env=whole, timeout=400)
-    said = f"{' '.join(command)} ended with {done.returncode}: {done.stderr}{done.stdout}"
-    assert done.returncode == code, said
-    return {**json.loads(done.stdout), "said": done.stderr}
+    env = {**os.environ, **environment}
+    result = subprocess.run(command, capture_output=True, text=True, env=env, timeout=400)
+    message = f"{' '.join(command)} ended with {result.returncode}: {result.stderr}{result.stdout}"
+    assert result.returncode == code, message
+    return {**json.loads(result.stdout), "said": result.stderr}
 
 
-def last_count(console: Console, *, seconds: float = 180) -> int:
+def count_at_boot(console: Console, *, seconds: float = 180) -> int:
     """The last number that the machine found on its disk when it came up."""
-    found = until(
+    match = wait_until(
         "the machine is up",
         lambda: re.search(r"up, last count (\d+)", console.text),
         seconds=seconds,
-        seen=lambda: console.text[-1000:],
+        details=lambda: console.text[-1000:],
     )
-    return int(found[1])
+    return int(match[1])

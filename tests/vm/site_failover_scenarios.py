@@ -13,29 +13,29 @@ from pathlib import Path
 from typing import Any, Final
 
 from dwcp_runtime.encoding.file_blocks import file_digests
-from dwcp_runtime.vms.recovery_points.store_layout import Point, handles, points
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, list_handles, list_points
 from tests import worker
 from tests.harness.processes import Supervisor
-from tests.harness.wait import until
-from tests.vm.guest import counts
+from tests.harness.wait import wait_until
+from tests.vm.guest import read_counter
 from tests.vm.libvirt import Libvirt
-from tests.vm.qemu_vm import Console, Running
-from tests.vm.site import COMMAND, HERE, Region, Site, last_count, scenario
+from tests.vm.qemu_vm import Console, QemuVm
+from tests.vm.site import CHECKOUT_ENV, DWCP_COMMAND, Region, Site, count_at_boot, scenario
 
-MACHINES: Final = int(os.environ.get("MACHINES", "20"))
+VM_COUNT: Final = int(os.environ.get("MACHINES", "20"))
 SEED: Final = int(os.environ.get("SEED", "1"))
 
-EVERY: Final = "20"
+SYNC_INTERVAL_SECONDS: Final = "20"
 """Seconds from copy to copy: two cores run all of this."""
 
-MORE: Final = 2
+MIN_NEW_POINTS: Final = 2
 """Copies that come of each machine before its place is lost."""
 
-SECONDS: Final = 60.0 * MACHINES
-PAUSE: Final = 3.0
+TIMEOUT_SECONDS: Final = 60.0 * VM_COUNT
+MEAN_KILL_INTERVAL_SECONDS: Final = 3.0
 """Seconds from one kill to the next, on the average."""
 
-KILLS: Final = 60
+MAX_FAULT_POLLS: Final = 60
 """Looks at a start during which things are killed."""
 
 DOMAIN: Final = "domain"
@@ -43,256 +43,267 @@ PLAIN: Final = "plain"
 """In the names of machines of libvirt, and of others."""
 
 
-class Command:
+class RestartableCommand:
     """One that is killed now and then, and run again."""
 
-    def __init__(self, supervisor: Supervisor, name: str, words: Sequence[str]) -> None:
-        self._run = lambda: supervisor.start(name, words, environment=HERE)
+    def __init__(self, supervisor: Supervisor, name: str, argv: Sequence[str]) -> None:
+        self._run = lambda: supervisor.start(name, argv, environment=CHECKOUT_ENV)
         self.process = self._run()
 
-    def again(self) -> None:
+    def restart(self) -> None:
         self.process.kill()
         self.process = self._run()
 
 
 @dataclass(kw_only=True)
-class Machine:
+class TrackedVm:
     """One where it runs now."""
 
     site: Site
-    host: Running | Libvirt
+    host: QemuVm | Libvirt
     console: Console
-    seen: list[tuple[float, int]] = field(default_factory=list)
+    samples: list[tuple[float, int]] = field(default_factory=list)
     """When it had written which number, or a later one."""
 
     @property
     def name(self) -> str:
         return self.site.name
 
-    def look(self) -> None:
+    def sample_counter(self) -> None:
         count = self.console.count
-        self.seen.append((time.time(), count))
+        self.samples.append((time.time(), count))
 
 
-class Place:
+class Datacenter:
     """A region that keeps copies of the other one's machines, and hosts: one with libvirt, and a plain QEMU
     for every fourth machine."""
 
     def __init__(self, site: Site, name: str) -> None:
         self._site = site
         self.name = name
-        folder = site.supervisor.folder / f"{site.name}-{name}"
-        self.region = Region(supervisor=site.supervisor, folder=folder, port=worker.port())
-        self.machines: list[Machine] = []
-        self.left: list[Machine] = []
+        directory = site.supervisor.directory / f"{site.name}-{name}"
+        self.region = Region(supervisor=site.supervisor, directory=directory, port=worker.port())
+        self.vms: list[TrackedVm] = []
+        self.stale_vms: list[TrackedVm] = []
         """They come back with the place, though they go on elsewhere."""
-        self.senders: list[Command] = []
+        self.senders: list[RestartableCommand] = []
         self._hosts = 0
 
-    def host(self) -> Libvirt:
+    def new_host(self) -> Libvirt:
         self._hosts += 1
         return Libvirt(self._site.supervisor, f"{self._site.name}-{self.name}-{self._hosts}")
 
-    def site(self, name: str) -> Site:
+    def site_for(self, name: str) -> Site:
         return replace(self._site, name=name, host=f"-{self.name}-{self._hosts}")
 
-    def protect(self, region: Region, machines: Sequence[Machine]) -> None:
+    def protect(self, region: Region, vms: Sequence[TrackedVm]) -> None:
         """Send copies there from now on."""
-        options = ("--every", EVERY, "--patience", "5")
-        hosts = {each.host: each.site for each in machines if isinstance(each.host, Libvirt)}
+        options = ("--every", SYNC_INTERVAL_SECONDS, "--patience", "5")
+        hosts = {vm.host: vm.site for vm in vms if isinstance(vm.host, Libvirt)}
         for host, site in hosts.items():
-            all_of_it = replace(site, name="--all", port=region.port)
-            self._send(f"{self.name}-{self._hosts}", all_of_it.command(host, *options))
-        for each in machines:
-            if isinstance(each.host, Running):
-                one = replace(each.site, port=region.port)
-                self._send(f"{each.name}{one.host}", one.command(each.host, *options))
+            all_vms = replace(site, name="--all", port=region.port)
+            self._start_sender(f"{self.name}-{self._hosts}", all_vms.protect_command(host, *options))
+        for vm in vms:
+            if isinstance(vm.host, QemuVm):
+                vm_site = replace(vm.site, port=region.port)
+                self._start_sender(f"{vm.name}{vm_site.host}", vm_site.protect_command(vm.host, *options))
 
-    def _send(self, name: str, words: Sequence[str]) -> None:
-        self.senders.append(Command(self._site.supervisor, f"{name}-protect", words))
+    def _start_sender(self, name: str, argv: Sequence[str]) -> None:
+        self.senders.append(RestartableCommand(self._site.supervisor, f"{name}-protect", argv))
 
-    def switch_off(self) -> None:
+    def power_off(self) -> None:
         for sender in self.senders:
             sender.process.kill()
-        for each in (*self.machines, *self.left):
-            if isinstance(each.host, Running):
-                each.host.process.kill()
-        for host in {each.host for each in self.machines if isinstance(each.host, Libvirt)}:
-            host.end()
+        for vm in (*self.vms, *self.stale_vms):
+            if isinstance(vm.host, QemuVm):
+                vm.host.process.kill()
+        for host in {vm.host for vm in self.vms if isinstance(vm.host, Libvirt)}:
+            host.destroy()
         self.region.store.kill()
         self.region.api.kill()
-        self.machines, self.senders = [], []
+        self.vms, self.senders = [], []
 
-    def switch_on(self) -> None:
+    def power_on(self) -> None:
         self.region.start_store()
         self.region.start_api()
 
 
-class Trouble:
+class FaultInjector:
     """Kills one thing after the other, by a seed, and starts it again as its host would."""
 
-    def __init__(self, region: Region, commands: Sequence[Command], chance: random.Random) -> None:
+    def __init__(self, region: Region, commands: Sequence[RestartableCommand], rng: random.Random) -> None:
         self._region = region
         self._commands = commands
-        self._chance = chance
-        self._next = 0.0
+        self._rng = rng
+        self._next_kill_at = 0.0
 
-    def strike(self, machines: Sequence[Machine] = ()) -> None:
-        if time.monotonic() < self._next:
+    def kill_if_due(self, vms: Sequence[TrackedVm] = ()) -> None:
+        if time.monotonic() < self._next_kill_at:
             return
         region = self._region
-        match self._chance.choice(["command", "command", "store", "API", "machine"]):
+        match self._rng.choice(["command", "command", "store", "API", "machine"]):
             case "command":
-                self._chance.choice(self._commands).again()
+                self._rng.choice(self._commands).restart()
             case "store":
                 region.store.kill()
                 region.start_store()
             case "API":
                 region.api.kill()
                 region.start_api()
-            case "machine" if machines:
-                victim = self._chance.choice(machines)
+            case "machine" if vms:
+                victim = self._rng.choice(vms)
                 if isinstance(victim.host, Libvirt):
                     victim.host.virsh("destroy", victim.name)
                     victim.host.virsh("start", victim.name)
-        self._next = time.monotonic() + self._chance.uniform(0, 2 * PAUSE)
+        self._next_kill_at = time.monotonic() + self._rng.uniform(0, 2 * MEAN_KILL_INTERVAL_SECONDS)
 
 
 @scenario(
-    f"{MACHINES} machines lose their place, run at another one, come home and go there again, while all that "
+    f"{VM_COUNT} machines lose their place, run at another one, come home and go there again, while all that "
     "copies them is killed"
 )
 def round_trip(site: Site) -> None:
-    chance = random.Random(SEED)
-    home, there = Place(site, "home"), Place(site, "there")
-    home.machines = first_machines(home, site.name, MACHINES)
-    _say(f"{MACHINES} machines count")
-    home.left = [each for each in home.machines if isinstance(each.host, Running)][:2]
-    _lose(home, there, chance)
+    rng = random.Random(SEED)
+    primary, secondary = Datacenter(site, "home"), Datacenter(site, "there")
+    primary.vms = create_vms(primary, site.name, VM_COUNT)
+    _progress(f"{VM_COUNT} machines count")
+    primary.stale_vms = [each for each in primary.vms if isinstance(each.host, QemuVm)][:2]
+    _fail_over_site(primary, secondary, rng)
 
-    home.switch_on()
-    for old in home.left:
-        old.host = old.console = old.site.start([old.site.supervisor.folder / f"{old.name}-0.qcow2"])
-    home.protect(there.region, home.left)
-    _lose(there, home, chance)
-    for old in home.left:
-        late = [each for each in points(there.region.folder, old.name) if each.late]
-        assert late, f"nothing has come of the old {old.name}"
+    primary.power_on()
+    for old in primary.stale_vms:
+        old.host = old.console = old.site.start([old.site.supervisor.directory / f"{old.name}-0.qcow2"])
+    primary.protect(secondary.region, primary.stale_vms)
+    _fail_over_site(secondary, primary, rng)
+    for old in primary.stale_vms:
+        diverged = [each for each in list_points(secondary.region.directory, old.name) if each.diverged]
+        assert diverged, f"nothing has come of the old {old.name}"
 
-    there.switch_on()
-    _lose(home, there, chance)
-    for place in (home, there):
-        _all_whole(place.region.folder)
+    secondary.power_on()
+    _fail_over_site(primary, secondary, rng)
+    for datacenter in (primary, secondary):
+        _verify_recovery_points(datacenter.region.directory)
 
 
-def first_machines(place: Place, name: str, count: int, *, has_plain: bool = True) -> list[Machine]:
+def create_vms(datacenter: Datacenter, name: str, count: int, *, has_plain: bool = True) -> list[TrackedVm]:
     """New ones, which count. With `has_plain` every fourth is none of libvirt's."""
-    host, found = place.host(), []
+    host, vms = datacenter.new_host(), []
     for number in range(count):
         is_plain = has_plain and number % 4 == 1
-        one = place.site(f"{name}-{PLAIN if is_plain else DOMAIN}-{number}")
+        vm_site = datacenter.site_for(f"{name}-{PLAIN if is_plain else DOMAIN}-{number}")
         if is_plain:
-            running = one.start(one.images())
-            found.append(Machine(site=one, host=running, console=running))
+            running = vm_site.start(vm_site.create_images())
+            vms.append(TrackedVm(site=vm_site, host=running, console=running))
         else:
-            console = host.start(one.guest, one.name, one.images())
-            found.append(Machine(site=one, host=host, console=console))
-    for each in found:
-        each.console.counts_on(beyond=0)
-    return found
+            console = host.start(vm_site.guest, vm_site.name, vm_site.create_images())
+            vms.append(TrackedVm(site=vm_site, host=host, console=console))
+    for vm in vms:
+        vm.console.wait_for_count(beyond=0)
+    return vms
 
 
-def _lose(here: Place, there: Place, chance: random.Random) -> None:
+def _fail_over_site(source: Datacenter, target: Datacenter, rng: random.Random) -> None:
     """Everything here is switched off, and runs there."""
-    begun, region, machines = time.time(), there.region, here.machines
-    here.protect(region, machines)
-    trouble = Trouble(region, here.senders, chance)
+    started_at, region, vms = time.time(), target.region, source.vms
+    source.protect(region, vms)
+    faults = FaultInjector(region, source.senders, rng)
 
-    def copied() -> bool:
-        for each in machines:
-            each.look()
-        trouble.strike(machines)
-        return all(len(_since(begun, region, each.name)) >= MORE for each in machines)
+    def all_replicated() -> bool:
+        for vm in vms:
+            vm.sample_counter()
+        faults.kill_if_due(vms)
+        return all(len(_points_since(started_at, region, vm.name)) >= MIN_NEW_POINTS for vm in vms)
 
-    until("all machines are copied", copied, seconds=SECONDS, seen=lambda: _missing(begun, region, here))
-    _say(f"{here.name}: all are copied")
-    here.switch_off()
-    told = {each.name: region.vm(each.name)["newest"] for each in machines}
-    there.machines = _start(there, machines, chance)
-    for old, new in zip(machines, there.machines, strict=True):
-        _goes_on(region, old, new, told[old.name])
-    _say(f"{there.name}: all run")
-
-
-def _since(begun: float, region: Region, name: str) -> Sequence[Point]:
-    found = points(region.folder, name)
-    return [each for each in found if not each.late and each.record.instant.timestamp() > begun]
-
-
-def _missing(begun: float, region: Region, here: Place) -> str:
-    lacking = [each.name for each in here.machines if len(_since(begun, region, each.name)) < MORE]
-    return "\n".join([f"not {', '.join(lacking)}", *(each.process.log_end(8) for each in here.senders)])
+    wait_until(
+        "all machines are copied",
+        all_replicated,
+        seconds=TIMEOUT_SECONDS,
+        details=lambda: _describe_pending(started_at, region, source),
+    )
+    _progress(f"{source.name}: all are copied")
+    source.power_off()
+    reported = {vm.name: region.vm(vm.name)["newest"] for vm in vms}
+    target.vms = _start_vms(target, vms, rng)
+    for old, new in zip(vms, target.vms, strict=True):
+        _assert_resumed(region, old, new, reported[old.name])
+    _progress(f"{target.name}: all run")
 
 
-def _start(place: Place, machines: Sequence[Machine], chance: random.Random) -> list[Machine]:
+def _points_since(started_at: float, region: Region, name: str) -> Sequence[StoredPoint]:
+    stored = list_points(region.directory, name)
+    return [each for each in stored if not each.diverged and each.record.instant.timestamp() > started_at]
+
+
+def _describe_pending(started_at: float, region: Region, source: Datacenter) -> str:
+    pending = [
+        each.name for each in source.vms if len(_points_since(started_at, region, each.name)) < MIN_NEW_POINTS
+    ]
+    return "\n".join([f"not {', '.join(pending)}", *(each.process.log_tail(8) for each in source.senders)])
+
+
+def _start_vms(datacenter: Datacenter, vms: Sequence[TrackedVm], rng: random.Random) -> list[TrackedVm]:
     """Those of libvirt by one command, the others by the region's."""
-    host = place.host()
-    for each in machines:
-        if isinstance(each.host, Libvirt):
-            each.site.bring_kernel(host)
-    recover(place.region, host, chance)
-    found = []
-    for each in machines:
-        one = place.site(each.name)
-        if isinstance(each.host, Libvirt):
-            found.append(Machine(site=one, host=host, console=host.console(one.name)))
+    host = datacenter.new_host()
+    for vm in vms:
+        if isinstance(vm.host, Libvirt):
+            vm.site.install_kernel(host)
+    recover(datacenter.region, host, rng)
+    started = []
+    for vm in vms:
+        vm_site = datacenter.site_for(vm.name)
+        if isinstance(vm.host, Libvirt):
+            started.append(TrackedVm(site=vm_site, host=host, console=host.console(vm_site.name)))
         else:
-            running = one.elsewhere(place.region, f"{one.host}-started")
-            found.append(Machine(site=one, host=running, console=running))
-    return found
+            running = vm_site.fail_over_to_qemu(datacenter.region, f"{vm_site.host}-started")
+            started.append(TrackedVm(site=vm_site, host=running, console=running))
+    return started
 
 
-def recover(region: Region, host: Libvirt, chance: random.Random | None = None) -> None:
+def recover(region: Region, host: Libvirt, rng: random.Random | None = None) -> None:
     """Start all machines of libvirt by `dwcp recover`. With `chance` it is killed, and so is what it asks."""
-    words = [*host.inside, *COMMAND, "recover", *region.options, "--only", f"*-{DOMAIN}-*"]
-    words += ["--expect", "vm: up", "--within", "900", "--old-side-is-off"]
-    command = Command(region.supervisor, f"{region.name}-recover", words)
-    trouble = chance and Trouble(region, [command], chance)
-    kills = iter(range(KILLS))
+    argv = [*host.prefix, *DWCP_COMMAND, "recover", *region.options, "--only", f"*-{DOMAIN}-*"]
+    argv += ["--expect", "vm: up", "--within", "900", "--old-side-is-off"]
+    command = RestartableCommand(region.supervisor, f"{region.name}-recover", argv)
+    faults = rng and FaultInjector(region, [command], rng)
+    kills = iter(range(MAX_FAULT_POLLS))
 
     def done() -> bool:
         code = command.process.handle.poll()
         if code == 0:
             return True
-        if trouble and next(kills, None) is not None:
-            trouble.strike()
+        if faults and next(kills, None) is not None:
+            faults.kill_if_due()
         elif code is not None:
-            command.again()
+            command.restart()
         return False
 
-    until("all machines are started", done, seconds=SECONDS, seen=lambda: command.process.log_end())
+    wait_until(
+        "all machines are started", done, seconds=TIMEOUT_SECONDS, details=lambda: command.process.log_tail()
+    )
 
 
-def _goes_on(region: Region, old: Machine, new: Machine, told: dict[str, Any]) -> None:
+def _assert_resumed(region: Region, old: TrackedVm, new: TrackedVm, reported: dict[str, Any]) -> None:
     """It begins with all that the old one had written by the instant that the region has told."""
-    up = last_count(new.console, seconds=SECONDS)
-    instant = datetime.fromisoformat(told["instant"]).timestamp()
-    written = max(count for at, count in old.seen if at <= instant)
+    up = count_at_boot(new.console, seconds=TIMEOUT_SECONDS)
+    instant = datetime.fromisoformat(reported["instant"]).timestamp()
+    written = max(count for at, count in old.samples if at <= instant)
     assert up >= written, f"{new.name} goes on from {up}, and had written {written}"
-    (point,) = (each for each in points(region.folder, new.name) if each.path.name == told["point"])
-    last, _ = counts(point.disk("vda"))[-1]
+    (point,) = (
+        each for each in list_points(region.directory, new.name) if each.path.name == reported["point"]
+    )
+    last, _ = read_counter(point.disk("vda"))[-1]
     assert up == last, f"{new.name} goes on from {up}, and its copy is of {last}"
-    new.console.counts_on(beyond=last)
+    new.console.wait_for_count(beyond=last)
 
 
-def _all_whole(folder: Path) -> None:
+def _verify_recovery_points(directory: Path) -> None:
     """Each copy has the disks of its record."""
-    for name in handles(folder):
-        for point in points(folder, name):
+    for name in list_handles(directory):
+        for point in list_points(directory, name):
             for disk in point.record.disks:
                 digests = file_digests(point.disk(disk.name), disk.block_size)
-                assert disk.consists_of(digests), f"{point.path}: {disk.name} is of another copy"
+                assert disk.matches_digests(digests), f"{point.path}: {disk.name} is of another copy"
 
 
-def _say(what: str) -> None:
-    print(f"    {what}", flush=True)
+def _progress(message: str) -> None:
+    print(f"    {message}", flush=True)

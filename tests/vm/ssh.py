@@ -10,7 +10,7 @@ from typing import Final
 from tests import worker
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import CHECKOUT
-from tests.harness.wait import listens
+from tests.harness.wait import is_listening
 from tests.vm.libvirt import Libvirt
 
 CACHE: Final = CHECKOUT / ".novacron" / "sshd"
@@ -37,33 +37,33 @@ Host {name}
 """
 
 
-def let_in(supervisor: Supervisor, host: Libvirt, name: str) -> Path:
+def start_sshd(supervisor: Supervisor, host: Libvirt, name: str) -> Path:
     """Start it; a folder for PATH whose `ssh` knows the host by this name."""
-    folder, port = host.folder / "ssh", worker.port()
-    folder.mkdir()
+    directory, port = host.directory / "ssh", worker.port()
+    directory.mkdir()
     for key in ("host", "own"):
-        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / key], check=True)
-    words = ["sh", "-c", SCRIPT, "sh", str(folder), str(port), str(_unpacked())]
-    server = supervisor.start(f"{name}-sshd", [*host.inside, *words])
-    supervisor.ready(server, lambda: listens(port))
-    (folder / "config").write_text(CONFIGURATION.format(name=name, port=port, folder=folder))
-    (folder / "bin").mkdir()
-    program = folder / "bin/ssh"
-    program.write_text(f'#!/bin/sh\nexec /usr/bin/ssh -F {folder}/config "$@"\n')
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", directory / key], check=True)
+    command = ["sh", "-c", SCRIPT, "sh", str(directory), str(port), str(_unpack_sshd())]
+    server = supervisor.start(f"{name}-sshd", [*host.prefix, *command])
+    supervisor.wait_ready(server, lambda: is_listening(port))
+    (directory / "config").write_text(CONFIGURATION.format(name=name, port=port, folder=directory))
+    (directory / "bin").mkdir()
+    program = directory / "bin/ssh"
+    program.write_text(f'#!/bin/sh\nexec /usr/bin/ssh -F {directory}/config "$@"\n')
     program.chmod(0o755)
     return program.parent
 
 
-def _unpacked() -> Path:
+def _unpack_sshd() -> Path:
     """Made once in a checkout: the packages come from the machine's own Debian."""
     if not CACHE.exists():
-        making = CACHE.with_name(f"sshd.{os.getpid()}")
-        making.mkdir()
+        staging = CACHE.with_name(f"sshd.{os.getpid()}")
+        staging.mkdir()
         packages = ["openssh-server", "libwrap0"]
         subprocess.run(
-            ["apt-get", "-qq", "download", *packages], cwd=making, check=True, stderr=subprocess.PIPE
+            ["apt-get", "-qq", "download", *packages], cwd=staging, check=True, stderr=subprocess.PIPE
         )
-        for package in making.glob("*.deb"):
-            subprocess.run(["dpkg-deb", "-x", package, making], check=True)
-        making.rename(CACHE)
+        for package in staging.glob("*.deb"):
+            subprocess.run(["dpkg-deb", "-x", package, staging], check=True)
+        staging.rename(CACHE)
     return CACHE

@@ -4,20 +4,20 @@ import pytest
 from playwright.sync_api import expect
 
 from dwcp_runtime.consensus.conftest import tools  # noqa: F401 - a fixture
-from tests.web_ui import harness as places
+from tests.web_ui import harness
 
 expect.set_options(timeout=60_000)
 
 
 @pytest.fixture(scope="module")
 def site(tools, tmp_path_factory):  # noqa: F811
-    with places.started(tmp_path_factory.mktemp("region"), tools) as started:
+    with harness.running_site(tmp_path_factory.mktemp("region"), tools) as started:
         yield started
 
 
 @pytest.fixture(scope="module")
 def chromium():
-    with places.browser() as browser:
+    with harness.browser() as browser:
         yield browser
 
 
@@ -26,9 +26,9 @@ def tab(chromium):
     """An empty tab. At the end nothing may have failed or been refused in it."""
     context = chromium.new_context(permissions=["clipboard-read"])
     context.set_default_timeout(60_000)
-    tab, faults = context.new_page(), []
-    tab.on("pageerror", lambda error: faults.append(str(error)))
-    tab.on("console", lambda told: "Security Policy" in told.text and faults.append(told.text))
+    tab, errors = context.new_page(), []
+    tab.on("pageerror", lambda error: errors.append(str(error)))
+    tab.on("console", lambda message: "Security Policy" in message.text and errors.append(message.text))
     yield tab
     context.close()
-    assert faults == []
+    assert errors == []

@@ -14,8 +14,8 @@ from typing import Any
 from playwright.sync_api import Browser, Page, sync_playwright
 
 from charts_py.contract.processes import commands
-from dwcp_runtime.api.auth.tokens import Role, make
-from dwcp_runtime.consensus.conftest import Lab, ended_afterwards
+from dwcp_runtime.api.auth.tokens import Role, issue_token
+from dwcp_runtime.consensus.conftest import Lab, killing_agents_on_exit
 from dwcp_runtime.vms.recovery_points.seal import seal
 from tests import worker
 from tests.fakes.point_store import PointStore
@@ -31,43 +31,48 @@ class Site:
     def __init__(self, region: real.Region, lab: Lab) -> None:
         self.region = region
         self.lab = lab
-        self.points = PointStore(region.here.data)
+        self.points = PointStore(region.local.data)
         self.url = f"http://127.0.0.1:{region.api}/"
 
     def token(self, name: str = "ann", role: Role = Role.ADMIN) -> str:
         """One that the API takes within a second or two."""
-        made = make(name, role)
-        (self.region.root / "tokens" / name).write_text(made.line)
-        real.until(lambda: self._knows(made.token), f"the token of {name} counts")
-        return made.token
+        issued = issue_token(name, role)
+        (self.region.root / "tokens" / name).write_text(issued.line)
+        real.until(lambda: self._accepts(issued.token), f"the token of {name} counts")
+        return issued.token
 
-    def signing_on(self, rule: dict[str, Any]) -> str:
+    def start_sso_server(self, sign_on: dict[str, Any]) -> str:
         """The URL of a further server, which lets people in by `api.signOn`."""
         port = worker.port()
-        os.environ[commands.SIGN_ON_VARIABLE] = json.dumps(rule)
+        os.environ[commands.SIGN_ON_VARIABLE] = json.dumps(sign_on)
         try:
             self.region.start_api("signing-on", f"{self.lab.net}.1:9090", port, worker.port())
         finally:
             del os.environ[commands.SIGN_ON_VARIABLE]
         url = f"http://127.0.0.1:{port}/"
-        real.until(lambda: real.ask(f"{url}openapi.json"), "the further server answers")
+        real.until(lambda: real.request_json(f"{url}openapi.json"), "the further server answers")
         return url
 
-    def _knows(self, token: str) -> Any:
-        return real.ask(f"{self.url}v1/region", Authorization=f"Bearer {token}")
+    def _accepts(self, token: str) -> Any:
+        return real.request_json(f"{self.url}v1/region", Authorization=f"Bearer {token}")
 
-    def copy(self, vm: str, minutes: float = 1, every: int = 3600, **fields: Any) -> Path:
+    def add_recovery_point(self, vm: str, minutes: float = 1, every: int = 3600, **fields: Any) -> Path:
         """A copy has arrived that is so old."""
         instant = datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=minutes)
-        known = {"disks": {"vda": b"data"}, "definition": json.dumps(QEMU), "host": "kvm-1.example", **fields}
-        brought = self.points.bring(vm=vm, instant=instant, every_seconds=every, **known)
-        return seal(self.points.folder, vm, *brought, now=instant + timedelta(seconds=1))
+        values = {
+            "disks": {"vda": b"data"},
+            "definition": json.dumps(QEMU),
+            "host": "kvm-1.example",
+            **fields,
+        }
+        received = self.points.stage(vm=vm, instant=instant, every_seconds=every, **values)
+        return seal(self.points.directory, vm, *received, now=instant + timedelta(seconds=1))
 
 
 @contextmanager
-def started(folder: Path, tools: Path, members: int = 1) -> Iterator[Site]:
-    with ended_afterwards(Lab(tools, folder)) as lab, real.made(folder) as region:
-        lab.start_group(*range(members))
+def running_site(directory: Path, tools: Path, members: int = 1) -> Iterator[Site]:
+    with killing_agents_on_exit(Lab(tools, directory)) as lab, real.managed_region(directory) as region:
+        lab.start_cluster(*range(members))
         region.start(f"{lab.net}.1:9090")
         yield Site(region, lab)
 
@@ -75,11 +80,11 @@ def started(folder: Path, tools: Path, members: int = 1) -> Iterator[Site]:
 @contextmanager
 def browser() -> Iterator[Browser]:
     """Debian's Chromium. It asks nobody but the pages that it is sent to."""
-    quiet = ["--disable-background-networking", "--disable-component-update", "--disable-sync"]
-    found = shutil.which(CHROMIUM)
-    assert found, f"{CHROMIUM} not found; apt-get install {CHROMIUM}"
+    flags = ["--disable-background-networking", "--disable-component-update", "--disable-sync"]
+    executable = shutil.which(CHROMIUM)
+    assert executable, f"{CHROMIUM} not found; apt-get install {CHROMIUM}"
     with sync_playwright() as playwright:
-        chromium = playwright.chromium.launch(executable_path=found, args=quiet)
+        chromium = playwright.chromium.launch(executable_path=executable, args=flags)
         try:
             yield chromium
         finally:
@@ -92,7 +97,7 @@ def sign_in(page: Page, url: str, token: str) -> None:
     page.get_by_role("button", name="Sign in").click()
 
 
-def copy_commands(tab: Page) -> str:
+def copy_failover_script(tab: Page) -> str:
     """What somebody has to paste who starts the machine that the page shows."""
     tab.get_by_label("is off on its source host").check()
     tab.get_by_role("button", name="Generate script").click()

@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import expect
 
 from dwcp_runtime.api.auth.tokens import Role
-from tests.web_ui.harness import CHROMIUM, copy_commands, sign_in
+from tests.web_ui.harness import CHROMIUM, copy_failover_script, sign_in
 
 pytestmark = pytest.mark.needs(CHROMIUM)
 
@@ -17,15 +17,15 @@ def row(tab, name):
     return tab.get_by_role("row").filter(has=tab.get_by_role("link", name=name, exact=True))
 
 
-def expect_health(tab, words):
-    shown = re.compile(rf"^\w+ {words}$")
-    expect(tab.get_by_role("heading", level=1)).to_have_text(shown, use_inner_text=True)
+def expect_health(tab, state):
+    pattern = re.compile(rf"^\w+ {state}$")
+    expect(tab.get_by_role("heading", level=1)).to_have_text(pattern, use_inner_text=True)
 
 
-def test_the_worst_machines_come_first_with_what_holds_them_up(site, tab):
-    site.copy("w-fresh", minutes=3)
-    site.copy("w-old", minutes=600, frozen=False, not_frozen_why="no guest agent answers")
-    site.points.bring(vm="w-new")
+def test_vm_list_shows_the_most_urgent_first_and_can_be_filtered_and_sorted(site, tab):
+    site.add_recovery_point("w-fresh", minutes=3)
+    site.add_recovery_point("w-old", minutes=600, frozen=False, not_frozen_why="no guest agent answers")
+    site.points.stage(vm="w-new")
     sign_in(tab, site.url, site.token())
     expect_health(tab, "is (un)?healthy")
     tab.get_by_label("Search").fill("w-")
@@ -42,20 +42,20 @@ def test_the_worst_machines_come_first_with_what_holds_them_up(site, tab):
     expect(tab.locator("#list a[href^='#vm']")).to_have_text(["w-fresh", "w-new", "w-old"])
 
 
-def test_the_age_of_a_copy_counts_on_and_a_new_copy_appears_by_itself(site, tab):
-    site.copy("counting", minutes=0.2)
+def test_age_counts_up_and_a_new_recovery_point_appears_without_a_reload(site, tab):
+    site.add_recovery_point("counting", minutes=0.2)
     sign_in(tab, site.url, site.token())
     age = row(tab, "counting").locator("time").first
     first = int(age.inner_text().removesuffix(" s"))
     expect(age).to_have_text(f"{first + 2} s")
     row(tab, "counting").get_by_role("link").focus()
-    site.copy("counting", minutes=-0.01)
+    site.add_recovery_point("counting", minutes=-0.01)
     expect(age).to_have_text(re.compile(r"^[0-5] s$"))
     expect(row(tab, "counting").get_by_role("link")).to_be_focused()
 
 
 @pytest.mark.slow
-def test_a_sick_region_says_why_and_where_to_read_on_until_it_is_over(site, tab):
+def test_region_problem_is_shown_with_its_runbook_until_it_is_resolved(site, tab):
     sign_in(tab, site.url, site.token())
     problem = tab.locator("#problems li").filter(has_text="Consensus status is unavailable")
     expect_health(tab, "is (un)?healthy")
@@ -65,32 +65,32 @@ def test_a_sick_region_says_why_and_where_to_read_on_until_it_is_over(site, tab)
         expect(problem.get_by_role("link")).to_have_attribute("href", re.compile("consensus-quorum-lost"))
         expect_health(tab, "is unhealthy")
     finally:
-        site.lab.start_group(0)
+        site.lab.start_cluster(0)
     expect(problem).to_have_count(0)
 
 
-def test_a_machine_without_a_copy_says_why_and_can_not_be_started(site, tab):
-    site.points.bring(vm="never-whole")
+def test_vm_without_a_recovery_point_shows_the_reason_and_no_failover_form(site, tab):
+    site.points.stage(vm="never-whole")
     sign_in(tab, f"{site.url}#vm=never-whole", site.token())
     expect(tab.locator("#remarks")).to_contain_text("no sync has completed yet", ignore_case=True)
     expect(tab.get_by_role("heading", name="Fail over")).to_be_hidden()
 
 
 @pytest.mark.slow
-def test_the_commands_that_it_shows_start_the_machine_as_they_stand(site, tab, tmp_path):
+def test_copied_failover_script_starts_the_vm(site, tab, tmp_path):
     """What stands in for QEMU here is a real one in `tests/vm`."""
-    site.copy("db-1")
+    site.add_recovery_point("db-1")
     sign_in(tab, site.url, site.token())
     row(tab, "db-1").get_by_role("link").click()
     tab.get_by_role("button", name="Generate script").click()
     expect(tab.locator("#recipe")).to_be_hidden()
-    commands = copy_commands(tab)
+    commands = copy_failover_script(tab)
     expect(tab.locator("#first")).to_contain_text("db-1 must be off on its source host, kvm-1.example")
     programs = tmp_path / "programs"
     programs.mkdir()
     (programs / "qemu-system-x86_64").write_text(f'#!/bin/sh\necho "$*" >> {tmp_path}/heard\n')
     (programs / "qemu-system-x86_64").chmod(0o755)
-    done = subprocess.run(
+    result = subprocess.run(
         ["sh"],
         input=commands,
         text=True,
@@ -99,13 +99,13 @@ def test_the_commands_that_it_shows_start_the_machine_as_they_stand(site, tab, t
         env={"PATH": f"{programs}:/usr/sbin:/usr/bin:/sbin:/bin"},
         timeout=60,
     )
-    assert done.returncode == 0, done.stderr
+    assert result.returncode == 0, result.stderr
     assert "-m 64" in (tmp_path / "heard").read_text()
     expect(tab.locator("#remarks")).to_contain_text("by ann")
 
 
-def test_commands_for_other_wishes_do_not_stay(site, tab):
-    site.copy("wishes")
+def test_failover_script_is_cleared_when_its_options_change(site, tab):
+    site.add_recovery_point("wishes")
     sign_in(tab, f"{site.url}#vm=wishes", site.token())
     tab.get_by_label("is off on its source host").check()
     tab.get_by_role("button", name="Generate script").click()
@@ -117,16 +117,16 @@ def test_commands_for_other_wishes_do_not_stay(site, tab):
     expect(tab.locator("#start-refused")).to_contain_text("is not a valid name")
 
 
-def test_a_reader_is_not_offered_what_only_admins_may(site, tab):
-    site.copy("readable")
+def test_reader_is_not_offered_failover(site, tab):
+    site.add_recovery_point("readable")
     sign_in(tab, f"{site.url}#vm=readable", site.token("bob", Role.READER))
     expect(tab.locator("#copies tr")).to_have_count(1)
     expect(tab.locator("#who")).to_have_text("bob, reader")
     expect(tab.get_by_role("heading", name="Fail over")).to_be_hidden()
 
 
-def test_a_token_that_ends_leaves_nothing_but_the_reason_and_is_no_other_tabs(site, tab):
-    site.copy("secret-name")
+def test_token_is_per_tab_and_its_expiry_signs_out_and_clears_the_data(site, tab):
+    site.add_recovery_point("secret-name")
     sign_in(tab, site.url, site.token("carl"))
     expect(row(tab, "secret-name")).to_be_visible()
     other = tab.context.new_page()
@@ -142,12 +142,12 @@ def test_a_token_that_ends_leaves_nothing_but_the_reason_and_is_no_other_tabs(si
     assert "secret-name" not in tab.content()
 
 
-def test_whom_the_companys_proxy_has_signed_in_needs_no_token(site, tab):
+def test_sso_user_needs_no_token(site, tab):
     """The headers are those that the proxy adds."""
-    site.copy("by-sign-on")
+    site.add_recovery_point("by-sign-on")
     # A server reads its tokens when it starts, and then once in a while.
     proxy = {"Authorization": f"Bearer {site.token('sso')}", "X-Forwarded-User": "ann"}
-    url = site.signing_on({"proxy": "sso", "readers": ["staff"], "admins": ["on-call"]})
+    url = site.start_sso_server({"proxy": "sso", "readers": ["staff"], "admins": ["on-call"]})
     tab.goto(url)
     expect(tab.get_by_role("alert")).to_contain_text("This request requires a token")
     tab.set_extra_http_headers({**proxy, "X-Forwarded-Groups": "on-call"})
@@ -159,8 +159,8 @@ def test_whom_the_companys_proxy_has_signed_in_needs_no_token(site, tab):
 
 
 @pytest.mark.slow
-def test_old_figures_are_shown_as_old_while_the_api_is_away(site, tab):
-    site.copy("stays")
+def test_data_is_marked_as_stale_while_the_api_is_unreachable(site, tab):
+    site.add_recovery_point("stays")
     sign_in(tab, site.url, site.token())
     expect(row(tab, "stays")).to_be_visible()
     tab.context.set_offline(True)
@@ -175,8 +175,8 @@ def test_old_figures_are_shown_as_old_while_the_api_is_away(site, tab):
 
 
 def test_list_shows_capacity_and_the_target_rpo_next_to_the_actual_one(site, tab):
-    site.copy("rpo-running", minutes=3, every=300)
-    site.copy("rpo-stopped", minutes=600, every=300, stopped=True)
+    site.add_recovery_point("rpo-running", minutes=3, every=300)
+    site.add_recovery_point("rpo-stopped", minutes=600, every=300, stopped=True)
     sign_in(tab, site.url, site.token())
     cells = row(tab, "rpo-running").get_by_role("cell")
     expect(cells).to_contain_text(
@@ -190,8 +190,8 @@ def test_list_shows_capacity_and_the_target_rpo_next_to_the_actual_one(site, tab
 
 
 def test_vm_with_an_unreadable_record_counts_as_a_problem(site, tab):
-    (site.copy("unreadable", minutes=2) / "sealed.json").write_text("{")
-    site.copy("unreadable")
+    (site.add_recovery_point("unreadable", minutes=2) / "sealed.json").write_text("{")
+    site.add_recovery_point("unreadable")
     sign_in(tab, site.url, site.token())
     tab.get_by_label("Show").select_option("With problems")
     expect(row(tab, "unreadable")).to_contain_text("cannot be read")
@@ -212,9 +212,11 @@ def test_region_is_not_called_healthy_while_the_vm_list_fails(site, tab, respons
     tab.unroute_all(behavior="ignoreErrors")
 
 
-def test_a_name_stays_text_whatever_it_is(site, tab):
+def test_html_in_names_is_shown_as_text(site, tab):
     name = "<img src=x onerror=alert(1)>"
-    site.copy(name, host="<b>host</b>", frozen=False, not_frozen_why="<script>alert(1)</script>")
+    site.add_recovery_point(
+        name, host="<b>host</b>", frozen=False, not_frozen_why="<script>alert(1)</script>"
+    )
     sign_in(tab, site.url, site.token())
     row(tab, name).get_by_role("link").click()
     expect(tab.get_by_role("heading", level=1)).to_have_text(name)
@@ -222,26 +224,28 @@ def test_a_name_stays_text_whatever_it_is(site, tab):
     assert tab.locator("img, b, main script").count() == 0
 
 
-def test_a_telephone_shows_all_without_a_way_to_the_side(site, tab):
-    site.copy("on-a-telephone" * 4, minutes=900, host="a-host-with-a-long-name.in-a-long-domain.example")
+def test_phone_layout_needs_no_horizontal_scrolling(site, tab):
+    site.add_recovery_point(
+        "on-a-telephone" * 4, minutes=900, host="a-host-with-a-long-name.in-a-long-domain.example"
+    )
     tab.set_viewport_size({"width": 360, "height": 740})
     sign_in(tab, site.url, site.token())
     expect(row(tab, "on-a-telephone" * 4)).to_be_visible()
-    for place in ("#", "#way", f"#vm={'on-a-telephone' * 4}"):
-        tab.goto(f"{site.url}{place}")
+    for fragment in ("#", "#way", f"#vm={'on-a-telephone' * 4}"):
+        tab.goto(f"{site.url}{fragment}")
         expect(tab.locator("main:visible .loaded").first).to_be_visible()
-        assert tab.evaluate("document.documentElement.scrollWidth") <= 360, place
+        assert tab.evaluate("document.documentElement.scrollWidth") <= 360, fragment
         assert tab.locator("header").bounding_box()["height"] < 110, "the header has more than two rows"
         lines = "spans => Math.max(...spans.map(span => span.getClientRects().length))"
-        assert tab.locator(".timestamp").evaluate_all(lines) == 1, place
+        assert tab.locator(".timestamp").evaluate_all(lines) == 1, fragment
 
 
 @pytest.mark.slow
-def test_what_is_on_its_way_is_shown_with_the_other_regions_and_the_members(site, tab):
-    (site.region.here.data / "disk.img").write_bytes(b"image" * 1000)
-    order = {"image": "disk.img", "region": "lab-2"}
-    assert site.region.ask_api("/v1/replications", order)
-    assert site.region.ask_api("/v1/schedules", {**order, "name": "daily.img", "every": 86400})
+def test_transfers_view_shows_jobs_schedules_links_and_members(site, tab):
+    (site.region.local.data / "disk.img").write_bytes(b"image" * 1000)
+    request = {"image": "disk.img", "region": "lab-2"}
+    assert site.region.api_request("/v1/replications", request)
+    assert site.region.api_request("/v1/schedules", {**request, "name": "daily.img", "every": 86400})
     sign_in(tab, f"{site.url}#way", site.token())
     expect(tab.locator("#replications tr").filter(has_text="disk.img")).to_contain_text("100 %")
     expect(tab.locator("#schedules")).to_contain_text("done")
@@ -250,9 +254,9 @@ def test_what_is_on_its_way_is_shown_with_the_other_regions_and_the_members(site
 
 
 @pytest.mark.long(seconds=15)
-def test_any_of_more_than_500_machines_is_found(site, tab):
+def test_search_covers_more_than_one_page_of_vms(site, tab):
     for number in range(510):
-        site.copy(f"many-{number}", minutes=number)
+        site.add_recovery_point(f"many-{number}", minutes=number)
     sign_in(tab, site.url, site.token())
     tab.get_by_label("Search").fill("many-")
     expect(tab.locator("#list tr")).to_have_count(510)

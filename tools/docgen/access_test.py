@@ -11,10 +11,10 @@ def test_port_table_matches_the_network_policies_for_labelled_pods() -> None:
     region = Region(environment="lab", name="lab-1", cluster="lab-1", version="3.0.0")
     region = replace(region, postgresql=Postgresql(), redis=Redis())
     opened = set()
-    for made in (*postgresql.manifests(region), *redis.manifests(region)):
-        if made["kind"] == "NetworkPolicy":
-            (apps,) = made["spec"]["podSelector"]["matchExpressions"]
-            (rule,) = made["spec"]["ingress"]
+    for manifest in (*postgresql.manifests(region), *redis.manifests(region)):
+        if manifest["kind"] == "NetworkPolicy":
+            (apps,) = manifest["spec"]["podSelector"]["matchExpressions"]
+            (rule,) = manifest["spec"]["ingress"]
             (label,) = rule["from"][0]["podSelector"]["matchLabels"]
             opened |= {(app, rule["ports"][0]["port"], label) for app in apps["values"]}
     assert opened == {

@@ -32,7 +32,7 @@ def page() -> str:
 
 def _table(severity: str) -> str:
     rows = (
-        (f"[{alert.name}](../runbooks/{alert.runbook})", markdown.text(alert.summary), alert.lasting)
+        (f"[{alert.name}](../runbooks/{alert.runbook})", markdown.text(alert.summary), alert.for_duration)
         for alert in ALERTS
         if alert.severity == severity
     )

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.region import RegionSettings
-from charts_py.contract.schema.setting import rules_of
-from charts_py.resources.operator.crds import DEFINITIONS, Definition, manifest_of
+from charts_py.contract.schema.setting import declared_rules
+from charts_py.resources.operator.crds import CRDS, Crd, crd_manifest
 from tools.docgen import markdown
 from tools.docgen.settings import HEAD, Setting, settings, type_name
 
@@ -22,21 +22,21 @@ yourself only to [deploy without Git](../guides/without-git.md).
 
 
 def page() -> str:
-    sections = (block for definition in DEFINITIONS for block in _section(definition))
+    sections = (block for definition in CRDS for block in _section(definition))
     return markdown.page("CRD reference", "charts_py/resources/operator/crds.py", _INTRODUCTION, *sections)
 
 
-def _section(definition: Definition) -> Iterator[str]:
-    (version,) = manifest_of(definition)["spec"]["versions"]
+def _section(definition: Crd) -> Iterator[str]:
+    (version,) = crd_manifest(definition)["spec"]["versions"]
     schema = version["schema"]["openAPIV3Schema"]["properties"]
     yield f"## {definition.kind}"
     yield markdown.text(schema["spec"]["description"])
-    yield f"The resource name is `{definition.plural}` and the short name is `{definition.short}`."
+    yield f"The resource name is `{definition.plural}` and the short name is `{definition.short_name}`."
     if scale := version["subresources"].get("scale"):
         yield f"`kubectl scale` sets `{scale['specReplicasPath'].lstrip('.')}`."
     yield f"### {definition.kind} spec"
     yield markdown.table(("Field", *HEAD[1:]), (each.row for each in _spec(definition.spec)))
-    if rules := rules_of(definition.spec):
+    if rules := declared_rules(definition.spec):
         yield "The API server also validates the spec as a whole, and rejects it with one of these messages:"
         yield "\n".join(f"- {markdown.text(rule.message)}" for rule in rules)
     yield f"### {definition.kind} status"
@@ -46,13 +46,13 @@ def _section(definition: Definition) -> Iterator[str]:
 def _spec(cls: type[Any]) -> Iterator[Setting]:
     """Yield the fields of a spec. An object that the fleet file also has becomes a link to it."""
     shared = set(settings(RegionSettings)) if issubclass(cls, RegionSettings) else set()
-    parents = {each.top_level_key for each in shared if each.path != each.top_level_key}
-    for each in settings(cls):
-        if each.path in parents:
-            link = f"See [`{each.path}`](fleet-file.md#{each.path.lower()}) in the fleet file."
-            yield each._replace(description=f"{each.description} {link}")
-        elif each.top_level_key not in parents:
-            yield each
+    parents = {setting.top_level_key for setting in shared if setting.path != setting.top_level_key}
+    for setting in settings(cls):
+        if setting.path in parents:
+            link = f"See [`{setting.path}`](fleet-file.md#{setting.path.lower()}) in the fleet file."
+            yield setting._replace(description=f"{setting.description} {link}")
+        elif setting.top_level_key not in parents:
+            yield setting
 
 
 def _status(schema: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, ...]]:

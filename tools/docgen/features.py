@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from charts_py.resources.region_layers import PARTS
+from charts_py.resources.region_layers import LAYERS
 from tools.docgen.markdown import table
 
 _ARGO_CD: Final = 'argocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}'
@@ -13,11 +13,11 @@ _ARGO_CD: Final = 'argocd: {mode: hub, repoURL: "https://git.example.com/fleet.g
 def features() -> str:
     """List each feature, the settings that enable it and its output directory."""
     rows = [
-        (what, lines, f"{part}/{name}")
-        for part, components in PARTS.items()
+        (feature, lines, f"{layer}/{name}")
+        for layer, components in LAYERS.items()
         for name, component in components.items()
-        if component.what
-        for lines, what in {component.lines: component.what, **component.more}.items()
+        if component.description
+        for lines, feature in {component.enabled_by: component.description, **component.variants}.items()
     ]
     rows += [
         ("[Argo CD Applications](../guides/argocd.md)", _ARGO_CD, "argocd/applicationsets"),
@@ -28,7 +28,7 @@ def features() -> str:
         ),
     ]
     cells = (
-        (what, "<br>".join(f"`{line}`" for line in lines.splitlines()), f"`{place}`")
-        for what, lines, place in rows
+        (feature, "<br>".join(f"`{line}`" for line in lines.splitlines()), f"`{directory}`")
+        for feature, lines, directory in rows
     )
     return table(("Feature", "Settings that enable it", "Output directory"), cells)

@@ -34,4 +34,4 @@ def page() -> str:
 
 def _row(metric: Metric) -> tuple[str, ...]:
     labels = ", ".join(f"`{label}`" for label in metric.labels)
-    return f"`{metric.name}`", metric.kind, labels, f"{markdown.text(metric.help)} {metric.more}".strip()
+    return f"`{metric.name}`", metric.kind, labels, f"{markdown.text(metric.help)} {metric.details}".strip()

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from charts_py.contract.region import FleetRegion, Region
 from charts_py.contract.schema.json_schema import field_types
-from charts_py.contract.schema.setting import info_of, keys_of
+from charts_py.contract.schema.setting import setting_info, setting_keys
 from tools.docgen import markdown
 
 _INTRODUCTION: Final = """
@@ -58,13 +58,13 @@ def _module(name: str) -> Iterator[str]:
         if inspect.isfunction(value):
             yield markdown.code_block("python", [_signature(public, _definition(value))])
             yield from _docstring(value.__doc__)
-        elif _is_ours(value):
+        elif _is_project_class(value):
             yield from _class(value)
         else:
             yield from _constant(module, public)
 
 
-def _is_ours(value: Any) -> bool:
+def _is_project_class(value: Any) -> bool:
     return inspect.isclass(value) and value.__module__.startswith(_PACKAGES)
 
 
@@ -80,44 +80,50 @@ def _definition(value: Any) -> Any:
 def _constant(module: Any, name: str) -> Iterator[str]:
     """Find the assignment in the module that the package imports the name from."""
     imports = (each for each in ast.walk(ast.Module(_statements(module.__name__), [])))
-    home = next(
+    defining_module = next(
         each.module
         for each in imports
         if isinstance(each, ast.ImportFrom) and each.module and name in [alias.name for alias in each.names]
     )
-    statement, doc = _assignments(_statements(home))[name]
+    statement, doc = _assignments(_statements(defining_module))[name]
     yield markdown.code_block("python", [ast.unparse(statement)])
     yield from _docstring(doc)
 
 
 def _assignments(body: list[ast.stmt]) -> dict[str, tuple[ast.stmt, str]]:
     """Return each assignment with the string literal that follows it."""
-    found = {}
+    assignments = {}
     for statement, following in zip(body, [*body[1:], None], strict=True):
         match statement:
             case ast.AnnAssign(target=ast.Name(name)) | ast.Assign(targets=[ast.Name(name)]):
                 match following:
                     case ast.Expr(ast.Constant(str(doc))):
-                        found[name] = statement, doc
+                        assignments[name] = statement, doc
                     case _:
-                        found[name] = statement, ""
-    return found
+                        assignments[name] = statement, ""
+    return assignments
 
 
 def _class(cls: type) -> Iterator[str]:
     definition = _definition(cls)
     functions = [each for each in definition.body if isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef)]
     if initializer := next(
-        (each for each in cls.__mro__ if "__init__" in vars(each) and _is_ours(each)), None
+        (each for each in cls.__mro__ if "__init__" in vars(each) and _is_project_class(each)), None
     ):
-        written = (each for each in _definition(initializer).body if getattr(each, "name", "") == "__init__")
-        if (function := next(written, None)) and not issubclass(cls, BaseException):
+        initializers = (
+            each for each in _definition(initializer).body if getattr(each, "name", "") == "__init__"
+        )
+        if (function := next(initializers, None)) and not issubclass(cls, BaseException):
             yield markdown.code_block("python", [_signature(cls.__name__, function)])
     yield from _docstring(ast.get_docstring(definition))
     if base := next((each for each in cls.__mro__[1:] if _is_public(each)), None):
         yield f"Extends {_link(base)}."
     rows = [
-        (f"`{name}`", _annotation(statement.annotation), markdown.text(doc) or _see(statement.annotation))
+        (
+            f"`{name}`",
+            _annotation(statement.annotation),
+            markdown.text(doc) or _type_link(statement.annotation),
+        )
         for name, (statement, doc) in _assignments(definition.body).items()
         if isinstance(statement, ast.AnnAssign) and not name.startswith("_") and not name.isupper()
     ]
@@ -140,32 +146,32 @@ def _class(cls: type) -> Iterator[str]:
 
 def _region_rows() -> Iterator[tuple[str, str, str]]:
     """List inherited fields too. The fleet file reference describes the fields that have a fleet key."""
-    docs = {field.name: info_of(field).doc for field in dataclasses.fields(Region)}
+    docs = {field.name: setting_info(field).doc for field in dataclasses.fields(Region)}
     for name, hint in field_types(Region).items():
-        spelled = hint.__name__ if inspect.isclass(hint) and not hasattr(hint, "__origin__") else str(hint)
-        spelled = re.sub(r"charts_py\.contract\.(?!region)[\w.]*\.", "settings.", spelled)
-        spelled = re.sub(r"(charts_py\.contract\.region|collections\.abc|typing)\.", "", spelled)
-        key = dict(keys_of(Region))[name]
+        type_name = hint.__name__ if inspect.isclass(hint) and not hasattr(hint, "__origin__") else str(hint)
+        type_name = re.sub(r"charts_py\.contract\.(?!region)[\w.]*\.", "settings.", type_name)
+        type_name = re.sub(r"(charts_py\.contract\.region|collections\.abc|typing)\.", "", type_name)
+        key = dict(setting_keys(Region))[name]
         is_key = name in field_types(FleetRegion) or name == "environment"
         is_settings = dataclasses.is_dataclass(hint)
         description = f"The fleet key `{key}`." if is_key else markdown.text(docs[name])
-        yield f"`{name}`", f"`{'settings.' if is_settings else ''}{spelled}`", description
+        yield f"`{name}`", f"`{'settings.' if is_settings else ''}{type_name}`", description
 
 
 def _is_public(cls: type) -> bool:
-    if not _is_ours(cls):
+    if not _is_project_class(cls):
         return cls is not object
     packages = map(importlib.import_module, ("charts_py", "dwcp_runtime.consensus_client"))
     return any(cls.__name__ in each.__all__ and getattr(each, cls.__name__) is cls for each in packages)
 
 
 def _link(cls: type) -> str:
-    if _is_ours(cls):
+    if _is_project_class(cls):
         return f"[{cls.__name__}](#{cls.__name__.lower()})"
     return f"`{cls.__module__}.{cls.__name__}`".replace("builtins.", "")
 
 
-def _see(annotation: ast.expr) -> str:
+def _type_link(annotation: ast.expr) -> str:
     """Describe an undocumented attribute by linking to its type, if that is a public class."""
     name = ast.unparse(annotation).rpartition(".")[2]
     return f"See [{name}](#{name.lower()})." if name in importlib.import_module("charts_py").__all__ else ""

@@ -12,20 +12,20 @@ from unittest.mock import Mock
 from aiohttp import web
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.api.application import application, description
+from dwcp_runtime.api.application import build_routes, openapi_document
 from dwcp_runtime.consensus.api.routes import HttpApi
-from dwcp_runtime.node_agent.admin import Admin
-from dwcp_runtime.node_agent.transfer_request import KEYS
+from dwcp_runtime.node_agent.admin import AdminServer
+from dwcp_runtime.node_agent.transfer_request import FIELD_DESCRIPTIONS
 from tools.docgen.markdown import table
 
 _HEAD: Final = ("Request", "Description")
 
-_INTERNAL: Final = (http_paths.DWCP_POINTS, http_paths.DWCP_RECOVERY)
+_INTERNAL: Final = (http_paths.DWCP_RECOVERY_POINTS, http_paths.DWCP_RECOVERY)
 """Agent routes that only the regional API calls. Users call the equivalent routes of the regional API."""
 
 
 def regional_api() -> str:
-    return from_openapi(description(application(Mock(), Mock(), Mock(), name="")))
+    return from_openapi(openapi_document(build_routes(Mock(), Mock(), Mock(), region_name="")))
 
 
 def consensus_api() -> str:
@@ -33,12 +33,14 @@ def consensus_api() -> str:
 
 
 def node_agent() -> str:
-    agent = Admin(Mock(), Mock(), Path(), peers=Mock(), access=Mock(), links=Mock())
+    agent = AdminServer(Mock(), Mock(), Path(), peers=Mock(), access=Mock(), links=Mock())
     return from_handlers(agent.application, without=_INTERNAL)
 
 
 def transfer_request() -> str:
-    return table(("Request field", "Description"), ((f"`{key}`", text) for key, text in KEYS.items()))
+    return table(
+        ("Request field", "Description"), ((f"`{key}`", text) for key, text in FIELD_DESCRIPTIONS.items())
+    )
 
 
 def from_openapi(api: Mapping[str, Any]) -> str:

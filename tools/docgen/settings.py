@@ -9,7 +9,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.schema.json_schema import field_types, json_schema, strip_optional
-from charts_py.contract.schema.setting import default_of, info_of, key_of, plain, required
+from charts_py.contract.schema.setting import (
+    is_required,
+    setting_default,
+    setting_info,
+    setting_key,
+    to_plain_data,
+)
 from tools.docgen import markdown
 
 HEAD: Final = ("Key", "Type", "Default", "Description")
@@ -39,15 +45,15 @@ def settings(cls: type[Any], prefix: str = "", inherited: Any = None) -> Iterato
     """
     properties = json_schema(cls, strict=False)["properties"]
     for field in dataclasses.fields(cls):
-        path, info = prefix + key_of(field), info_of(field)
+        path, info = prefix + setting_key(field), setting_info(field)
         if inherited is not None:
             default = getattr(inherited, field.name)
         else:
-            default = dataclasses.MISSING if required(field) else default_of(field)
+            default = dataclasses.MISSING if is_required(field) else setting_default(field)
         yield Setting(
             path,
-            type_name(properties[key_of(field)]),
-            _default(default, info.default_words),
+            type_name(properties[setting_key(field)]),
+            _default(default, info.default_text),
             markdown.text(info.doc),
         )
         annotation, _ = strip_optional(field_types(cls)[field.name])
@@ -64,7 +70,7 @@ def _default(value: Any, explanation: str | None) -> str:
         return ""
     if value is None or (explanation and value == ()):
         return markdown.text(explanation or "not set")
-    value = plain(value)
+    value = to_plain_data(value)
     return f"`{value if value and isinstance(value, str) else json.dumps(value)}`"
 
 

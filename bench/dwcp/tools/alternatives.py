@@ -8,7 +8,7 @@ from typing import Final
 from bench.dwcp.transfer import SSH, Tool, copy_old
 
 _SSH: Final = ("ssh", "sshd")
-_THERE: Final = SSH + " {host} {there}"
+_RUN_REMOTE: Final = SSH + " {host} {there}"
 
 SCP: Final = Tool(
     name="scp",
@@ -18,8 +18,8 @@ SCP: Final = Tool(
 
 
 def _rsync(name: str, options: str) -> Tool:
-    line = f"rsync {options} -e {{ssh}} {{content}} {{host}}:{{target}}"
-    return Tool(name=name, client=line, needs=("rsync", *_SSH), prepare=copy_old)
+    template = f"rsync {options} -e {{ssh}} {{content}} {{host}}:{{target}}"
+    return Tool(name=name, client=template, needs=("rsync", *_SSH), prepare=copy_old)
 
 
 RSYNC: Final = _rsync("rsync", "--whole-file --inplace")
@@ -40,8 +40,8 @@ def _rclone(name: str, command: str) -> Tool:
     sftp = (
         "--config '' --sftp-host {host} --sftp-port {port} --sftp-user {user} --sftp-key-file {secrets}/user"
     )
-    line = f"rclone {command} {sftp} --sftp-disable-hashcheck -q {{source}} :sftp:{{target}}"
-    return Tool(name=name, client=line, needs=("rclone", "sshd"), prepare=copy_old)
+    template = f"rclone {command} {sftp} --sftp-disable-hashcheck -q {{source}} :sftp:{{target}}"
+    return Tool(name=name, client=template, needs=("rclone", "sshd"), prepare=copy_old)
 
 
 RCLONE: Final = _rclone("rclone (SFTP)", "copyto --ignore-times")
@@ -50,29 +50,29 @@ RCLONE_SYNC: Final = _rclone("rclone sync (SFTP)", "sync --checkers 32")
 
 ZSTD: Final = Tool(
     name="zstd -3 -T0 | ssh",
-    client="zstd -q -3 -T0 -c {source} | " + _THERE,
-    there="zstd -q -d -c > {target}",
+    client="zstd -q -3 -T0 -c {source} | " + _RUN_REMOTE,
+    remote_command="zstd -q -d -c > {target}",
     needs=("zstd", *_SSH),
 )
 ZSTD_PATCH: Final = Tool(
     name="zstd -3 --patch-from | ssh",
     # The window must hold the old version: 2 GiB.
-    client="zstd -q -3 --long=31 --patch-from={old} -c {source} | " + _THERE,
-    there="zstd -q -d --long=31 --patch-from={old} -c > {target}",
+    client="zstd -q -3 --long=31 --patch-from={old} -c {source} | " + _RUN_REMOTE,
+    remote_command="zstd -q -d --long=31 --patch-from={old} -c > {target}",
     needs=("zstd", *_SSH),
 )
 
 CASYNC: Final = Tool(
     name="casync, rsync",
-    first="""\
+    seed_script="""\
 casync make --store={mine}/a.castr {mine}/v1.caibx {old}
 mkdir {mine}/b
 cp -r {mine}/a.castr {mine}/b""",
     client=f"""\
 casync make --store={{mine}}/a.castr {{mine}}/v2.caibx {{source}}
 rsync -a -e {{ssh}} {{mine}}/a.castr {{mine}}/v2.caibx {{host}}:{{mine}}/b/
-{_THERE}""",
-    there="casync extract --store={mine}/b/a.castr {mine}/b/v2.caibx {target}",
+{_RUN_REMOTE}""",
+    remote_command="casync extract --store={mine}/b/a.castr {mine}/b/v2.caibx {target}",
     needs=("casync", "rsync", *_SSH),
 )
 BORG: Final = Tool(
@@ -80,24 +80,24 @@ BORG: Final = Tool(
     # The repository of the preparation is reached by a path, and later copied: it is the same one.
     variables="BORG_RELOCATED_REPO_ACCESS_IS_OK=yes BORG_UNKNOWN_UNENCRYPTED_REPO_ACCESS_IS_OK=yes "
     "BORG_BASE_DIR={mine}/home{end} BORG_RSH={ssh}",
-    first="""\
+    seed_script="""\
 borg init --encryption=none {mine}/repository
 borg create --compression zstd,3 {mine}/repository::v1 {old}""",
     client=f"""\
 borg create --compression zstd,3 ssh://{{host}}:{{port}}{{mine}}/repository::v2 {{source}}
-{_THERE}""",
-    there="borg extract --stdout {mine}/repository::v2 {inside} > {target}",
+{_RUN_REMOTE}""",
+    remote_command="borg extract --stdout {mine}/repository::v2 {inside} > {target}",
     needs=("borg", *_SSH),
 )
 RESTIC: Final = Tool(
     name="restic (SFTP)",
     variables="RESTIC_PASSWORD=benchmark RESTIC_CACHE_DIR={mine}/cache{end}",
-    first="""\
+    seed_script="""\
 restic -q -r {mine}/repository init
 restic -q -r {mine}/repository backup {old}""",
     client=f"""\
 restic -q -r sftp:{{host}}:{{mine}}/repository -o sftp.command={{ssh}}' '{{host}}' -s sftp' backup {{source}}
-{_THERE}""",
-    there="restic -q -r {mine}/repository dump latest {source} > {target}",
+{_RUN_REMOTE}""",
+    remote_command="restic -q -r {mine}/repository dump latest {source} > {target}",
     needs=("restic", *_SSH),
 )

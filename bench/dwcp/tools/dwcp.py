@@ -10,57 +10,58 @@ from bench.dwcp.transfer import Task, Tool, copy_old, start_server
 from bench.dwcp.workspace import RECEIVER, SENDER
 from bench.measure import measure
 from bench.system_info import environment
-from dwcp_runtime.transport.target_name import RECEIVER_FOLDER
-from tests.harness.wait import until
+from dwcp_runtime.transport.target_name import RECEIVER_DIR
+from tests.harness.wait import wait_until
 
-_FIRST_VERSION_LIMIT_S: Final = 120.0
-_KNOWN_LIMIT_S: Final = 60.0
+_FIRST_VERSION_TIMEOUT_SECONDS: Final = 120.0
+_INDEX_TIMEOUT_SECONDS: Final = 60.0
 
 # As the installed program starts.
 _DWCP: Final = "{python} -c 'from dwcp_runtime.cli.dwcp import enter; enter()' "
 _RECEIVE: Final = _DWCP + "receive {folder} --listen {host}:{port} "
 _SEND: Final = _DWCP + "send {source} {host}:{port}/{name} --json "
-_OF_RECEIVER: Final = f"--tls {{secrets}}/receiver --allow {SENDER}"
-_OF_SENDER: Final = f"--tls {{secrets}}/sender --peer {RECEIVER} "
+_RECEIVER_TLS: Final = f"--tls {{secrets}}/receiver --allow {SENDER}"
+_SENDER_TLS: Final = f"--tls {{secrets}}/sender --peer {RECEIVER} "
 _INSECURE: Final = "--insecure --force-insecure"
 
 
-def _have_old(task: Task) -> None:
+def _seed_receiver(task: Task) -> None:
     """A file by a transfer, where the receiver is: however the programs remember what they have received,
     they do after that."""
     if task.old is None or task.source.is_dir():
         copy_old(task)
         return
-    before = replace(task, source=task.old, old=None, line=task.line.inside_b)
+    seed_task = replace(task, source=task.old, old=None, link=task.link.receiver_loopback)
     server, client = (
-        [*before.line.b.prefix, *before.words(line)] for line in (_RECEIVE + _OF_RECEIVER, _SEND + _OF_SENDER)
+        [*seed_task.link.b.prefix, *seed_task.argv(template)]
+        for template in (_RECEIVE + _RECEIVER_TLS, _SEND + _SENDER_TLS)
     )
-    with start_server(server, task.scratch / "first-server", environment()) as receiving:
+    with start_server(server, task.scratch / "first-server", environment()) as receiver:
         output = task.scratch / "first-client"
-        measure(client, output=output, limit_s=_FIRST_VERSION_LIMIT_S, environment=environment())
+        measure(client, output=output, limit_s=_FIRST_VERSION_TIMEOUT_SECONDS, environment=environment())
         # The receiver writes down which pages a file has beside its transfers, and not once it is to end.
-        pages = f"{RECEIVER_FOLDER}/inventory/*.pages"
-        until("its index", lambda: any(task.target.parent.glob(pages)), seconds=_KNOWN_LIMIT_S)
-        receiving.stop(grace_s=10.0)
+        pages = f"{RECEIVER_DIR}/inventory/*.pages"
+        wait_until("its index", lambda: any(task.target.parent.glob(pages)), seconds=_INDEX_TIMEOUT_SECONDS)
+        receiver.stop(grace_s=10.0)
 
 
-def _ours(name: str, options: str = "") -> Tool:
+def _dwcp_tool(name: str, options: str = "") -> Tool:
     return Tool(
         name=name,
-        server=_RECEIVE + _OF_RECEIVER,
-        client=_SEND + _OF_SENDER + options,
-        prepare=_have_old,
+        server=_RECEIVE + _RECEIVER_TLS,
+        client=_SEND + _SENDER_TLS + options,
+        prepare=_seed_receiver,
         environment=environment,
     )
 
 
-TLS: Final = _ours("dwcp (TLS)")
+TLS: Final = _dwcp_tool("dwcp (TLS)")
 PLAIN: Final = replace(TLS, name="dwcp --insecure", server=_RECEIVE + _INSECURE, client=_SEND + _INSECURE)
-RAW: Final = _ours("dwcp --level 0", "--level 0")
-FOUR_STREAMS: Final = _ours("dwcp --streams 4-4", "--streams 4-4")
-ARCHIVE: Final = _ours("dwcp --archive", "--archive")
-WITH_BASELINE: Final = _ours("dwcp --baseline", "--baseline {old}")
-WITH_INVENTORY: Final = _ours("dwcp")
+RAW: Final = _dwcp_tool("dwcp --level 0", "--level 0")
+FOUR_STREAMS: Final = _dwcp_tool("dwcp --streams 4-4", "--streams 4-4")
+ARCHIVE: Final = _dwcp_tool("dwcp --archive", "--archive")
+WITH_BASELINE: Final = _dwcp_tool("dwcp --baseline", "--baseline {old}")
+WITH_INVENTORY: Final = _dwcp_tool("dwcp")
 
 _PROGRAM: Final = "{python} -m bench.dwcp.no_protocol "
 NO_PROTOCOL: Final = Tool(
@@ -77,20 +78,20 @@ NO_PROTOCOL_TLS: Final = replace(
 )
 
 
-def behind(agents: int) -> Tool:
+def behind_balancer(agents: int) -> Tool:
     """A region with so many of them, whose balancer picks one by chance."""
-    places = "{host}:{port} {folder} {secrets}/receiver {mine}"
-    region = f"{{python}} -m bench.dwcp.tools.region {agents} {places}"
+    arguments = "{host}:{port} {folder} {secrets}/receiver {mine}"
+    region = f"{{python}} -m bench.dwcp.tools.region {agents} {arguments}"
     return replace(TLS, name=f"{agents} behind a balancer", server=region)
 
 
-def last_json(said: str) -> dict[str, Any]:
+def last_json(stdout: str) -> dict[str, Any]:
     """What `--json` told at the end; nothing when it told nothing."""
-    for line in reversed(said.splitlines()):
+    for line in reversed(stdout.splitlines()):
         try:
-            found = json.loads(line)
+            value = json.loads(line)
         except ValueError:
             continue
-        if isinstance(found, dict):
-            return found
+        if isinstance(value, dict):
+            return value
     return {}

@@ -8,15 +8,15 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from bench.dwcp.transfer import start_server
-from bench.dwcp.wan_link import Line
-from bench.measure import EXPECTED, MeasureError, measure, say
+from bench.dwcp.wan_link import Link
+from bench.measure import EXPECTED_ERRORS, MeasureError, measure, progress
 from tests import worker
 
-COUNTS: Final = (1, 2, 4, 8, 16, 32)
+STREAM_COUNTS: Final = (1, 2, 4, 8, 16, 32)
 """Streams that are tried."""
-ALWAYS: Final = (1, 8)
+REQUIRED_COUNTS: Final = (1, 8)
 """What is asked for by name."""
-FULL: Final = 0.95
+CUTOFF: Final = 0.95
 """From this share of what the line can carry on no further number of streams is tried: what is left goes to
 slow start, which all have."""
 
@@ -29,64 +29,67 @@ class Flow(NamedTuple):
     congestion: str
 
 
-def next_count(tried: Mapping[int, float], *, full: float) -> int | None:
+def next_count(tried: Mapping[int, float], *, saturation_rate: float) -> int | None:
     """Which number of streams to try after those with their rates: first what is always tried, then the
     neighbours of the best until both of them are worse, or until one comes to the rate `full`."""
-    for count in ALWAYS:
+    for count in REQUIRED_COUNTS:
         if count not in tried:
             return count
     best = max(tried, key=lambda count: tried[count])
-    if tried[best] >= full:
+    if tried[best] >= saturation_rate:
         return None
-    position = COUNTS.index(best)
-    neighbours = (*COUNTS[position + 1 : position + 2], *COUNTS[max(0, position - 1) : position])
+    position = STREAM_COUNTS.index(best)
+    neighbours = (
+        *STREAM_COUNTS[position + 1 : position + 2],
+        *STREAM_COUNTS[max(0, position - 1) : position],
+    )
     return next((count for count in neighbours if count not in tried), None)
 
 
-class Flows:
+class FlowSearch:
     """What iperf3 has given on one line, and in `problem` what it said where it gave nothing. Each flow is of
     `size` bytes over all of its streams together."""
 
-    def __init__(self, line: Line, folder: Path, *, size: int, limit_s: float) -> None:
-        self.found: list[Flow] = []
+    def __init__(self, link: Link, directory: Path, *, size: int, limit_s: float) -> None:
+        self.results: list[Flow] = []
         self.problem = ""
-        self._line = line
-        self._folder = folder
+        self._link = link
+        self._directory = directory
         self._size = size
         self._limit_s = limit_s
 
-    def search(self, congestion: str | None, *, full: float) -> None:
+    def search(self, congestion: str | None, *, saturation_rate: float) -> None:
         tried: dict[int, float] = {}
-        while (streams := next_count(tried, full=full)) is not None:
-            tried[streams] = self.add(streams, congestion)
+        while (streams := next_count(tried, saturation_rate=saturation_rate)) is not None:
+            tried[streams] = self.measure_once(streams, congestion)
 
-    def add(self, streams: int, congestion: str | None = None) -> float:
+    def measure_once(self, streams: int, congestion: str | None = None) -> float:
         """Run it once more; its rate, or 0. `congestion` None: the kernel's own choice."""
         try:
             flow = self._run(streams, congestion)
-        except EXPECTED as error:
-            say(f"  iperf3 -P {streams}: {error}")
+        except EXPECTED_ERRORS as error:
+            progress(f"  iperf3 -P {streams}: {error}")
             self.problem = self.problem or str(error)
             return 0.0
-        say(f"  iperf3 -P {streams}, {flow.congestion}: {flow.rate * 8 / 1e6:.0f} Mbit/s")
-        self.found.append(flow)
+        progress(f"  iperf3 -P {streams}, {flow.congestion}: {flow.rate * 8 / 1e6:.0f} Mbit/s")
+        self.results.append(flow)
         return flow.rate
 
     def _run(self, streams: int, congestion: str | None) -> Flow:
-        port, output = str(worker.port()), self._folder / "iperf3"
-        server = [*self._line.b.prefix, "iperf3", "-s", "-1", "-p", port, "--forceflush"]
-        client = [*self._line.a.prefix, "iperf3", "-J", "-c", self._line.b.address, "-p", port]
+        port, output = str(worker.port()), self._directory / "iperf3"
+        server = [*self._link.b.prefix, "iperf3", "-s", "-1", "-p", port, "--forceflush"]
+        client = [*self._link.a.prefix, "iperf3", "-J", "-c", self._link.b.address, "-p", port]
         client += ["-n", str(self._size), "-P", str(streams), *(("-C", congestion) if congestion else ())]
-        with start_server(server, self._folder / "iperf3-server") as serving:
+        with start_server(server, self._directory / "iperf3-server") as server_process:
             try:
-                cut = measure(client, output=output, limit_s=self._limit_s).cut
+                timed_out = measure(client, output=output, limit_s=self._limit_s).timed_out
             except MeasureError:
                 if output.stat().st_size:
                     # Its own words tell more.
                     parse(output.read_text(), streams)
                 raise
-            serving.stop(1.0)
-        if cut:
+            server_process.stop(1.0)
+        if timed_out:
             raise MeasureError(f"more than {self._limit_s:.0f} s, then ended")
         return parse(output.read_text(), streams)
 
@@ -94,10 +97,10 @@ class Flows:
 def parse(text: str, streams: int) -> Flow:
     """What it says. Raises MeasureError with its own words where it has no figures."""
     try:
-        found = json.loads(text)
-        if found.get("error"):
-            raise MeasureError(found["error"])
-        end = found["end"]
+        document = json.loads(text)
+        if document.get("error"):
+            raise MeasureError(document["error"])
+        end = document["end"]
         rate = end["sum_received"]["bits_per_second"] / 8
         return Flow(streams, rate, end.get("sender_tcp_congestion", "?"))
     except (ValueError, KeyError, TypeError, AttributeError) as error:

@@ -13,7 +13,7 @@ from datetime import timedelta
 from typing import Final, Literal, cast, get_args
 
 from charts_py.contract import names
-from charts_py.contract.external import External
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.region import Region
 
 CLUSTER_DOMAIN: Final = "cluster.local"
@@ -43,11 +43,11 @@ class CertificateRequest:
     dns_names: tuple[str, ...]
     namespace: str = names.NAMESPACE
     """Where the workload and the Secret are."""
-    needed: bool = True
+    required: bool = True
     """Whether pods wait for the Secret."""
 
 
-def service_names(service: str, namespace: str) -> tuple[str, ...]:
+def service_dns_names(service: str, namespace: str) -> tuple[str, ...]:
     """How pods of the cluster may spell a Service."""
     return (
         service,
@@ -66,7 +66,7 @@ _ROLE_NAME: Final = re.compile(
 
 
 @dataclass(frozen=True)
-class Holder:
+class Identity:
     """Whose certificate it is, by one of the names in it."""
 
     environment: str
@@ -80,11 +80,11 @@ class Holder:
         return f"{self.region}.{self.environment}.{self.role}.{names.API_GROUP}"
 
 
-def holders(dns_names: Iterable[str]) -> frozenset[Holder]:
+def parse_identities(dns_names: Iterable[str]) -> frozenset[Identity]:
     """What of the platform has a certificate with these names. None for a program of users, for Redis, and
     for what got its certificate before there were such names; agents always had theirs."""
-    found = filter(None, map(_ROLE_NAME.fullmatch, dns_names))
-    return frozenset(Holder(each[2], each[1], cast(Role, each[3])) for each in found)
+    name_matches = filter(None, map(_ROLE_NAME.fullmatch, dns_names))
+    return frozenset(Identity(match[2], match[1], cast(Role, match[3])) for match in name_matches)
 
 
 def is_reserved(name: str) -> bool:
@@ -96,91 +96,108 @@ def is_reserved(name: str) -> bool:
         *REDIS_SERVICES,
         *(f"{service}-headless" for service in REDIS_SERVICES),
     )
-    spellings = (each for service in services for each in service_names(service, names.NAMESPACE))
+    spellings = (each for service in services for each in service_dns_names(service, names.NAMESPACE))
     return any(f".{name}".endswith(f".{spelling}") for spelling in spellings)
 
 
 def agent_name(environment: str, region: str) -> str:
     """The name by which agents of other regions recognise a region's agents, whatever address they dial."""
-    return Holder(environment, region, "dwcp").name
+    return Identity(environment, region, "dwcp").name
 
 
 def vm_host_name(environment: str, region: str, namespace: str) -> str:
     """The name by which the copies of a namespace's machines come to another region."""
-    return f"{namespace}.{Holder(environment, region, 'host').name}"
+    return f"{namespace}.{Identity(environment, region, 'host').name}"
 
 
-def of_vms(region: Region, namespace: str) -> CertificateRequest:
+def vm_sender_certificate(region: Region, namespace: str) -> CertificateRequest:
     """That of the pods that send copies of a namespace's machines. It lies beside those, where others may
     read it: so it is good for their copies, and nothing else."""
-    own = vm_host_name(region.environment, region.name, namespace)
-    role = Holder(region.environment, region.name, "host").name
+    sender_name = vm_host_name(region.environment, region.name, namespace)
+    role_name = Identity(region.environment, region.name, "host").name
     return CertificateRequest(
-        app=names.VMS, secret=names.tls_secret(names.VMS), dns_names=(own, role), namespace=namespace
+        app=names.VMS,
+        secret=names.tls_secret(names.VMS),
+        dns_names=(sender_name, role_name),
+        namespace=namespace,
     )
 
 
-def requests(region: Region) -> tuple[CertificateRequest, ...]:
+def region_certificates(region: Region) -> tuple[CertificateRequest, ...]:
     services = [names.CONSENSUS_CLIENT, names.CONSENSUS_HEADLESS]
-    found = [_with(region, "consensus", _request(names.CONSENSUS, services, [names.CONSENSUS_HEADLESS]))]
+    certificates = [
+        _with_identity(
+            region, "consensus", _service_certificate(names.CONSENSUS, services, [names.CONSENSUS_HEADLESS])
+        )
+    ]
     if not region.service_mesh.enabled:
         # Consensus knows it by these names. In a mesh the sidecars show theirs.
-        found.append(replace(_with(region, "api", _request(names.API, [names.API])), needed=False))
+        certificates.append(
+            replace(
+                _with_identity(region, "api", _service_certificate(names.API, [names.API])), required=False
+            )
+        )
     if region.redis is not None:
         # It tells its clients the names of its pods, and they go on there.
         headless = [f"{service}-headless" for service in REDIS_SERVICES[:2]]
-        found.append(_request(names.REDIS, REDIS_SERVICES, headless))
+        certificates.append(_service_certificate(names.REDIS, REDIS_SERVICES, headless))
     if region.dwcp.enabled:
         endpoint = region.network.dwcp_endpoint
-        outside = [endpoint.rpartition(":")[0]] if endpoint and not _is_address(endpoint) else []
-        dwcp = _with(region, "dwcp", _request(names.DWCP, [names.DWCP, names.DWCP_GATEWAY]))
-        found.append(replace(dwcp, dns_names=(*dwcp.dns_names, *outside)))
-    return tuple(found)
+        external_names = [endpoint.rpartition(":")[0]] if endpoint and not _is_ipv4_endpoint(endpoint) else []
+        dwcp = _with_identity(
+            region, "dwcp", _service_certificate(names.DWCP, [names.DWCP, names.DWCP_GATEWAY])
+        )
+        certificates.append(replace(dwcp, dns_names=(*dwcp.dns_names, *external_names)))
+    return tuple(certificates)
 
 
-def of_hosts(region: Region) -> tuple[CertificateRequest, ...]:
+def host_certificates(region: Region) -> tuple[CertificateRequest, ...]:
     """Those of the hosts that bring copies of their machines. People take the first one there, and the store
     gives the host each further one."""
-    role = Holder(region.environment, region.name, "host").name
+    role_name = Identity(region.environment, region.name, "host").name
     return tuple(
         CertificateRequest(
-            app=names.DWCP_STORE, secret=names.host_secret(host.name), dns_names=(host.name, role)
+            app=names.DWCP_STORE, secret=names.host_secret(host.name), dns_names=(host.name, role_name)
         )
         for host in region.store.hosts
     )
 
 
-def _with(region: Region, role: Role, request: CertificateRequest) -> CertificateRequest:
+def _with_identity(region: Region, role: Role, request: CertificateRequest) -> CertificateRequest:
     """The same for a certificate that says whose it is."""
-    own = Holder(region.environment, region.name, role).name
-    return replace(request, dns_names=(own, *request.dns_names))
+    identity_name = Identity(region.environment, region.name, role).name
+    return replace(request, dns_names=(identity_name, *request.dns_names))
 
 
-def _request(app: str, services: Sequence[str], headless: Sequence[str] = ()) -> CertificateRequest:
+def _service_certificate(
+    app: str, services: Sequence[str], headless: Sequence[str] = ()
+) -> CertificateRequest:
     """headless: Services whose pods are called by their own names."""
-    of_pods = [f"*.{name}" for each in headless for name in service_names(each, names.NAMESPACE)]
-    found = [name for each in services for name in service_names(each, names.NAMESPACE)]
-    dns_names = (*found, *of_pods, *(["localhost"] if headless else []))
+    pod_names = [f"*.{name}" for service in headless for name in service_dns_names(service, names.NAMESPACE)]
+    service_names = [name for service in services for name in service_dns_names(service, names.NAMESPACE)]
+    dns_names = (*service_names, *pod_names, *(["localhost"] if headless else []))
     return CertificateRequest(app=app, secret=names.tls_secret(app), dns_names=dns_names)
 
 
-def request_of(region: Region, app: str) -> CertificateRequest:
+def workload_certificate(region: Region, app: str) -> CertificateRequest:
     """The request of one workload; StopIteration for a workload without a certificate."""
-    return next(request for request in requests(region) if request.app == app)
+    return next(request for request in region_certificates(region) if request.app == app)
 
 
-def issued_by_operator(region: Region) -> tuple[External, ...]:
+def operator_issued_secrets(region: Region) -> tuple[ExternalObject, ...]:
     """The Secrets that the tree refers to and that the operator makes: none with cert-manager."""
     if region.security.certificates == "cert-manager":
         return ()
-    found = {(request.secret, request.namespace): request.needed for request in requests(region)}
+    secrets = {
+        (request.secret, request.namespace): request.required for request in region_certificates(region)
+    }
     if region.dwcp.enabled:
-        found[names.DWCP_HOSTS, names.NAMESPACE] = False
+        secrets[names.DWCP_HOSTS, names.NAMESPACE] = False
     return tuple(
-        External.of("Secret", secret, OPERATOR, namespace=namespace, needed=needed)
-        for (secret, namespace), needed in found.items()
+        ExternalObject.create("Secret", secret, OPERATOR, namespace=namespace, needed=required)
+        for (secret, namespace), required in secrets.items()
     )
 
 
-def _is_address(endpoint: str) -> bool:
+def _is_ipv4_endpoint(endpoint: str) -> bool:
     return endpoint.rpartition(":")[0].replace(".", "").isdigit()

@@ -8,6 +8,6 @@ from tests.lab import lab
 LAB = lab()
 
 
-def test_an_address_is_no_dns_name():
+def test_ip_address_of_dwcp_endpoint_is_not_added_as_dns_name():
     region = replace(LAB, network=Network(dwcp_endpoint="192.0.2.7:8888"))
-    assert "192.0.2.7" not in certificates.request_of(region, names.DWCP).dns_names
+    assert "192.0.2.7" not in certificates.workload_certificate(region, names.DWCP).dns_names

@@ -10,7 +10,7 @@ from charts_py.contract.access import http_paths, ports
 from charts_py.contract.access.ports import Port
 from charts_py.contract.region import Region
 
-Outside = Literal[
+ExternalPeer = Literal[
     "dns",
     "kube-api",
     "peer-regions",
@@ -61,23 +61,23 @@ OPTIONAL: Final = (CONSENSUS_BACKUP, *POSTGRESQL_WORKLOADS, REDIS, DRILL)
 """What a region has beside `WORKLOADS` where the fleet asks for it."""
 
 
-def workloads_of(region: Region) -> list[Workload]:
+def region_workloads(region: Region) -> list[Workload]:
     """All that the region has."""
     absent: set[Workload] = set()
-    for wanted, workloads in (
+    for enabled, workloads in (
         (region.dwcp.enabled, AGENTS),
         (region.backup.enabled, (CONSENSUS_BACKUP,)),
         (region.postgresql is not None, POSTGRESQL_WORKLOADS),
         (region.redis is not None, (REDIS,)),
         (region.drill is not None, (DRILL,)),
     ):
-        if not wanted:
+        if not enabled:
             absent.update(workloads)
     return [workload for workload in (*WORKLOADS, *OPTIONAL) if workload not in absent]
 
 
 @dataclass(frozen=True)
-class Ask:
+class AllowedRequest:
     """Requests that somebody sends to one of our HTTP ports."""
 
     path: str
@@ -87,13 +87,13 @@ class Ask:
 
 @dataclass(frozen=True)
 class Flow:
-    source: Workload | Outside
+    source: Workload | ExternalPeer
     """Who opens the connections."""
-    target: Workload | Outside
+    target: Workload | ExternalPeer
     ports: tuple[Port, ...]
     """Of the target."""
     reason: str
-    asks: tuple[Ask, ...] = ()
+    requests: tuple[AllowedRequest, ...] = ()
     """All that is asked there, where it is HTTP between our own programs. A mesh refuses everything else; a
     network policy knows no requests."""
     when: Literal["always", "mesh", "no-mesh"] = "always"
@@ -101,7 +101,10 @@ class Flow:
 
 
 _KUBE_API: Final = (ports.KUBE_API_HTTPS, ports.KUBE_API_SECURE)
-_HOW_AN_AGENT_IS: Final = (Ask(http_paths.DWCP_LINKS), Ask(http_paths.DWCP_TRANSFERS))
+_AGENT_STATUS_REQUESTS: Final = (
+    AllowedRequest(http_paths.DWCP_LINKS),
+    AllowedRequest(http_paths.DWCP_TRANSFERS),
+)
 
 FLOWS: Final[tuple[Flow, ...]] = (
     Flow("ingress-gateway", API, (ports.API_HTTP,), "client requests", when="mesh"),
@@ -111,29 +114,29 @@ FLOWS: Final[tuple[Flow, ...]] = (
         CONSENSUS,
         (ports.CONSENSUS_HTTP,),
         "cluster status, keys and replication jobs",
-        asks=(
-            Ask(http_paths.CONSENSUS_STATUS),
-            Ask(http_paths.CONSENSUS_KEYS),
-            Ask(f"{http_paths.CONSENSUS_KEYS}/*"),
-            Ask(http_paths.CONSENSUS_WATCH),
-            Ask(http_paths.CONSENSUS_TRANSACTIONS, ("POST",)),
-            Ask(http_paths.CONSENSUS_LEASES, ("POST",)),
-            Ask(f"{http_paths.CONSENSUS_LEASES}/*", ("GET", "PUT", "DELETE")),
+        requests=(
+            AllowedRequest(http_paths.CONSENSUS_STATUS),
+            AllowedRequest(http_paths.CONSENSUS_KEYS),
+            AllowedRequest(f"{http_paths.CONSENSUS_KEYS}/*"),
+            AllowedRequest(http_paths.CONSENSUS_WATCH),
+            AllowedRequest(http_paths.CONSENSUS_TRANSACTIONS, ("POST",)),
+            AllowedRequest(http_paths.CONSENSUS_LEASES, ("POST",)),
+            AllowedRequest(f"{http_paths.CONSENSUS_LEASES}/*", ("GET", "PUT", "DELETE")),
         ),
     ),
-    Flow(API, DWCP, (ports.DWCP_ADMIN,), "status of links and transfers", asks=_HOW_AN_AGENT_IS),
+    Flow(API, DWCP, (ports.DWCP_ADMIN,), "status of links and transfers", requests=_AGENT_STATUS_REQUESTS),
     Flow(
         API,
         STORE,
         (ports.DWCP_ADMIN,),
         "received files, VM recovery points and transfers",
-        asks=(
-            *_HOW_AN_AGENT_IS,
-            Ask(f"{http_paths.DWCP_TRANSFERS}/*", ("GET", "PUT", "DELETE")),
-            Ask(http_paths.DWCP_FILES),
-            Ask(f"{http_paths.DWCP_FILES}/*", ("GET", "HEAD", "PUT", "DELETE")),
-            Ask(http_paths.DWCP_POINTS),
-            Ask(f"{http_paths.DWCP_POINTS}/*", ("GET", "HEAD", "POST", "DELETE")),
+        requests=(
+            *_AGENT_STATUS_REQUESTS,
+            AllowedRequest(f"{http_paths.DWCP_TRANSFERS}/*", ("GET", "PUT", "DELETE")),
+            AllowedRequest(http_paths.DWCP_FILES),
+            AllowedRequest(f"{http_paths.DWCP_FILES}/*", ("GET", "HEAD", "PUT", "DELETE")),
+            AllowedRequest(http_paths.DWCP_RECOVERY_POINTS),
+            AllowedRequest(f"{http_paths.DWCP_RECOVERY_POINTS}/*", ("GET", "HEAD", "POST", "DELETE")),
         ),
     ),
     Flow(
@@ -141,7 +144,7 @@ FLOWS: Final[tuple[Flow, ...]] = (
         CONSENSUS,
         (ports.ETCD_PEER, ports.ETCD_CLIENT, ports.CONSENSUS_HTTP, ports.CONSENSUS_METRICS),
         "Raft replication, membership and latency probes",
-        asks=(Ask(http_paths.CONSENSUS_STATUS),),
+        requests=(AllowedRequest(http_paths.CONSENSUS_STATUS),),
     ),
     Flow(CONSENSUS_BACKUP, CONSENSUS, (ports.ETCD_CLIENT,), "etcd snapshots for backups"),
     Flow(
@@ -149,9 +152,9 @@ FLOWS: Final[tuple[Flow, ...]] = (
         CONSENSUS,
         (ports.CONSENSUS_HTTP,),
         "membership and status",
-        asks=(
-            Ask(http_paths.CONSENSUS_STATUS),
-            Ask(http_paths.CONSENSUS_MEMBERS, ("POST",)),
+        requests=(
+            AllowedRequest(http_paths.CONSENSUS_STATUS),
+            AllowedRequest(http_paths.CONSENSUS_MEMBERS, ("POST",)),
         ),
     ),
     Flow(
@@ -159,7 +162,7 @@ FLOWS: Final[tuple[Flow, ...]] = (
         STORE,
         (ports.DWCP_ADMIN,),
         "status of the links to other regions",
-        asks=(Ask(http_paths.DWCP_LINKS),),
+        requests=(AllowedRequest(http_paths.DWCP_LINKS),),
     ),
     Flow(CONSENSUS, "kube-api", _KUBE_API, "the bootstrap Lease, which outlives pods and volumes"),
     Flow(DRILL, "kube-api", _KUBE_API, "creating and watching the restore of a restore test"),

@@ -44,7 +44,7 @@ DWCP_FILES: Final = "/files"
 """GET lists the files that an agent has. Below it, by name: GET tells of one, DELETE removes
 it."""
 
-DWCP_POINTS: Final = "/points"
+DWCP_RECOVERY_POINTS: Final = "/points"
 """GET lists the machines that an agent has copies of. Below it, by name: GET tells of one, DELETE forgets it,
 POST and DELETE of `.../takeover` say whether somebody runs a copy. Below that, by instant: GET tells of one
 copy, and further below of its disks."""
@@ -78,15 +78,15 @@ API_RECOVERY: Final = f"{API_PREFIX}/recovery"
 """GET tells in which order the machines are started that the region's store has copies of. POST of
 `.../drill` says how a drill of all of them ended."""
 
-API_PAGE: Final = "/"
+API_WEB_UI: Final = "/"
 """For people with a browser. What it consists of lies below `/page`, and is no secret."""
 
-API_PAGE_PARTS: Final = "/page"
+API_WEB_UI_ASSETS: Final = "/page"
 
 API_SCHEMA: Final = "/openapi.json"
 """The API server's own description, OpenAPI 3.1."""
 
-Right = Literal["nobody", "reader", "admin"]
+RequiredRole = Literal["nobody", "reader", "admin"]
 """Whose token GET needs. Every other method changes something, and needs an admin's."""
 
 
@@ -95,8 +95,8 @@ class ApiRoute:
     """Paths of the API server. `{name}` stands for one part of a path, `{name:any}` for one or more."""
 
     path: str
-    right: Right = "reader"
-    long: tuple[str, ...] = ()
+    role: RequiredRole = "reader"
+    streaming_methods: tuple[str, ...] = ()
     """Methods with a body that takes as long as it takes: the mesh sets them no limit."""
 
     @property
@@ -106,20 +106,24 @@ class ApiRoute:
 
 
 API_ROUTES: Final = (
-    ApiRoute(path=API_SCHEMA, right="nobody"),
-    ApiRoute(path=API_PAGE, right="nobody"),
-    ApiRoute(path=f"{API_PAGE_PARTS}/{{name}}", right="nobody"),
+    ApiRoute(path=API_SCHEMA, role="nobody"),
+    ApiRoute(path=API_WEB_UI, role="nobody"),
+    ApiRoute(path=f"{API_WEB_UI_ASSETS}/{{name}}", role="nobody"),
     ApiRoute(path=API_REGION),
     ApiRoute(path=API_VMS),
     ApiRoute(path=f"{API_VMS}/{{name}}"),
     ApiRoute(path=f"{API_VMS}/{{name}}/takeover"),
-    ApiRoute(path=f"{API_VMS}/{{name}}/start", right="admin"),
-    ApiRoute(path=f"{API_VMS}/{{name}}/points/{{point:any}}", right="admin", long=("GET", "HEAD")),
-    ApiRoute(path=API_RECOVERY, right="admin"),
-    ApiRoute(path=f"{API_RECOVERY}/drill", right="admin"),
+    ApiRoute(path=f"{API_VMS}/{{name}}/start", role="admin"),
+    ApiRoute(
+        path=f"{API_VMS}/{{name}}/points/{{point:any}}", role="admin", streaming_methods=("GET", "HEAD")
+    ),
+    ApiRoute(path=API_RECOVERY, role="admin"),
+    ApiRoute(path=f"{API_RECOVERY}/drill", role="admin"),
     ApiRoute(path=API_IMAGES),
     ApiRoute(path=f"{API_IMAGES}/{{name:any}}"),
-    ApiRoute(path=f"{API_IMAGES}/{{name:any}}/content", right="admin", long=("GET", "HEAD", "PUT")),
+    ApiRoute(
+        path=f"{API_IMAGES}/{{name:any}}/content", role="admin", streaming_methods=("GET", "HEAD", "PUT")
+    ),
     ApiRoute(path=API_REPLICATIONS),
     ApiRoute(path=f"{API_REPLICATIONS}/{{id}}"),
     ApiRoute(path=API_SCHEDULES),
@@ -127,10 +131,10 @@ API_ROUTES: Final = (
 )
 """All of them. What has no row here is not served: the API's guard, the mesh and tests read this."""
 
-_PATTERNS: Final = tuple((re.compile(route.pattern, re.DOTALL), route.right) for route in API_ROUTES)
+_PATTERNS: Final = tuple((re.compile(route.pattern, re.DOTALL), route.role) for route in API_ROUTES)
 
 
-def api_rights(path: str) -> frozenset[Right]:
+def required_roles(path: str) -> frozenset[RequiredRole]:
     """Those of all rows that a path fits; none: there is no such path. With several, the weakest lets in,
     and the route asks for more: an image may be called `x/content`."""
-    return frozenset(right for pattern, right in _PATTERNS if pattern.fullmatch(path))
+    return frozenset(role for pattern, role in _PATTERNS if pattern.fullmatch(path))

@@ -62,7 +62,7 @@ ISTIOD_XDS: Final = Port(name="istiod-xds", number=15012)
 SIDECAR_METRICS: Final = Port(name="sidecar-metrics", number=15020)
 
 
-def of_url(url: SplitResult) -> int:
+def url_port(url: SplitResult) -> int:
     return url.port or (443 if url.scheme == "https" else 80)
 
 
@@ -70,85 +70,93 @@ def of_url(url: SplitResult) -> int:
 class PortGuard:
     """One port, in words for people."""
 
-    asks: str
+    authentication: str
     """Of whoever wants in."""
-    shows: str
+    exposes: str
     """And what may be changed there."""
     label: str | None = None
     """Pods of users that bear it may come, too."""
 
 
-_NOTHING: Final = "none"
-_FIGURES: Final = PortGuard(asks=_NOTHING, shows="metrics")
-_MEMBER: Final = "etcd member certificate"
-_AGENT: Final = "metrics, link status, and the names, sizes and errors of files and transfers."
+_NO_AUTHENTICATION: Final = "none"
+_METRICS_GUARD: Final = PortGuard(authentication=_NO_AUTHENTICATION, exposes="metrics")
+_MEMBER_CERTIFICATE: Final = "etcd member certificate"
+_AGENT_STATUS: Final = "metrics, link status, and the names, sizes and errors of files and transfers."
 
-_TRANSFERS: Final = PortGuard(
-    asks="client certificate that names a configured region",
-    shows="which blocks of a disk image are already stored. Accepts files",
+_TRANSPORT_GUARD: Final = PortGuard(
+    authentication="client certificate that names a configured region",
+    exposes="which blocks of a disk image are already stored. Accepts files",
 )
 
 PORT_GUARDS: Final[Mapping[str, Mapping[Port, PortGuard]]] = {
     names.API: {
         API_HTTP: PortGuard(
-            asks=f"API token, except for health checks and `{http_paths.API_SCHEMA}`",
-            shows="region status, disk images and their replication. An admin token can change them",
+            authentication=f"API token, except for health checks and `{http_paths.API_SCHEMA}`",
+            exposes="region status, disk images and their replication. An admin token can change them",
         ),
-        API_METRICS: _FIGURES,
+        API_METRICS: _METRICS_GUARD,
     },
     names.CONSENSUS: {
         CONSENSUS_HTTP: PortGuard(
-            asks="client certificate of an etcd member, the regional API or your application, except for "
+            authentication="client certificate of an etcd member, the regional API or your application, except for "
             f"health checks and `{http_paths.CONSENSUS_STATUS}`. In a mesh, the sidecars' mutual TLS "
             "replaces it. `consensus.plainKeys` turns it off",
-            shows="etcd cluster status, and read and write access to members and keys. `consensus.rights` "
+            exposes="etcd cluster status, and read and write access to members and keys. `consensus.rights` "
             "restricts the keys",
         ),
-        CONSENSUS_METRICS: _FIGURES,
-        ETCD_CLIENT: PortGuard(asks=_MEMBER, shows="read and write access to the whole etcd database"),
-        ETCD_PEER: PortGuard(asks=_MEMBER, shows="Raft traffic between members"),
+        CONSENSUS_METRICS: _METRICS_GUARD,
+        ETCD_CLIENT: PortGuard(
+            authentication=_MEMBER_CERTIFICATE, exposes="read and write access to the whole etcd database"
+        ),
+        ETCD_PEER: PortGuard(authentication=_MEMBER_CERTIFICATE, exposes="Raft traffic between members"),
     },
     names.DWCP: {
-        DWCP_TRANSPORT: _TRANSFERS,
+        DWCP_TRANSPORT: _TRANSPORT_GUARD,
         DWCP_ADMIN: PortGuard(
-            asks="none for reading; changes are accepted only from inside the pod",
-            shows=f"{_AGENT} Accepts replication jobs",
+            authentication="none for reading; changes are accepted only from inside the pod",
+            exposes=f"{_AGENT_STATUS} Accepts replication jobs",
         ),
     },
     names.DWCP_STORE: {
-        DWCP_TRANSPORT: _TRANSFERS,
+        DWCP_TRANSPORT: _TRANSPORT_GUARD,
         DWCP_ADMIN: PortGuard(
-            asks=f"none for reading status; the token in `{names.DWCP_TOKEN}` for everything else",
-            shows=f"{_AGENT} Accepts replication jobs, deletes files and serves the contents of VMs",
+            authentication=f"none for reading status; the token in `{names.DWCP_TOKEN}` for everything else",
+            exposes=f"{_AGENT_STATUS} Accepts replication jobs, deletes files and serves the contents of VMs",
         ),
     },
     names.OPERATOR: {
-        OPERATOR_HEALTH: PortGuard(asks=_NOTHING, shows="health status"),
-        OPERATOR_METRICS: _FIGURES,
+        OPERATOR_HEALTH: PortGuard(authentication=_NO_AUTHENTICATION, exposes="health status"),
+        OPERATOR_METRICS: _METRICS_GUARD,
     },
     names.POSTGRESQL: {
         POSTGRESQL: PortGuard(
-            asks="database user's password, or a replica's certificate",
-            shows="the database",
+            authentication="database user's password, or a replica's certificate",
+            exposes="the database",
             label=labels.USES_POSTGRESQL,
         ),
-        POSTGRESQL_STATUS: PortGuard(asks=_NOTHING, shows="instance status, over TLS"),
-        POSTGRESQL_METRICS: _FIGURES,
+        POSTGRESQL_STATUS: PortGuard(authentication=_NO_AUTHENTICATION, exposes="instance status, over TLS"),
+        POSTGRESQL_METRICS: _METRICS_GUARD,
     },
     names.POSTGRESQL_POOLER: {
         POSTGRESQL: PortGuard(
-            asks="database user's password", shows="the database", label=labels.USES_POSTGRESQL
+            authentication="database user's password", exposes="the database", label=labels.USES_POSTGRESQL
         ),
-        POOLER_METRICS: _FIGURES,
+        POOLER_METRICS: _METRICS_GUARD,
     },
     names.REDIS: {
-        REDIS: PortGuard(asks="Redis password, over TLS", shows="the cache", label=labels.USES_REDIS),
-        REDIS_BUS: PortGuard(asks="client certificate", shows="cluster topology and slot assignment"),
-        REDIS_METRICS: _FIGURES,
+        REDIS: PortGuard(
+            authentication="Redis password, over TLS", exposes="the cache", label=labels.USES_REDIS
+        ),
+        REDIS_BUS: PortGuard(
+            authentication="client certificate", exposes="cluster topology and slot assignment"
+        ),
+        REDIS_METRICS: _METRICS_GUARD,
     },
     names.TRACES: {
-        OTLP_HTTP: PortGuard(asks=_NOTHING, shows="no data; accepts spans"),
-        JAEGER: PortGuard(asks=_NOTHING, shows="request paths, file names and error messages"),
+        OTLP_HTTP: PortGuard(authentication=_NO_AUTHENTICATION, exposes="no data; accepts spans"),
+        JAEGER: PortGuard(
+            authentication=_NO_AUTHENTICATION, exposes="request paths, file names and error messages"
+        ),
     },
 }
 """By the `app` label of the pods. A test holds each row to what the program really answers."""
@@ -177,7 +185,7 @@ HEALTH_PATHS: Final[dict[str, tuple[Port, str, str]]] = {
 }
 """Port, liveness path and readiness path of each workload's probes."""
 
-OWN_MTLS: Final[dict[str, tuple[Port, ...]]] = {
+NATIVE_MTLS_PORTS: Final[dict[str, tuple[Port, ...]]] = {
     names.CONSENSUS: (ETCD_CLIENT, ETCD_PEER),
     names.DWCP: (DWCP_TRANSPORT,),
     names.DWCP_STORE: (DWCP_TRANSPORT,),

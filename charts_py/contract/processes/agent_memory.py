@@ -58,15 +58,15 @@ UNCOLLECTED_BYTES: Final = 32 * MIB
 
 PROCESSORS: Final = 16
 
-_BLOCKS_AT_WORK: Final = 3 * PROCESSORS + 4
+_WORKER_BLOCKS: Final = 3 * PROCESSORS + 4
 """How many blocks the workers of a transfer hold: three for each processor, and four more."""
 
 
-def needed(*, max_streams: int, volume: str) -> Quantity:
+def required_memory(*, max_streams: int, volume: str) -> Quantity:
     """The memory of an agent with a pool of `max_streams` and a data volume of this size, a quantity."""
     pages = min(parse(volume).nano // 10**9 // PAGE_BYTES, INVENTORY_PAGES)
     streams = 2 * max_streams * (BLOCK_BYTES + TLS_BYTES)
-    known = (INVENTORY_PAGE_BYTES + BASELINE_PAGE_BYTES + INDEXING_PAGE_BYTES) * pages + INDEXING_BYTES
-    workers = 2 * _BLOCKS_AT_WORK * BLOCK_BYTES
-    total = PROCESS_BYTES + UNCOLLECTED_BYTES + streams + workers + known
+    indexes = (INVENTORY_PAGE_BYTES + BASELINE_PAGE_BYTES + INDEXING_PAGE_BYTES) * pages + INDEXING_BYTES
+    workers = 2 * _WORKER_BLOCKS * BLOCK_BYTES
+    total = PROCESS_BYTES + UNCOLLECTED_BYTES + streams + workers + indexes
     return Quantity(nano=total * 10**9, binary=True).rounded_up()

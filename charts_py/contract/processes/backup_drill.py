@@ -18,17 +18,17 @@ class BackupDrill:
     hour: int = setting("Hour at which the restore test starts, in UTC.", default=5, minimum=0, maximum=23)
 
 
-NOT_ENDED: Final = "the restore test is still running, or was stopped before it reported a result"
+UNFINISHED_MESSAGE: Final = "the restore test is still running, or was stopped before it reported a result"
 
 
 @dataclass(frozen=True, kw_only=True)
 class BackupDrillResult:
     """How a drill went, as the ConfigMap `names.DRILL` keeps it until the next one."""
 
-    begun: float
+    started_at: float
     """In seconds since 1970."""
     passed: bool = False
-    message: str = NOT_ENDED
+    message: str = UNFINISHED_MESSAGE
     backup: str = ""
     """The name of the backup; empty if there was none."""
     recovery_seconds: float | None = None
@@ -36,37 +36,37 @@ class BackupDrillResult:
     loss_seconds: float | None = None
     """The backup's age when the drill began: what a loss of the region would have cost then, the RPO."""
 
-    def data(self) -> dict[str, str]:
+    def to_config_map_data(self) -> dict[str, str]:
         """The ConfigMap's `data`. What isn't known is left out."""
         fields = {
-            "begun": f"{self.begun:.0f}",
+            "begun": f"{self.started_at:.0f}",
             "passed": str(self.passed).lower(),
             "message": self.message,
             "backup": self.backup,
-            "recoverySeconds": _seconds(self.recovery_seconds),
-            "lossSeconds": _seconds(self.loss_seconds),
+            "recoverySeconds": _format_seconds(self.recovery_seconds),
+            "lossSeconds": _format_seconds(self.loss_seconds),
         }
         return {key: value for key, value in fields.items() if value}
 
 
-def parse(data: Mapping[str, str]) -> BackupDrillResult | None:
+def parse_drill_result(data: Mapping[str, str]) -> BackupDrillResult | None:
     """The result in a ConfigMap's `data`; None for anything else."""
     try:
         return BackupDrillResult(
-            begun=float(data["begun"]),
+            started_at=float(data["begun"]),
             passed=data["passed"] == "true",
             message=data.get("message", ""),
             backup=data.get("backup", ""),
-            recovery_seconds=_number(data.get("recoverySeconds")),
-            loss_seconds=_number(data.get("lossSeconds")),
+            recovery_seconds=_optional_float(data.get("recoverySeconds")),
+            loss_seconds=_optional_float(data.get("lossSeconds")),
         )
     except (KeyError, ValueError):
         return None
 
 
-def _seconds(value: float | None) -> str:
+def _format_seconds(value: float | None) -> str:
     return "" if value is None else f"{value:.0f}"
 
 
-def _number(text: str | None) -> float | None:
+def _optional_float(text: str | None) -> float | None:
     return None if text is None else float(text)

@@ -25,7 +25,7 @@ SAVE_COMMAND: Final = (RUNTIME, "consensus", "save")
 REHEARSE_COMMAND: Final = (RUNTIME, "consensus", "rehearse")
 """Makes a group of the snapshot in `DATA_MOUNT`, reads it and ends it; drills run it after a restore."""
 
-STAY_ARGUMENTS: Final = ("consensus", "save", "--stay")
+BACKUP_CONTAINER_ARGUMENTS: Final = ("consensus", "save", "--stay")
 """Of the container in which backups run `SAVE_COMMAND`."""
 
 DRILL_ARGUMENTS: Final = ("operator", "drill")
@@ -71,7 +71,7 @@ PLAIN_KEYS_VARIABLE: Final = "NOVACRON_PLAIN_KEYS"
 """`true` does what the option `--plain-keys` of a consensus member does. Older versions would refuse the
 option."""
 
-KEY_RIGHTS_VARIABLE: Final = "NOVACRON_KEY_RIGHTS"
+KEY_PERMISSIONS_VARIABLE: Final = "NOVACRON_KEY_RIGHTS"
 """What the options `--right` of a consensus member say, with a space between each two. Empty: no certificate
 but a member's may do anything. Not set: each may everything."""
 
@@ -90,6 +90,6 @@ SIGN_ON_VARIABLE: Final = "NOVACRON_SIGN_ON"
 """`api.signOn` of the fleet file as JSON, for the API. Not set: tokens alone let in."""
 
 
-def arguments(role: Role) -> list[str]:
+def role_arguments(role: Role) -> list[str]:
     """The container arguments of a role; the image's entry point is `RUNTIME`."""
     return [role]

@@ -14,7 +14,7 @@ _KEYS: Final = ("host", "receiver", "region", *names.TLS_FILES)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Invitation:
+class EnrollmentBundle:
     host: str
     receiver: str
     """`host:port`"""
@@ -23,12 +23,12 @@ class Invitation:
     files: Mapping[str, str]
     """By `names.TLS_FILES`, in PEM."""
 
-    def written(self) -> str:
+    def serialize(self) -> str:
         """A secret: it holds a key."""
         return json.dumps({"host": self.host, "receiver": self.receiver, "region": self.region, **self.files})
 
 
-def read(text: str) -> Invitation:
+def parse_bundle(text: str) -> EnrollmentBundle:
     """Raises UserError."""
     if not text.strip():
         raise UserError(
@@ -36,13 +36,13 @@ def read(text: str) -> Invitation:
             "command failed"
         )
     try:
-        found = json.loads(text)
+        fields = json.loads(text)
         # Encoding rejects unpaired surrogates, which JSON can express.
-        host, receiver, region, *files = (str(found[key]).encode().decode() for key in _KEYS)
+        host, receiver, region, *files = (str(fields[key]).encode().decode() for key in _KEYS)
     except (ValueError, KeyError, TypeError, RecursionError) as error:
         raise UserError(
             "the enrollment bundle is invalid or incomplete; pass the whole output of `novacron host`"
         ) from error
-    return Invitation(
+    return EnrollmentBundle(
         host=host, receiver=receiver, region=region, files=dict(zip(names.TLS_FILES, files, strict=True))
     )

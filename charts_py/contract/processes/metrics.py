@@ -20,7 +20,7 @@ class Metric:
     kind: Kind
     help: str
     labels: tuple[str, ...] = ()
-    more: str = ""
+    details: str = ""
     """Markdown that follows `help` in `docs/reference/metrics.md`. Links are relative to that page."""
 
     @property
@@ -42,7 +42,7 @@ class Metric:
         return f"{self.name}_count"
 
 
-_APPS: Final = {
+_APP_BY_PREFIX: Final = {
     "http": names.API,
     "novacron_api": names.API,
     "novacron_consensus": names.CONSENSUS,
@@ -55,8 +55,8 @@ _APPS: Final = {
 
 
 def _metric(kind: Kind, name: str, help: str, *labels: str, more: str = "") -> Metric:
-    (app,) = (app for start, app in _APPS.items() if name.startswith(f"{start}_"))
-    return Metric(app=app, name=name, kind=kind, help=help, labels=labels, more=more)
+    (app,) = (app for prefix, app in _APP_BY_PREFIX.items() if name.startswith(f"{prefix}_"))
+    return Metric(app=app, name=name, kind=kind, help=help, labels=labels, details=more)
 
 
 _counter: Final = partial(_metric, "counter")
@@ -68,18 +68,18 @@ HTTP_REQUESTS: Final = _counter(
     "HTTP requests served, excluding health probes.",
     "method",
     "code",
-    more="The autoscaler reads its rate as `http_requests_per_second`.",
+    details="The autoscaler reads its rate as `http_requests_per_second`.",
 )
-STORE_AWAY: Final = _counter(
+STORE_UNAVAILABLE: Final = _counter(
     "novacron_api_store_away_total",
     "Responses with status 502 or 503 caused by an unavailable replica store.",
-    more="The error budget and [rollout analysis](../guides/upgrade-and-rollback.md) exclude them.",
+    details="The error budget and [rollout analysis](../guides/upgrade-and-rollback.md) exclude them.",
 )
-FAILING_COPIES: Final = _gauge(
+FAILING_REPLICATIONS: Final = _gauge(
     "novacron_api_failing_copies",
     "Replication jobs that are being retried or that failed in the last day. One API pod reports the "
     "count, and the others report 0.",
-    more="A value above 0 triggers [NovaCronCopiesFail](../runbooks/novacron-copies-fail.md).",
+    details="A value above 0 triggers [NovaCronCopiesFail](../runbooks/novacron-copies-fail.md).",
 )
 REFUSED_REQUESTS: Final = _counter(
     "novacron_api_refused_requests_total",
@@ -87,7 +87,7 @@ REFUSED_REQUESTS: Final = _counter(
     "`ended-token` (expired) or `role`.",
     "reason",
 )
-TOKEN_END: Final = _gauge(
+TOKEN_EXPIRY: Final = _gauge(
     "novacron_api_token_end_timestamp_seconds",
     "Expiry time of an API token. Absent for tokens that do not expire.",
     "name",
@@ -96,7 +96,7 @@ HTTP_DURATION: Final = _histogram(
     "http_request_duration_seconds",
     "Time from the first byte of a request to the last byte of its response.",
     "method",
-    more="For disk downloads, the time ends at the first byte of the response.",
+    details="For disk downloads, the time ends at the first byte of the response.",
 )
 HAS_LEADER: Final = _gauge(
     "novacron_consensus_has_leader",
@@ -138,16 +138,16 @@ DATABASE_LIMIT: Final = _gauge(
 LAST_SNAPSHOT: Final = _gauge(
     "novacron_consensus_last_snapshot_timestamp_seconds",
     "Time of the member's last verified snapshot.",
-    more="Absent until the member takes its first snapshot.",
+    details="Absent until the member takes its first snapshot.",
 )
 MEMORY_KILLS: Final = _counter(
     "novacron_consensus_memory_kills_total",
     "Processes killed by the kernel's out-of-memory (OOM) killer since the container started.",
 )
-CERTIFICATE_END: Final = _gauge(
+CONSENSUS_CERTIFICATE_EXPIRY: Final = _gauge(
     "novacron_consensus_certificate_end_timestamp_seconds",
     "Expiry time of the member's certificate or its CA, whichever is earlier.",
-    more="Absent without TLS.",
+    details="Absent without TLS.",
 )
 HEARTBEAT: Final = _gauge("novacron_consensus_heartbeat_seconds", "Current Raft heartbeat interval.")
 ELECTION: Final = _gauge("novacron_consensus_election_timeout_seconds", "Current Raft election timeout.")
@@ -160,7 +160,7 @@ PACKET_LOSS: Final = _gauge(
     "novacron_dwcp_packet_loss_ratio",
     "Fraction of packets that were retransmitted, from 0 to 1.",
     "peer",
-    more="Measured over one minute. Absent while no data is being sent.",
+    details="Measured over one minute. Absent while no data is being sent.",
 )
 ENCODED_BLOCKS: Final = _counter("novacron_dwcp_encoded_blocks_total", "Blocks processed by the encoder.")
 ENCODING_FAILURES: Final = _counter(
@@ -172,7 +172,7 @@ CONNECTIONS: Final = _gauge(
     "Connections to peer regions. `state` is `healthy` or `degraded`.",
     "peer",
     "state",
-    more="A connection is degraded if it loses more than 2% of its packets or is not established within 10 "
+    details="A connection is degraded if it loses more than 2% of its packets or is not established within 10 "
     "seconds.",
 )
 STREAMS: Final = _gauge("novacron_dwcp_streams", "Data streams of active transfers.", "peer", "direction")
@@ -185,7 +185,7 @@ LOST_STREAMS: Final = _counter(
     "novacron_dwcp_lost_streams_total",
     "Data streams that failed while blocks were in flight.",
     "peer",
-    more="The blocks are resent over other streams.",
+    details="The blocks are resent over other streams.",
 )
 RETRANSMITS: Final = _counter("novacron_dwcp_retransmits_total", "Retransmitted TCP segments.", "peer")
 WIRE_BYTES: Final = _counter(
@@ -229,7 +229,7 @@ TRANSFERS: Final = _counter(
     "direction",
     "outcome",
     "code",
-    more="If `outcome` is `cancelled`, `code` is `cancelled` when a client stopped the transfer, and "
+    details="If `outcome` is `cancelled`, `code` is `cancelled` when a client stopped the transfer, and "
     "`shutdown` otherwise.",
 )
 PATH_MTU: Final = _gauge(
@@ -242,34 +242,34 @@ RELOAD_FAILURES: Final = _counter(
     "`certificates` or `token`.",
     "what",
 )
-TURNED_AWAY: Final = _counter(
+DROPPED_CONNECTIONS: Final = _counter(
     "novacron_dwcp_turned_away_total",
     "Connections dropped because too many connections were waiting to authenticate.",
-    more="See [Too many connections](node-agent.md#too-many-connections).",
+    details="See [Too many connections](node-agent.md#too-many-connections).",
 )
 DRAINING: Final = _gauge(
     "novacron_dwcp_draining", "1 if the agent is draining and accepts no new transfers, otherwise 0."
 )
-AGENT_CERTIFICATE_END: Final = _gauge(
+AGENT_CERTIFICATE_EXPIRY: Final = _gauge(
     "novacron_dwcp_certificate_end_timestamp_seconds",
     "Expiry time of the agent's certificate or its CA, whichever is earlier.",
 )
-VM_COPIES: Final = _gauge(
+VM_RECOVERY_POINTS: Final = _gauge(
     "novacron_dwcp_vm_copies",
     "Recovery points from which the VM can be started. Absent after the VM is deleted from the replica "
     "store.",
     "vm",
-    more="0 during the [initial sync](../guides/vm-replication.md#start-replication).",
+    details="0 during the [initial sync](../guides/vm-replication.md#start-replication).",
 )
-VM_COPY_TIME: Final = _gauge(
+VM_RECOVERY_POINT_TIME: Final = _gauge(
     "novacron_dwcp_vm_copy_timestamp_seconds", "Timestamp of the VM's latest recovery point.", "vm"
 )
-VM_COPY_DUE: Final = _gauge(
+VM_RECOVERY_POINT_DUE: Final = _gauge(
     "novacron_dwcp_vm_copy_due_timestamp_seconds",
     "Time at which the VM's latest recovery point becomes overdue. Absent if the replication interval is "
     "unknown, if the VM is shut off, or while it is running from a recovery point.",
     "vm",
-    more="A recovery point is overdue after three replication intervals. If the host reports no interval, it "
+    details="A recovery point is overdue after three replication intervals. If the host reports no interval, it "
     "is inferred from evenly spaced recovery points.",
 )
 VM_DAMAGED_COPIES: Final = _gauge(
@@ -282,23 +282,23 @@ VM_VERIFIED_TIME: Final = _gauge(
     "Time since which all data in the VM's usable recovery points has been verified. Absent until the first "
     "verification completes.",
     "vm",
-    more="See [Verify recovery points](../guides/vm-verification.md).",
+    details="See [Verify recovery points](../guides/vm-verification.md).",
 )
 VM_VERIFICATION_DUE: Final = _gauge(
     "novacron_dwcp_vm_verification_due_timestamp_seconds",
     "Time at which the verification of the VM's recovery points becomes overdue.",
     "vm",
-    more="Verification is overdue after three times `store.scrub.intervalDays`.",
+    details="Verification is overdue after three times `store.scrub.intervalDays`.",
 )
 VM_DRILL_TIME: Final = _gauge(
     "novacron_dwcp_vm_drill_held_timestamp_seconds",
     "End time of the last test failover of all VMs in which every VM booted.",
-    more="See [Test a whole site](../guides/vm-test-failover.md#test-a-whole-site).",
+    details="See [Test a whole site](../guides/vm-test-failover.md#test-a-whole-site).",
 )
 VM_DRILL_DUE: Final = _gauge(
     "novacron_dwcp_vm_drill_due_timestamp_seconds",
     "Deadline for the next successful test failover of all VMs. Absent if no test failovers are required.",
-    more="After a failed test, the deadline is the time at which that test ended.",
+    details="After a failed test, the deadline is the time at which that test ended.",
 )
 OPERATOR_LEADS: Final = _gauge(
     "novacron_operator_leads", "1 on the operator replica that is the leader, otherwise 0."
@@ -331,13 +331,13 @@ REGION_DEGRADED: Final = _gauge(
     "operator's leader.",
     "region",
 )
-FOUNDED_ANEW: Final = _gauge(
+CONSENSUS_REINITIALIZED: Final = _gauge(
     "novacron_region_founded_anew",
     "1 if the etcd cluster was re-initialized without its previous data and you have not accepted the new "
     "cluster, otherwise 0. Reported only by the operator's leader.",
-    more="See [Re-initialized etcd cluster](../concepts/operator.md#re-initialized-etcd-cluster).",
+    details="See [Re-initialized etcd cluster](../concepts/operator.md#re-initialized-etcd-cluster).",
 )
-CERTIFICATES_END: Final = _gauge(
+ISSUED_CERTIFICATE_EXPIRY: Final = _gauge(
     "novacron_operator_certificate_end_timestamp_seconds",
     "Expiry time of a certificate that the operator issued.",
     "secret",
@@ -346,7 +346,9 @@ DRILL_PASSED: Final = _gauge(
     "novacron_drill_passed",
     "1 if the last restore test restored and read the latest backup, otherwise 0.",
 )
-DRILL_BEGUN: Final = _gauge("novacron_drill_begun_timestamp_seconds", "Start time of the last restore test.")
+DRILL_START_TIME: Final = _gauge(
+    "novacron_drill_begun_timestamp_seconds", "Start time of the last restore test."
+)
 DRILL_RECOVERY: Final = _gauge(
     "novacron_drill_recovery_seconds",
     "Measured RTO: the time that the last restore test took to restore and read the data. Absent if the "
@@ -367,7 +369,7 @@ HEALTHY: Final = "healthy"
 """Value of the label `state` of `CONNECTIONS`, for all other connections."""
 
 TOKEN_WARNING_DAYS: Final = 14
-"""How long before a token's end (`TOKEN_END`) the log and an alert tell of it."""
+"""How long before a token's end (`TOKEN_EXPIRY`) the log and an alert tell of it."""
 
-LOSSY: Final = 0.02
+DEGRADED_LOSS_RATIO: Final = 0.02
 """Share of lost packets (`PACKET_LOSS`) above which a connection counts as degraded, and alerts fire."""

@@ -25,7 +25,7 @@ API_PRE_STOP_SECONDS: Final = 15
 """The preStop sleep of an API server. For so long proxies and load balancers may take to notice that an
 endpoint has gone."""
 
-API_LEAVE_SECONDS: Final = 5
+API_LAME_DUCK_SECONDS: Final = 5
 """How long an API server goes on accepting after SIGTERM. Each answer then closes its connection, so that no
 client sends a request into one that is being closed."""
 
@@ -39,7 +39,7 @@ API_GRACE_SECONDS: Final = API_PRE_STOP_SECONDS + API_DRAIN_SECONDS + 15
 def agent_pre_stop_seconds(cloud: Cloud) -> int:
     """The preStop sleep of an agent, which accepts what the gateway's load balancer still sends. Every node's
     turn in a roll-out takes that long."""
-    return max(API_PRE_STOP_SECONDS, cloud.balancer_seconds)
+    return max(API_PRE_STOP_SECONDS, cloud.load_balancer_drain_seconds)
 
 
 def agent_grace_seconds(cloud: Cloud) -> int:

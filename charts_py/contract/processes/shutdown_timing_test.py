@@ -5,7 +5,7 @@ from charts_py.contract.processes.shutdown_timing import (
     AGENT_DRAIN_SECONDS,
     API_DRAIN_SECONDS,
     API_GRACE_SECONDS,
-    API_LEAVE_SECONDS,
+    API_LAME_DUCK_SECONDS,
     API_PRE_STOP_SECONDS,
     agent_grace_seconds,
     agent_pre_stop_seconds,
@@ -13,9 +13,9 @@ from charts_py.contract.processes.shutdown_timing import (
 
 
 @pytest.mark.parametrize("cloud", CLOUDS.values(), ids=CLOUDS)
-def test_an_agent_ends_by_itself_before_the_kubelet_kills_it(cloud):
+def test_agent_drain_ends_within_termination_grace_period(cloud):
     assert 0 < AGENT_DRAIN_SECONDS < agent_grace_seconds(cloud) - agent_pre_stop_seconds(cloud)
 
 
-def test_an_api_server_leaves_then_drains_and_ends_before_the_kubelet_kills_it():
-    assert 0 < API_LEAVE_SECONDS < API_DRAIN_SECONDS < API_GRACE_SECONDS - API_PRE_STOP_SECONDS
+def test_api_stops_accepting_then_drains_within_termination_grace_period():
+    assert 0 < API_LAME_DUCK_SECONDS < API_DRAIN_SECONDS < API_GRACE_SECONDS - API_PRE_STOP_SECONDS

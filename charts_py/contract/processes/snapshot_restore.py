@@ -9,17 +9,17 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.labels import pods_of
+from charts_py.contract.labels import match_labels
 
 RESOURCES: Final = ("pods",)
 
 
-def spec(into: str, **source: str) -> dict[str, Any]:
+def restore_spec(namespace: str, **source: str) -> dict[str, Any]:
     """The spec of a Restore into the namespace `into`. source: `scheduleName` or `backupName`."""
     return {
         **source,
         "includedNamespaces": [names.NAMESPACE],
         "includedResources": list(RESOURCES),
-        "labelSelector": pods_of(names.CONSENSUS_BACKUP),
-        "namespaceMapping": {names.NAMESPACE: into},
+        "labelSelector": match_labels(names.CONSENSUS_BACKUP),
+        "namespaceMapping": {names.NAMESPACE: namespace},
     }

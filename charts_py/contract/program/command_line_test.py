@@ -15,38 +15,40 @@ def parser():
     return parser
 
 
-def printed(parser, words, capsys):
-    with pytest.raises(SystemExit) as ended:
-        parser.parse_args(words)
-    assert not ended.value.code
+def parse_output(parser, argv, capsys):
+    with pytest.raises(SystemExit) as exit_info:
+        parser.parse_args(argv)
+    assert not exit_info.value.code
     return capsys.readouterr().out
 
 
 def test_help_ends_with_an_example_and_the_exit_codes(parser, capsys):
     end = f"example:\n  tool run --fast\n\nexit codes:\n  0  done\n  2  {BAD_INPUT.meaning}\n"
 
-    assert printed(parser, ["--help"], capsys).endswith(end)
-    assert printed(parser, ["run", "-h"], capsys).endswith("example:\n  tool run\n\nexit codes:\n  0  done\n")
+    assert parse_output(parser, ["--help"], capsys).endswith(end)
+    assert parse_output(parser, ["run", "-h"], capsys).endswith(
+        "example:\n  tool run\n\nexit codes:\n  0  done\n"
+    )
 
 
-@pytest.mark.parametrize("words", [["--version"], ["run", "--version"]])
-def test_a_program_and_each_of_its_commands_tell_the_same_version(parser, words, capsys):
-    assert printed(parser, words, capsys) == f"tool {VERSION}\n"
+@pytest.mark.parametrize("argv", [["--version"], ["run", "--version"]])
+def test_program_and_subcommands_print_same_version(parser, argv, capsys):
+    assert parse_output(parser, argv, capsys) == f"tool {VERSION}\n"
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("argv", "message"),
     [
         ([], "tool: error: the following arguments are required"),
         (["run"], "usage: tool run [-h] file\ntool run: error: the following arguments are required: file"),
         (["run", "file", "--fast"], "tool: error: unrecognized arguments: --fast"),
     ],
 )
-def test_a_mistake_is_an_error_that_shows_the_usage_and_prints_nothing(parser, words, said, capsys):
+def test_usage_error_raises_user_error_with_usage_and_prints_nothing(parser, argv, message, capsys):
     with pytest.raises(UserError) as error:
-        parser.parse_args(words)
+        parser.parse_args(argv)
 
-    assert said in str(error.value)
+    assert message in str(error.value)
     assert str(error.value).startswith("usage: ")
     assert error.value.exit_code == BAD_INPUT == 2
     assert capsys.readouterr() == ("", "")

@@ -26,7 +26,7 @@ BAD_INPUT: Final = ExitCode(2, "invalid argument or input file; the error messag
 MISSING_TOOL: Final = ExitCode(
     3, "a required tool is missing on this computer; run `novacron doctor` for details"
 )
-FAULT: Final = ExitCode(70, "internal error (a bug in NovaCron)")
+INTERNAL_ERROR: Final = ExitCode(70, "internal error (a bug in NovaCron)")
 
 
 def exit_code_lines(codes: Iterable[ExitCode]) -> list[str]:

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Iterable
 from typing import Any, Final, TextIO, cast
 
-_STEERS: Final = (
+_CONTROL_CHARACTERS: Final = (
     # C0 without tab and line feed, DEL and C1.
     r"\x00-\x08\x0b-\x1f\x7f-\x9f"
     # What changes the direction of text (Unicode's Bidi_Control), and its other line ends.
@@ -20,54 +20,54 @@ _STEERS: Final = (
     # Halves of characters: bytes of a name that are no UTF-8.
     r"\ud800-\udfff"
 )
-_IN_TEXT: Final = re.compile(f"[{_STEERS}]")
-_IN_LINE: Final = re.compile(rf"[\t\n{_STEERS}]")
+_UNSAFE_IN_TEXT: Final = re.compile(f"[{_CONTROL_CHARACTERS}]")
+_UNSAFE_IN_LINE: Final = re.compile(rf"[\t\n{_CONTROL_CHARACTERS}]")
 
 
-def text(value: str) -> str:
+def escape_text(value: str) -> str:
     """With all that steers a terminal written as an escape, such as `\\x1b`. Line ends and tabs stay."""
-    return _IN_TEXT.sub(_escape, value)
+    return _UNSAFE_IN_TEXT.sub(_escape, value)
 
 
-def line(value: str) -> str:
+def escape_line(value: str) -> str:
     """The same on one line: nothing in it can forge another one."""
-    return _IN_LINE.sub(_escape, value)
+    return _UNSAFE_IN_LINE.sub(_escape, value)
 
 
-def guard() -> None:
+def sanitize_std_streams() -> None:
     """Let standard output and standard error show everything by `text`. Repeatable."""
-    sys.stdout, sys.stderr = _guarded(sys.stdout), _guarded(sys.stderr)
+    sys.stdout, sys.stderr = _sanitized(sys.stdout), _sanitized(sys.stderr)
 
 
-def steer(stream: TextIO, codes: str) -> None:
+def write_control_codes(stream: TextIO, codes: str) -> None:
     """Write control sequences of our own."""
-    (stream.inner if isinstance(stream, _Guarded) else stream).write(codes)
+    (stream.inner if isinstance(stream, _SanitizedStream) else stream).write(codes)
 
 
-def _guarded(stream: TextIO) -> TextIO:
-    return stream if isinstance(stream, _Guarded) else cast(TextIO, _Guarded(stream))
+def _sanitized(stream: TextIO) -> TextIO:
+    return stream if isinstance(stream, _SanitizedStream) else cast(TextIO, _SanitizedStream(stream))
 
 
-def _escape(found: re.Match[str]) -> str:
-    if "\udc80" <= found[0] <= "\udcff":
+def _escape(match: re.Match[str]) -> str:
+    if "\udc80" <= match[0] <= "\udcff":
         # The byte of a name that is no UTF-8, as shells take it in $'...'.
-        return f"\\x{ord(found[0]) - 0xDC00:02x}"
-    return found[0].encode("unicode_escape").decode()
+        return f"\\x{ord(match[0]) - 0xDC00:02x}"
+    return match[0].encode("unicode_escape").decode()
 
 
-class _Guarded:
+class _SanitizedStream:
     """A stream like the one inside, but for what it writes."""
 
     def __init__(self, inner: TextIO) -> None:
         self.inner = inner
 
     def write(self, value: str) -> int:
-        self.inner.write(text(value))
+        self.inner.write(escape_text(value))
         return len(value)
 
     def writelines(self, lines: Iterable[str]) -> None:
-        for each in lines:
-            self.write(each)
+        for line in lines:
+            self.write(line)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.inner, name)

@@ -8,7 +8,7 @@ from charts_py.contract.program import terminal
 
 
 @pytest.mark.parametrize(
-    ("value", "shown"),
+    ("value", "escaped"),
     [
         ("\x1b[2J", r"\x1b[2J"),
         ("\x9b2J\x7f", r"\x9b2J\x7f"),
@@ -18,31 +18,31 @@ from charts_py.contract.program import terminal
         ("ä é 磁盘 👩‍💻 …", "ä é 磁盘 👩‍💻 …"),
     ],
 )
-def test_what_steers_a_terminal_is_written_out_and_all_else_stays(value, shown):
-    assert terminal.text(value) == terminal.line(value) == shown
+def test_control_characters_are_escaped_and_other_text_is_unchanged(value, escaped):
+    assert terminal.escape_text(value) == terminal.escape_line(value) == escaped
 
 
-def test_lines_stay_lines_unless_there_is_to_be_one():
-    assert terminal.text("a\n\tb") == "a\n\tb"
-    assert terminal.line("a\n\tb") == r"a\n\tb"
+def test_escape_text_keeps_line_breaks_and_escape_line_escapes_them():
+    assert terminal.escape_text("a\n\tb") == "a\n\tb"
+    assert terminal.escape_line("a\n\tb") == r"a\n\tb"
 
 
-def test_a_guarded_stream_shows_only_our_own_control_sequences(monkeypatch):
+def test_sanitized_stream_passes_only_trusted_control_codes(monkeypatch):
     inner = io.StringIO()
     monkeypatch.setattr(sys, "stdout", inner)
     monkeypatch.setattr(sys, "stderr", inner)
-    terminal.guard()
-    terminal.guard()
-    terminal.steer(sys.stdout, "\x1b[31m")
+    terminal.sanitize_std_streams()
+    terminal.sanitize_std_streams()
+    terminal.write_control_codes(sys.stdout, "\x1b[31m")
     print("red\x1b[0m", file=sys.stdout)
     sys.stderr.writelines(["\x1b\n"])
     assert inner.getvalue() == "\x1b[31mred\\x1b[0m\n\\x1b\n"
 
 
-def test_json_goes_through_a_guarded_stream_as_it_is(monkeypatch):
+def test_json_passes_through_sanitized_stream_unchanged(monkeypatch):
     monkeypatch.setattr(sys, "stdout", inner := io.StringIO())
     monkeypatch.setattr(sys, "stderr", io.StringIO())
-    terminal.guard()
+    terminal.sanitize_std_streams()
     value = "".join(map(chr, [*range(0x100), 0x202E, 0xDCFF, 0x1F469]))
     print(json.dumps(value))
     assert json.loads(inner.getvalue()) == value

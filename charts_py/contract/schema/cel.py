@@ -12,43 +12,45 @@ from collections.abc import Callable
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
-from charts_py.contract.schema.setting import keys_of
+from charts_py.contract.schema.setting import setting_keys
 
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
 
-_SIGNS: Final = {"&&": " and ", "||": " or ", "!": " not "}
-_TEXT_OR_SIGN: Final = re.compile(r"'[^']*'|&&|\|\||!(?!=)")
+_OPERATORS: Final = {"&&": " and ", "||": " or ", "!": " not "}
+_STRING_OR_OPERATOR: Final = re.compile(r"'[^']*'|&&|\|\||!(?!=)")
 
 
 @cache
-def judge(rule: str) -> Callable[[Any], bool]:
+def compile_rule(rule: str) -> Callable[[Any], bool]:
     """What says of a settings object whether it keeps the rule. A setting that is None is absent."""
-    python = _TEXT_OR_SIGN.sub(lambda found: _SIGNS.get(found[0], found[0]), rule)
+    python = _STRING_OR_OPERATOR.sub(lambda predicate: _OPERATORS.get(predicate[0], predicate[0]), rule)
     if " ? " in python:
-        condition, yes, no = re.split(r" [?:] ", python)
-        python = f"({yes}) if ({condition}) else ({no})"
-    program = _Translated().visit(ast.parse(f"lambda self: {python}", mode="eval"))
-    known = {"_get": _get, "has": _is_given, "size": len, "all": all, "exists": any}
-    found: Callable[[Any], bool] = eval(compile(ast.fix_missing_locations(program), rule, "eval"), known)
-    return found
+        condition, if_true, if_false = re.split(r" [?:] ", python)
+        python = f"({if_true}) if ({condition}) else ({if_false})"
+    program = _CelTransformer().visit(ast.parse(f"lambda self: {python}", mode="eval"))
+    namespace = {"_get": _get, "has": _is_set, "size": len, "all": all, "exists": any}
+    predicate: Callable[[Any], bool] = eval(
+        compile(ast.fix_missing_locations(program), rule, "eval"), namespace
+    )
+    return predicate
 
 
 def _get(settings: DataclassInstance, key: str) -> Any:
-    return getattr(settings, _names(type(settings))[key])
+    return getattr(settings, _field_names(type(settings))[key])
 
 
 @cache
-def _names(cls: type[DataclassInstance]) -> dict[str, str]:
+def _field_names(cls: type[DataclassInstance]) -> dict[str, str]:
     """The field behind each key."""
-    return {key: name for name, key in keys_of(cls)}
+    return {key: name for name, key in setting_keys(cls)}
 
 
-def _is_given(value: Any) -> bool:
+def _is_set(value: Any) -> bool:
     return value is not None
 
 
-class _Translated(ast.NodeTransformer):
+class _CelTransformer(ast.NodeTransformer):
     """Gives what both languages spell alike its meaning in CEL."""
 
     def visit_Attribute(self, node: ast.Attribute) -> ast.expr:
@@ -63,8 +65,8 @@ class _Translated(ast.NodeTransformer):
             return self.generic_visit(node)
         entry, condition = node.args
         assert isinstance(entry, ast.Name)
-        listed = ast.comprehension(ast.Name(entry.id, ast.Store()), self.visit(node.func.value), [], 0)
-        return _call(node.func.attr, ast.GeneratorExp(self.visit(condition), [listed]))
+        loop = ast.comprehension(ast.Name(entry.id, ast.Store()), self.visit(node.func.value), [], 0)
+        return _call(node.func.attr, ast.GeneratorExp(self.visit(condition), [loop]))
 
 
 def _call(function: str, *arguments: ast.expr) -> ast.Call:

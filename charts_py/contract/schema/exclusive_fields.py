@@ -8,7 +8,7 @@ from typing import Final
 _PROBE: Final = frozenset(["exec", "grpc", "httpGet", "tcpSocket"])
 _HOOK: Final = frozenset(["exec", "httpGet", "sleep", "tcpSocket"])
 
-ALTERNATIVES: Final[Mapping[str, frozenset[str]]] = {
+EXCLUSIVE_POD_FIELDS: Final[Mapping[str, frozenset[str]]] = {
     "env": frozenset(["value", "valueFrom"]),
     "valueFrom": frozenset(["configMapKeyRef", "fieldRef", "fileKeyRef", "resourceFieldRef", "secretKeyRef"]),
     "livenessProbe": _PROBE,
@@ -19,5 +19,5 @@ ALTERNATIVES: Final[Mapping[str, frozenset[str]]] = {
 }
 """By the field of a pod's spec that holds them, or the list whose entries do (pkg/apis/core/validation)."""
 
-DISRUPTIONS: Final = frozenset(["maxUnavailable", "minAvailable"])
+EXCLUSIVE_PDB_FIELDS: Final = frozenset(["maxUnavailable", "minAvailable"])
 """The same in the spec of a PodDisruptionBudget."""

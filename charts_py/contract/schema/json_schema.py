@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from charts_py.contract.schema.setting import (
     SettingInfo,
-    default_of,
-    info_of,
-    key_of,
-    plain,
-    required,
-    rules_of,
+    declared_rules,
+    is_required,
+    setting_default,
+    setting_info,
+    setting_key,
+    to_plain_data,
 )
 
 if TYPE_CHECKING:
@@ -58,21 +58,21 @@ def json_schema(
     """
     hints = field_types(cls)
     properties = {
-        key_of(declared): _field_schema(declared, hints[declared.name], strict, cel, defaults)
+        setting_key(declared): _field_schema(declared, hints[declared.name], strict, cel, defaults)
         for declared in dataclasses.fields(cls)
     }
     schema: dict[str, Any] = {"type": "object"}
     if cls.__doc__:
         schema["description"] = _one_line(cls.__doc__)
-    needed = [key_of(declared) for declared in dataclasses.fields(cls) if required(declared)]
-    if needed:
-        schema["required"] = needed
+    required_keys = [setting_key(declared) for declared in dataclasses.fields(cls) if is_required(declared)]
+    if required_keys:
+        schema["required"] = required_keys
     schema["properties"] = properties
     if strict:
         schema["additionalProperties"] = False
-    if cel and rules_of(cls):
+    if cel and declared_rules(cls):
         schema["x-kubernetes-validations"] = [
-            {"rule": rule.cel, "message": rule.message} for rule in rules_of(cls)
+            {"rule": rule.cel, "message": rule.message} for rule in declared_rules(cls)
         ]
     return schema
 
@@ -80,16 +80,16 @@ def json_schema(
 def _field_schema(
     declared: dataclasses.Field[Any], annotation: Any, strict: bool, cel: bool, defaults: bool
 ) -> dict[str, Any]:
-    info = info_of(declared)
+    info = setting_info(declared)
     inner, _ = strip_optional(annotation)
     schema = _type_schema(inner, info, strict, cel, defaults)
     schema["description"] = info.doc
-    if defaults and not required(declared):
-        default = default_of(declared)
+    if defaults and not is_required(declared):
+        default = setting_default(declared)
         if default is not None:
             # Written out in full: the API server judges a default by the rules before it fills in what is
             # missing inside of it.
-            schema["default"] = plain(default)
+            schema["default"] = to_plain_data(default)
     return schema
 
 

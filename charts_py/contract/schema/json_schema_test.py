@@ -5,27 +5,27 @@ from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.settings.crds import DWCPFederationSpec, NovaCronClusterSpec, NovaCronRegionSpec
 from charts_py.contract.settings.environment import FleetFile
 
-EVERY_SHAPE = [FleetFile, NovaCronClusterSpec, NovaCronRegionSpec, DWCPFederationSpec]
+ROOT_CLASSES = [FleetFile, NovaCronClusterSpec, NovaCronRegionSpec, DWCPFederationSpec]
 
 
-def every_schema(schema):
+def iter_schemas(schema):
     yield schema
-    for below in schema.get("properties", {}).values():
-        yield from every_schema(below)
+    for child in schema.get("properties", {}).values():
+        yield from iter_schemas(child)
     if "items" in schema:
-        yield from every_schema(schema["items"])
+        yield from iter_schemas(schema["items"])
 
 
-@pytest.mark.parametrize("shape", EVERY_SHAPE)
-def test_every_shape_gives_a_valid_json_schema(shape):
-    jsonschema.Draft202012Validator.check_schema(json_schema(shape, strict=True))
+@pytest.mark.parametrize("settings_class", ROOT_CLASSES)
+def test_every_root_class_generates_valid_json_schema(settings_class):
+    jsonschema.Draft202012Validator.check_schema(json_schema(settings_class, strict=True))
 
 
-@pytest.mark.parametrize("shape", EVERY_SHAPE)
-def test_every_setting_is_described(shape):
+@pytest.mark.parametrize("settings_class", ROOT_CLASSES)
+def test_every_setting_has_description(settings_class):
     settings = [
         setting
-        for schema in every_schema(json_schema(shape, strict=False))
+        for schema in iter_schemas(json_schema(settings_class, strict=False))
         for setting in schema.get("properties", {}).values()
     ]
 

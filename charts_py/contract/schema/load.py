@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from charts_py.contract.schema.cel import judge
+from charts_py.contract.schema.cel import compile_rule
 from charts_py.contract.schema.json_schema import field_types, strip_optional
-from charts_py.contract.schema.setting import keys_of, rules_of
+from charts_py.contract.schema.setting import declared_rules, setting_keys
 
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
@@ -24,7 +24,7 @@ S = TypeVar("S", bound="DataclassInstance")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Broken:
+class RuleViolation:
     """A cross-field rule that does not hold."""
 
     path: tuple[str | int, ...]
@@ -38,59 +38,59 @@ def load(cls: type[S], data: Mapping[str, Any]) -> S:
     unknown = data.keys() - fields.keys()
     if unknown:
         raise TypeError(f"{cls.__name__} has no setting {', '.join(sorted(unknown))}")
-    return cls(**{fields[key].name: fields[key].read(value) for key, value in data.items()})
+    return cls(**{fields[key].name: fields[key].convert(value) for key, value in data.items()})
 
 
 @dataclass(frozen=True, kw_only=True)
 class _Field:
     name: str
-    read: Callable[[Any], Any]
+    convert: Callable[[Any], Any]
     """Plain data into the field's value."""
 
     @property
     def is_scalar(self) -> bool:
-        return self.read is _as_it_is
+        return self.convert is _identity
 
 
 @cache
 def _fields(cls: type[DataclassInstance]) -> Mapping[str, _Field]:
     """By outside spelling. What a type says is worked out once: a fleet of 100 regions asks 10,000 times."""
     hints = field_types(cls)
-    return {key: _Field(name=name, read=_reader(hints[name])) for name, key in keys_of(cls)}
+    return {key: _Field(name=name, convert=_converter(hints[name])) for name, key in setting_keys(cls)}
 
 
-def _reader(annotation: Any) -> Callable[[Any], Any]:
+def _converter(annotation: Any) -> Callable[[Any], Any]:
     inner, optional = strip_optional(annotation)
     if optional:
-        read = _reader(inner)
-        return read if read is _as_it_is else lambda value: None if value is None else read(value)
+        convert = _converter(inner)
+        return convert if convert is _identity else lambda value: None if value is None else convert(value)
     origin = typing.get_origin(inner)
     if dataclasses.is_dataclass(inner) and isinstance(inner, type):
         return partial(load, inner)
     if origin is tuple:
-        item = _reader(typing.get_args(inner)[0])
-        return lambda value: tuple(map(item, value))
+        convert_item = _converter(typing.get_args(inner)[0])
+        return lambda value: tuple(map(convert_item, value))
     if origin is not None and isinstance(origin, type) and issubclass(origin, Mapping):
-        entry = _reader(typing.get_args(inner)[1])
-        return lambda value: {key: entry(each) for key, each in value.items()}
-    return _as_it_is
+        convert_value = _converter(typing.get_args(inner)[1])
+        return lambda value: {key: convert_value(each) for key, each in value.items()}
+    return _identity
 
 
-def _as_it_is(value: Any) -> Any:
+def _identity(value: Any) -> Any:
     return value
 
 
-def broken_rules(settings: Any, path: tuple[str | int, ...] = ()) -> Iterator[Broken]:
+def rule_violations(settings: Any, path: tuple[str | int, ...] = ()) -> Iterator[RuleViolation]:
     """Every cross-field rule that does not hold, in this object and all settings below it."""
     if isinstance(settings, tuple):
         for position, entry in enumerate(settings):
-            yield from broken_rules(entry, (*path, position))
+            yield from rule_violations(entry, (*path, position))
     if not dataclasses.is_dataclass(settings) or isinstance(settings, type):
         return
-    for rule in rules_of(type(settings)):
+    for rule in declared_rules(type(settings)):
         # `oldSelf` is an object's earlier version, and settings that are read have none.
-        if "oldSelf" not in rule.cel and not judge(rule.cel)(settings):
-            yield Broken(path=(*path, *rule.path), message=rule.message)
+        if "oldSelf" not in rule.cel and not compile_rule(rule.cel)(settings):
+            yield RuleViolation(path=(*path, *rule.path), message=rule.message)
     for key, declared in _fields(type(settings)).items():
         if not declared.is_scalar:
-            yield from broken_rules(getattr(settings, declared.name), (*path, key))
+            yield from rule_violations(getattr(settings, declared.name), (*path, key))

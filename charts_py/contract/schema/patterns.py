@@ -38,7 +38,7 @@ ENDPOINT: Final = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?:[0-9]{1,5}$"
 GIT_REVISION: Final = r"^[^\s~^:?*\[\\]+$"
 """A branch, tag or commit (git-check-ref-format)."""
 
-GIT_FOLDER: Final = r"^(\.|\.?[A-Za-z0-9_-][^/\\]*(/\.?[A-Za-z0-9_-][^/\\]*)*)$"
+GIT_DIRECTORY: Final = r"^(\.|\.?[A-Za-z0-9_-][^/\\]*(/\.?[A-Za-z0-9_-][^/\\]*)*)$"
 """A folder from the top of a Git repository, `.` for the top itself."""
 
 GIT_URL: Final = r"^(https://|ssh://|git@|file:///)[^\s]+$"
@@ -87,5 +87,5 @@ CURRENCY: Final = r"^[A-Z]{3}$"
 KEY_PREFIX: Final = r"^([^%\s]|%[0-9A-Fa-f]{2})*$"
 """What keys of consensus begin with, percent-encoded."""
 
-MACHINES: Final = r"^[^/\x00-\x1f\x7f]{1,200}$"
+VM_NAME_GLOB: Final = r"^[^/\x00-\x1f\x7f]{1,200}$"
 """The name of a VM, or a pattern of shells for several."""

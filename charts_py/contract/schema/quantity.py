@@ -39,8 +39,8 @@ class Quantity:
     def __str__(self) -> str:
         """The canonical spelling: the largest suffix that leaves an integer."""
         if self.binary and self.nano >= 1024 * _NANO and self.nano % _NANO == 0:
-            return _largest(self.nano // _NANO, 1024, ("", *_BINARY))
-        return _largest(self.nano, 1000, ("n", "u", "m", *_DECIMAL))
+            return _format_with_largest_suffix(self.nano // _NANO, 1024, ("", *_BINARY))
+        return _format_with_largest_suffix(self.nano, 1000, ("n", "u", "m", *_DECIMAL))
 
 
 @lru_cache(maxsize=4096)
@@ -77,7 +77,7 @@ def _ceil(value: Fraction) -> int:
     return -(-value.numerator // value.denominator)
 
 
-def _largest(amount: int, base: int, suffixes: tuple[str, ...]) -> str:
+def _format_with_largest_suffix(amount: int, base: int, suffixes: tuple[str, ...]) -> str:
     position = 0
     while amount and amount % base == 0 and position < len(suffixes) - 1:
         amount //= base

@@ -26,19 +26,19 @@ from charts_py.contract.schema.quantity import canonical, parse, total
         ("1000000k", "1G"),
     ],
 )
-def test_a_quantity_is_spelled_as_the_api_server_stores_it(written: str, stored: str):
+def test_canonical_matches_form_stored_by_api_server(written: str, stored: str):
     assert canonical(written) == stored
 
 
 @given(st.integers(0, 10**6), st.sampled_from(["", "m", "k", "M", "G", "Ki", "Mi", "Gi", "Ti"]))
-def test_the_canonical_spelling_names_the_same_amount_and_is_a_fixed_point(number: int, suffix: str):
+def test_canonical_preserves_amount_and_is_idempotent(number: int, suffix: str):
     written = f"{number}{suffix}"
     assert parse(canonical(written)).nano == parse(written).nano
     assert canonical(canonical(written)) == canonical(written)
 
 
 @pytest.mark.parametrize("text", ["", "1e3", "-1", "1 Gi", "Gi", "1gi", "1Gi\n"])
-def test_what_is_no_quantity_is_refused(text: str):
+def test_parse_rejects_invalid_quantity(text: str):
     with pytest.raises(ValueError, match="is not a valid quantity"):
         parse(text)
 

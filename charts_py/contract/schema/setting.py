@@ -13,7 +13,7 @@ from dataclasses import MISSING, dataclass, field
 from functools import cache
 from typing import Any
 
-_KEY = "novacron"
+_METADATA_KEY = "novacron"
 _ACRONYMS = {"url": "URL", "cidrs": "CIDRs"}
 
 
@@ -35,7 +35,7 @@ class SettingInfo:
     """The key that tells the entries of a list apart."""
     key: str | None = None
     """The spelling in files, where it is not the camelCase of the Python name."""
-    default_words: str | None = None
+    default_text: str | None = None
     """What an omitted value becomes, in words, where it is derived from other settings."""
 
 
@@ -50,32 +50,32 @@ class Rule:
     """What must hold, in the API server's Common Expression Language. `cel.judge` knows it, too."""
 
 
-def setting(doc: str, *, default: Any = MISSING, default_factory: Any = MISSING, **more: Any) -> Any:
+def setting(doc: str, *, default: Any = MISSING, default_factory: Any = MISSING, **info: Any) -> Any:
     """A dataclass field that carries its documentation and limits. It is required unless it has a default.
     more: fields of `SettingInfo`."""
-    metadata = {_KEY: SettingInfo(doc=doc, **more)}
+    metadata = {_METADATA_KEY: SettingInfo(doc=doc, **info)}
     if default_factory is not MISSING:
         return field(default_factory=default_factory, metadata=metadata)
     return field(default=default, metadata=metadata)
 
 
-def optional(doc: str, words: str | None = None, **more: Any) -> Any:
+def optional(doc: str, default_text: str | None = None, **info: Any) -> Any:
     """A setting that may be None. words: what that means, where it is more than the lack of it."""
-    return setting(doc, default=None, default_words=words, **more)
+    return setting(doc, default=None, default_text=default_text, **info)
 
 
-def info_of(declared: dataclasses.Field[Any]) -> SettingInfo:
+def setting_info(declared: dataclasses.Field[Any]) -> SettingInfo:
     """The `SettingInfo` of a field made by `setting`; TypeError for any other field."""
-    info = declared.metadata.get(_KEY)
+    info = declared.metadata.get(_METADATA_KEY)
     if not isinstance(info, SettingInfo):
         raise TypeError(f"{declared.name} is not declared with setting()")
     return info
 
 
 @cache
-def key_of(declared: dataclasses.Field[Any]) -> str:
+def setting_key(declared: dataclasses.Field[Any]) -> str:
     """The outside spelling of a field: `min_streams` is `minStreams`, `repo_url` is `repoURL`."""
-    explicit = info_of(declared).key
+    explicit = setting_info(declared).key
     if explicit is not None:
         return explicit
     first, *rest = declared.name.split("_")
@@ -83,22 +83,22 @@ def key_of(declared: dataclasses.Field[Any]) -> str:
 
 
 @cache
-def keys_of(cls: type[Any]) -> tuple[tuple[str, str], ...]:
+def setting_keys(cls: type[Any]) -> tuple[tuple[str, str], ...]:
     """Name and outside spelling of every field of a settings class, in declaration order."""
-    return tuple((declared.name, key_of(declared)) for declared in dataclasses.fields(cls))
+    return tuple((declared.name, setting_key(declared)) for declared in dataclasses.fields(cls))
 
 
 @cache
-def rules_of(cls: type[Any]) -> tuple[Rule, ...]:
+def declared_rules(cls: type[Any]) -> tuple[Rule, ...]:
     """The cross-field rules that a settings class and the classes it extends declare in their `RULES`."""
     return tuple(rule for base in reversed(cls.__mro__) for rule in vars(base).get("RULES", ()))
 
 
-def required(declared: dataclasses.Field[Any]) -> bool:
+def is_required(declared: dataclasses.Field[Any]) -> bool:
     return declared.default is MISSING and declared.default_factory is MISSING
 
 
-def default_of(declared: dataclasses.Field[Any]) -> Any:
+def setting_default(declared: dataclasses.Field[Any]) -> Any:
     """The default of an optional field; ValueError for a required one."""
     if declared.default is not MISSING:
         return declared.default
@@ -115,15 +115,15 @@ def matches(pattern: str, text: str) -> bool:
     return re.search(pattern, text) is not None and not text.endswith("\n")
 
 
-def plain(value: Any) -> Any:
+def to_plain_data(value: Any) -> Any:
     """Settings as JSON-compatible data in outside spelling, fields in declaration order. None is left out."""
     if value is None or isinstance(value, str | int | float):
         return value
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        entries = ((key, getattr(value, name)) for name, key in keys_of(type(value)))
-        return {key: plain(entry) for key, entry in entries if entry is not None}
+        entries = ((key, getattr(value, name)) for name, key in setting_keys(type(value)))
+        return {key: to_plain_data(entry) for key, entry in entries if entry is not None}
     if isinstance(value, Mapping):
-        return {key: plain(entry) for key, entry in value.items()}
+        return {key: to_plain_data(entry) for key, entry in value.items()}
     if isinstance(value, tuple | list):
-        return [plain(entry) for entry in value]
+        return [to_plain_data(entry) for entry in value]
     return value

@@ -11,58 +11,58 @@ from typing import Any, NamedTuple
 
 from charts_py.contract.schema.setting import matches
 
-Path = tuple[str | int, ...]
+KeyPath = tuple[str | int, ...]
 
 _TYPES: dict[str, type] = {"object": dict, "array": list, "string": str, "boolean": bool, "integer": int}
 
 
-class Deviation(NamedTuple):
+class Violation(NamedTuple):
     keyword: str
     """Of the schema, that doesn't hold."""
-    path: Path
+    path: KeyPath
     value: Any
     schema: dict[str, Any]
 
 
-def accepts(schema: dict[str, Any], value: Any) -> bool:
-    return next(deviations(schema, value), None) is None
+def is_valid(schema: dict[str, Any], value: Any) -> bool:
+    return next(iter_violations(schema, value), None) is None
 
 
-def deviations(schema: dict[str, Any], value: Any, path: Path = ()) -> Iterator[Deviation]:
+def iter_violations(schema: dict[str, Any], value: Any, path: KeyPath = ()) -> Iterator[Violation]:
     """Each keyword that doesn't hold; of one text or number only the first."""
-    wanted: Any = _TYPES.get(schema.get("type", ""))
-    if wanted is None:
+    expected_type: Any = _TYPES.get(schema.get("type", ""))
+    if expected_type is None:
         return
-    if value.__class__ is not wanted:
-        yield Deviation("type", path, value, schema)
-    elif wanted is dict:
-        yield from _in_object(schema, value, path)
-    elif wanted is list:
+    if value.__class__ is not expected_type:
+        yield Violation("type", path, value, schema)
+    elif expected_type is dict:
+        yield from _object_violations(schema, value, path)
+    elif expected_type is list:
         size = len(value)
         for keyword, fits in (
             ("minItems", size >= schema.get("minItems", 0)),
             ("maxItems", size <= schema.get("maxItems", size)),
         ):
             if not fits:
-                yield Deviation(keyword, path, value, schema)
+                yield Violation(keyword, path, value, schema)
         for position, entry in enumerate(value):
-            yield from deviations(schema["items"], entry, (*path, position))
-    elif (broken := _broken(schema, value)) is not None:
-        yield Deviation(broken, path, value, schema)
+            yield from iter_violations(schema["items"], entry, (*path, position))
+    elif (violated := _violated_scalar_keyword(schema, value)) is not None:
+        yield Violation(violated, path, value, schema)
 
 
-def _in_object(schema: dict[str, Any], value: dict[str, Any], path: Path) -> Iterator[Deviation]:
-    properties, others = schema.get("properties", {}), schema.get("additionalProperties", {})
+def _object_violations(schema: dict[str, Any], value: dict[str, Any], path: KeyPath) -> Iterator[Violation]:
+    properties, additional = schema.get("properties", {}), schema.get("additionalProperties", {})
     if any(key not in value for key in schema.get("required", ())):
-        yield Deviation("required", path, value, schema)
+        yield Violation("required", path, value, schema)
     for key, entry in value.items():
-        if key in properties or others:
-            yield from deviations(properties.get(key, others), entry, (*path, key))
-    if others is False and not value.keys() <= properties.keys():
-        yield Deviation("additionalProperties", path, value, schema)
+        if key in properties or additional:
+            yield from iter_violations(properties.get(key, additional), entry, (*path, key))
+    if additional is False and not value.keys() <= properties.keys():
+        yield Violation("additionalProperties", path, value, schema)
 
 
-def _broken(schema: dict[str, Any], value: Any) -> str | None:
+def _violated_scalar_keyword(schema: dict[str, Any], value: Any) -> str | None:
     if "enum" in schema and value not in schema["enum"]:
         return "enum"
     if "pattern" in schema and not matches(schema["pattern"], value):

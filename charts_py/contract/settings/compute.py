@@ -47,6 +47,6 @@ class Resources:
         return {"requests": requests, "limits": limits}
 
 
-def compute(cpu: str, memory: str, *, most: str | None = None) -> Resources:
+def compute(cpu: str, memory: str, *, memory_limit: str | None = None) -> Resources:
     """Resources with these requests. most: the limit of memory, if that is another."""
-    return Resources(requests=Compute(cpu=cpu, memory=memory), limits=Limits(memory=most))
+    return Resources(requests=Compute(cpu=cpu, memory=memory), limits=Limits(memory=memory_limit))

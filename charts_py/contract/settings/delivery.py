@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from typing import ClassVar, Final, Literal
 
 from charts_py.contract import names
-from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, GIT_FOLDER, GIT_REVISION, GIT_URL
+from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, GIT_DIRECTORY, GIT_REVISION, GIT_URL
 from charts_py.contract.schema.setting import Rule, optional, setting
 
-TOP: Final = "."
+REPOSITORY_ROOT: Final = "."
 """The folder of a fleet that lies at the top of its Git repository."""
 
 
@@ -42,7 +42,7 @@ class ArgoCd:
     folder: str | None = optional(
         "Directory of the Git repository that contains `generated/`, or `.` for the repository root.",
         "detected from the fleet's location in its Git repository",
-        pattern=GIT_FOLDER,
+        pattern=GIT_DIRECTORY,
     )
     namespace: str = setting(
         "Namespace in which Argo CD runs.", default=names.ARGOCD_NAMESPACE, pattern=DNS_LABEL
@@ -58,6 +58,6 @@ class ArgoCd:
         default=True,
     )
 
-    def path(self, inside: str) -> str:
+    def path(self, relative_path: str) -> str:
         """`inside`, a path in the fleet's folder, from the top of the Git repository."""
-        return inside if self.folder in (None, TOP) else f"{self.folder}/{inside}"
+        return relative_path if self.folder in (None, REPOSITORY_ROOT) else f"{self.folder}/{relative_path}"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar, Literal
 
-from charts_py.contract.schema.patterns import CIDR, DNS_LABEL, DNS_NAME, ENDPOINT, MACHINES, REGION_NAME
+from charts_py.contract.schema.patterns import CIDR, DNS_LABEL, DNS_NAME, ENDPOINT, REGION_NAME, VM_NAME_GLOB
 from charts_py.contract.schema.setting import Rule, optional, setting
-from charts_py.contract.settings.rates import BY_TIME
+from charts_py.contract.settings.rates import RATE_SCHEDULE_PATTERN
 
 CONSENSUS_SIZES = (1, 3, 5, 7, 9, 11)
 
@@ -137,7 +137,7 @@ class Networking:
         "allows 50 Mbit/s from 08:00 to 18:00 and 200 Mbit/s otherwise. If several limits apply, the lowest "
         "wins.",
         "unlimited",
-        pattern=BY_TIME,
+        pattern=RATE_SCHEDULE_PATTERN,
     )
 
 
@@ -188,7 +188,7 @@ class Host:
         "Source networks from which the host connects, in CIDR notation.",
         default=(),
         pattern=CIDR,
-        default_words="any",
+        default_text="any",
     )
     group: str | None = optional(
         "Name of a group of hosts between which VMs migrate. A VM that moves within the group keeps a "
@@ -250,7 +250,7 @@ class RecoveryGroup:
         "that matches it.",
         min_items=1,
         max_items=1000,
-        pattern=MACHINES,
+        pattern=VM_NAME_GLOB,
     )
 
 

@@ -7,7 +7,7 @@ from typing import ClassVar, Final, Literal
 
 from charts_py.contract import names, third_party
 from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, IMAGE_TAG, SEMVER
-from charts_py.contract.schema.setting import Rule, keys_of, optional, setting
+from charts_py.contract.schema.setting import Rule, optional, setting, setting_keys
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,7 +80,7 @@ class Images:
 
 IMAGES: Final = {
     name.replace("_", "-"): key
-    for name, key in keys_of(Images)
+    for name, key in setting_keys(Images)
     if name not in ("registry", "flat", "others", "version")
 }
 """Each image by its own name, and the key of `images` that says which build of it runs."""

@@ -197,7 +197,7 @@ class Network:
         "DWCP connections from these networks.",
         default=(),
         pattern=CIDR,
-        default_words="any",
+        default_text="any",
     )
     dwcp_endpoint: str | None = optional(
         "Address at which other regions and hosts reach this region's DWCP gateway, as `host:port`. Setting "

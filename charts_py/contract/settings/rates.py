@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
 
-LEAST_BITS_PER_SECOND: Final = 1_000_000
+MIN_BITS_PER_SECOND: Final = 1_000_000
 """The lowest rate that can be asked for."""
 
 _RATE: Final = re.compile(r"(\d+(?:\.\d+)?)([kMG]?)(?:bit/s|bit|bps)?")
@@ -16,17 +16,17 @@ _FACTOR: Final = {"": 1, "k": 1_000, "M": 1_000_000, "G": 1_000_000_000}
 
 _TIME: Final = "([01][0-9]|2[0-3]):[0-5][0-9]"
 _BITS: Final = "[1-9][0-9]*(\\.[0-9]+)?[MG]"
-BY_TIME: Final = f"^{_TIME}-{_TIME}={_BITS}(,{_TIME}-{_TIME}={_BITS})*(,{_BITS})?$"
+RATE_SCHEDULE_PATTERN: Final = f"^{_TIME}-{_TIME}={_BITS}(,{_TIME}-{_TIME}={_BITS})*(,{_BITS})?$"
 """A rate by the time of day, as fleet files have it."""
 
 _PERIOD: Final = re.compile(r"(\d\d):(\d\d)-(\d\d):(\d\d)=(.+)")
 
 
-def rate(text: str) -> int:
+def parse_rate(text: str) -> int:
     """Bits per second from `200M`, `1.5Gbit/s` or plain digits; ValueError otherwise, and below 1 Mbit/s."""
-    found = _RATE.fullmatch(text.strip())
-    bits = int(float(found[1]) * _FACTOR[found[2]]) if found else 0
-    if bits < LEAST_BITS_PER_SECOND:
+    match = _RATE.fullmatch(text.strip())
+    bits = int(float(match[1]) * _FACTOR[match[2]]) if match else 0
+    if bits < MIN_BITS_PER_SECOND:
         raise ValueError(
             f"{text!r} is not a valid rate; expected bits per second, such as 200M or 1.5G, and at least 1M"
         )
@@ -34,45 +34,45 @@ def rate(text: str) -> int:
 
 
 @dataclass(frozen=True, kw_only=True)
-class RateByTime:
+class RateSchedule:
     """What may be sent at a time of day. The first period that has it decides."""
 
     periods: tuple[tuple[int, int, int], ...] = ()
     """Begin and end in minutes since midnight, and bits per second. One that ends before it begins goes on
     after midnight."""
-    otherwise: int | None = None
+    default_rate: int | None = None
     """Bits per second in no period; None for no limit."""
 
     @classmethod
-    def of(cls, text: str) -> RateByTime:
+    def parse(cls, text: str) -> RateSchedule:
         """From `08:00-18:00=50M,200M`, or a rate for all the time; ValueError."""
         *timed, last = text.split(",")
         if "=" in last:
-            return cls(periods=tuple(map(_period, [*timed, last])))
-        return cls(periods=tuple(map(_period, timed)), otherwise=rate(last))
+            return cls(periods=tuple(map(_parse_period, [*timed, last])))
+        return cls(periods=tuple(map(_parse_period, timed)), default_rate=parse_rate(last))
 
-    def at(self, now: datetime) -> int | None:
+    def rate_at(self, now: datetime) -> int | None:
         """Bits per second then; None for no limit."""
         minute = 60 * now.hour + now.minute
-        for begin, end, bits in self.periods:
-            if (minute - begin) % 1440 < ((end - begin) % 1440 or 1440):
+        for start, end, bits in self.periods:
+            if (minute - start) % 1440 < ((end - start) % 1440 or 1440):
                 return bits
-        return self.otherwise
+        return self.default_rate
 
-    def now(self, clock: Callable[[], datetime] = datetime.now) -> int | None:
+    def current_rate(self, clock: Callable[[], datetime] = datetime.now) -> int | None:
         """The same for this moment, in the machine's time zone."""
-        return self.at(clock())
+        return self.rate_at(clock())
 
 
-def _period(text: str) -> tuple[int, int, int]:
-    found = _PERIOD.fullmatch(text.strip())
-    if found is None:
+def _parse_period(text: str) -> tuple[int, int, int]:
+    match = _PERIOD.fullmatch(text.strip())
+    if match is None:
         raise ValueError(
             f"{text!r} is not a valid rate schedule; expected HH:MM-HH:MM=RATE, such as 08:00-18:00=50M,200M"
         )
-    hours = [int(found[place]) for place in (1, 3)]
-    minutes = [int(found[place]) for place in (2, 4)]
+    hours = [int(match[group]) for group in (1, 3)]
+    minutes = [int(match[group]) for group in (2, 4)]
     if max(hours) > 24 or max(minutes) > 59:
         raise ValueError(f"{text!r} has an invalid time; expected 00:00 to 24:00")
-    begin, end = (60 * hour + minute for hour, minute in zip(hours, minutes, strict=True))
-    return begin % 1440, end % 1440, rate(found[5])
+    start, end = (60 * hour + minute for hour, minute in zip(hours, minutes, strict=True))
+    return start % 1440, end % 1440, parse_rate(match[5])

@@ -3,7 +3,7 @@ from datetime import datetime
 
 import pytest
 
-from charts_py.contract.settings.rates import BY_TIME, RateByTime
+from charts_py.contract.settings.rates import RATE_SCHEDULE_PATTERN, RateSchedule
 
 DAY = "08:00-18:00=50M,200M"
 
@@ -23,19 +23,19 @@ DAY = "08:00-18:00=50M,200M"
         ("20M", "13:00", 20),
     ],
 )
-def test_the_first_period_that_has_the_time_decides(text, time, expected):
-    found = RateByTime.of(text).at(datetime.fromisoformat(f"2026-12-22 {time}"))
-    assert found == (None if expected is None else expected * 1_000_000)
+def test_first_period_that_contains_the_time_sets_the_rate(text, time, expected):
+    limit = RateSchedule.parse(text).rate_at(datetime.fromisoformat(f"2026-12-22 {time}"))
+    assert limit == (None if expected is None else expected * 1_000_000)
 
 
 @pytest.mark.parametrize("text", ["8-18=50M", "08:00-25:00=50M", "08:00-18:00=", "08:00-18:00=5k", "x", ""])
-def test_what_is_no_rate_is_said(text):
+def test_invalid_rate_schedule_is_rejected(text):
     with pytest.raises(ValueError, match=r"is not a valid rate|has an invalid time"):
-        RateByTime.of(text)
+        RateSchedule.parse(text)
 
 
-def test_what_fleet_files_may_say_is_understood():
+def test_schedules_that_match_fleet_file_pattern_can_be_parsed():
     for text in (DAY, "22:00-06:00=1G", "08:00-12:00=1.5G,13:00-14:00=5M"):
-        assert re.fullmatch(BY_TIME, text)
-        RateByTime.of(text)
-    assert not re.fullmatch(BY_TIME, "200M")
+        assert re.fullmatch(RATE_SCHEDULE_PATTERN, text)
+        RateSchedule.parse(text)
+    assert not re.fullmatch(RATE_SCHEDULE_PATTERN, "200M")

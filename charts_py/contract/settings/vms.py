@@ -9,7 +9,7 @@ from typing import Final
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, PERIOD, REGION_NAME
 from charts_py.contract.schema.setting import optional, setting
 
-_SECONDS: Final = {"m": 60, "h": 3600, "d": 86400}
+_SECONDS_PER_UNIT: Final = {"m": 60, "h": 3600, "d": 86400}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -48,10 +48,12 @@ class ProtectedVms:
 
     @property
     def seconds(self) -> int:
-        return int(self.every[:-1]) * _SECONDS[self.every[-1]]
+        return int(self.every[:-1]) * _SECONDS_PER_UNIT[self.every[-1]]
 
 
-def chosen(entries: Sequence[ProtectedVms], namespace: str, labels: Mapping[str, str]) -> ProtectedVms | None:
+def matching_entry(
+    entries: Sequence[ProtectedVms], namespace: str, labels: Mapping[str, str]
+) -> ProtectedVms | None:
     """The entry to which a machine belongs; None: it has no copies."""
     return next((each for each in entries if each.select.selects(namespace, labels)), None)
 

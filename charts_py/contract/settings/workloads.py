@@ -14,7 +14,7 @@ from charts_py.contract.settings.dwcp import History, Host, Recovery, Scrub
 Strategy = Literal["rolling", "canary", "blueGreen"]
 
 
-def is_judged(strategy: str | None) -> bool:
+def uses_rollout_analysis(strategy: str | None) -> bool:
     """Whether Argo Rollouts runs the API's pods, watches a new version and may take it back."""
     return strategy not in (None, "rolling")
 
@@ -95,7 +95,7 @@ class Api:
     @property
     def is_judged(self) -> bool:
         """Whether new versions are."""
-        return is_judged(self.strategy)
+        return uses_rollout_analysis(self.strategy)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -127,7 +127,7 @@ class KeyRight:
         default="",
         pattern=KEY_PREFIX,
         max_length=1024,
-        default_words="none: all keys",
+        default_text="none: all keys",
     )
     may: Literal["read", "write"] = setting(
         "Access level: `read` is read-only, and `write` allows both reading and writing.", default="read"
@@ -217,7 +217,7 @@ class Agent:
 
     resources: Resources = setting(
         "CPU and memory of each DWCP node agent.",
-        default_factory=lambda: compute("250m", "512Mi", most="2Gi"),
+        default_factory=lambda: compute("250m", "512Mi", memory_limit="2Gi"),
     )
     volume: AgentVolume = setting(
         "Storage for the files of each DWCP node agent.", default_factory=AgentVolume
@@ -238,7 +238,7 @@ class Store:
     resources: Resources = setting(
         "CPU and memory of the replica store.",
         # Enough for a volume of any size, with the default number of streams.
-        default_factory=lambda: compute("250m", "512Mi", most="2304Mi"),
+        default_factory=lambda: compute("250m", "512Mi", memory_limit="2304Mi"),
     )
     volume: Volume = setting(
         "Persistent volume that stores the received files and recovery points.", default_factory=Volume

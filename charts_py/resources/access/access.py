@@ -18,13 +18,13 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes.commands import SAVE_COMMAND
 from charts_py.contract.region import Region
 from charts_py.resources import rbac
-from charts_py.resources.admission import denying, writes
+from charts_py.resources.admission import match_writes, validating_policy
 from charts_py.resources.monitoring import traces
-from charts_py.resources.rbac import LOOK, rule
+from charts_py.resources.rbac import READ, rule
 
 COMPONENT: Final = "access"
 
-VIEWER: Final = (
+VIEWER_RULES: Final = (
     rule(
         "",
         (
@@ -39,21 +39,21 @@ VIEWER: Final = (
             "resourcequotas",
             "limitranges",
         ),
-        LOOK,
+        READ,
     ),
-    rule("apps", ("deployments", "statefulsets", "daemonsets", "replicasets"), LOOK),
-    rule("batch", ("jobs", "cronjobs"), LOOK),
-    rule("autoscaling", ("horizontalpodautoscalers",), LOOK),
-    rule("autoscaling.k8s.io", ("verticalpodautoscalers",), LOOK),
-    rule("policy", ("poddisruptionbudgets",), LOOK),
-    rule("networking.k8s.io", ("networkpolicies", "ingresses"), LOOK),
-    rule("discovery.k8s.io", ("endpointslices",), LOOK),
-    rule("metrics.k8s.io", ("pods",), LOOK),
-    rule("cert-manager.io", ("certificates", "certificaterequests", "issuers"), LOOK),
-    rule("monitoring.coreos.com", ("podmonitors", "prometheusrules"), LOOK),
-    rule("argoproj.io", ("rollouts", "analysisruns", "experiments"), LOOK),
-    rule("postgresql.cnpg.io", ("*",), LOOK),
-    rule("redis.redis.opstreelabs.in", ("*",), LOOK),
+    rule("apps", ("deployments", "statefulsets", "daemonsets", "replicasets"), READ),
+    rule("batch", ("jobs", "cronjobs"), READ),
+    rule("autoscaling", ("horizontalpodautoscalers",), READ),
+    rule("autoscaling.k8s.io", ("verticalpodautoscalers",), READ),
+    rule("policy", ("poddisruptionbudgets",), READ),
+    rule("networking.k8s.io", ("networkpolicies", "ingresses"), READ),
+    rule("discovery.k8s.io", ("endpointslices",), READ),
+    rule("metrics.k8s.io", ("pods",), READ),
+    rule("cert-manager.io", ("certificates", "certificaterequests", "issuers"), READ),
+    rule("monitoring.coreos.com", ("podmonitors", "prometheusrules"), READ),
+    rule("argoproj.io", ("rollouts", "analysisruns", "experiments"), READ),
+    rule("postgresql.cnpg.io", ("*",), READ),
+    rule("redis.redis.opstreelabs.in", ("*",), READ),
     rule(
         "velero.io",
         (
@@ -71,32 +71,32 @@ VIEWER: Final = (
             "volumesnapshotlocations",
             # Never `downloadrequests`: each has a URL from which anybody gets a whole backup.
         ),
-        LOOK,
+        READ,
     ),
-    rule(names.API_GROUP, ("*",), LOOK),
+    rule(names.API_GROUP, ("*",), READ),
 )
 """In each of our namespaces and Velero's."""
 
-OPERATOR: Final = (
-    *VIEWER,
+OPERATOR_RULES: Final = (
+    *VIEWER_RULES,
     rule("", ("pods",), ("delete",)),
     rule("", ("pods/eviction",), ("create",)),
     rule("apps", ("deployments/scale", "statefulsets/scale"), ("get", "patch", "update")),
     rule("velero.io", ("backups",), ("create",)),
 )
 
-INSIDE: Final[Mapping[str, Sequence[str]]] = {
+POD_ACCESS: Final[Mapping[str, Sequence[str]]] = {
     names.NAMESPACE: ("pods/exec", "pods/portforward"),
 }
 """What operators may do in pods, by namespace."""
 
-_MONITORING: Final = ("pods/portforward",)
+_MONITORING_POD_ACCESS: Final = ("pods/portforward",)
 """The same where Prometheus and Jaeger are, which have no other door."""
 
-CLUSTER: Final = (
-    rule("", ("namespaces", "nodes", "persistentvolumes"), LOOK),
-    rule("storage.k8s.io", ("storageclasses",), LOOK),
-    rule("metrics.k8s.io", ("nodes",), LOOK),
+CLUSTER_RULES: Final = (
+    rule("", ("namespaces", "nodes", "persistentvolumes"), READ),
+    rule("storage.k8s.io", ("storageclasses",), READ),
+    rule("metrics.k8s.io", ("nodes",), READ),
 )
 
 
@@ -104,54 +104,58 @@ def manifests(region: Region) -> list[Manifest]:
     access = region.access
     viewers, operators = _groups(access.viewers), _groups(access.operators)
     namespaces = _namespaces(region)
-    found: list[Manifest] = []
-    for name, rules, people in (
-        (names.ACCESS_VIEWER, VIEWER, viewers),
-        (names.ACCESS_OPERATOR, OPERATOR, operators),
+    objects: list[Manifest] = []
+    for name, rules, subjects in (
+        (names.ACCESS_VIEWER, VIEWER_RULES, viewers),
+        (names.ACCESS_OPERATOR, OPERATOR_RULES, operators),
     ):
-        if people:
-            found.append(rbac.role(name, rules, component=COMPONENT))
-            found += [
-                rbac.binding(name, people, namespace=each, to=("ClusterRole", name), component=COMPONENT)
-                for each in namespaces
+        if subjects:
+            objects.append(rbac.role(name, rules, component=COMPONENT))
+            objects += [
+                rbac.binding(
+                    name, subjects, namespace=namespace, role_ref=("ClusterRole", name), component=COMPONENT
+                )
+                for namespace in namespaces
             ]
     if operators:
-        inside = {**INSIDE, region.monitoring.namespace: _MONITORING}
-        for each in namespaces:
-            if each in inside:
+        pod_access = {**POD_ACCESS, region.monitoring.namespace: _MONITORING_POD_ACCESS}
+        for namespace in namespaces:
+            if namespace in pod_access:
                 # A client that speaks WebSocket begins with GET.
-                allowed = [rule("", inside[each], ("get", "create"))]
-                found += rbac.granted(
-                    names.ACCESS_INSIDE, allowed, *operators, namespace=each, component=COMPONENT
+                allowed = [rule("", pod_access[namespace], ("get", "create"))]
+                objects += rbac.role_and_binding(
+                    names.ACCESS_INSIDE, allowed, *operators, namespace=namespace, component=COMPONENT
                 )
         if region.backup.enabled:
-            found += _backups_without_hooks(access.operators)
-    if both := _groups((*access.viewers, *access.operators)):
-        found += rbac.granted(names.ACCESS_CLUSTER, CLUSTER, *both, component=COMPONENT)
-    if people := _groups(access.break_glass):
+            objects += _backup_hook_policy(access.operators)
+    if all_groups := _groups((*access.viewers, *access.operators)):
+        objects += rbac.role_and_binding(
+            names.ACCESS_CLUSTER, CLUSTER_RULES, *all_groups, component=COMPONENT
+        )
+    if subjects := _groups(access.break_glass):
         # No role of ours: half of the rights would be missing in the night in which they are needed.
         admin = ("ClusterRole", "cluster-admin")
-        found.append(rbac.binding(names.ACCESS_BREAK_GLASS, people, to=admin, component=COMPONENT))
-    return found
+        objects.append(rbac.binding(names.ACCESS_BREAK_GLASS, subjects, role_ref=admin, component=COMPONENT))
+    return objects
 
 
-def _groups(listed: Sequence[str]) -> list[dict[str, str]]:
-    return [rbac.group(name) for name in dict.fromkeys(listed)]
+def _groups(group_names: Sequence[str]) -> list[dict[str, str]]:
+    return [rbac.group(name) for name in dict.fromkeys(group_names)]
 
 
 def _namespaces(region: Region) -> list[str]:
-    found = [names.NAMESPACE, names.SYSTEM_NAMESPACE]
+    namespaces = [names.NAMESPACE, names.SYSTEM_NAMESPACE]
     if region.drill is not None:
-        found.append(names.DRILL_NAMESPACE)
-    if region.monitoring.prometheus or traces.runs_here(region):
-        found.append(region.monitoring.namespace)
-    return [*found, *([names.VELERO_NAMESPACE] if region.backup.enabled else [])]
+        namespaces.append(names.DRILL_NAMESPACE)
+    if region.monitoring.prometheus or traces.runs_jaeger(region):
+        namespaces.append(region.monitoring.namespace)
+    return [*namespaces, *([names.VELERO_NAMESPACE] if region.backup.enabled else [])]
 
 
 _HOOK_STEPS: Final = "(hook.?pre.orValue([]) + hook.?post.orValue([]))"
 
 
-def _backups_without_hooks(groups: Sequence[str]) -> list[Manifest]:
+def _backup_hook_policy(groups: Sequence[str]) -> list[Manifest]:
     """Velero runs the hooks of a backup with its own rights, in whatever pod they name. So whoever may order
     one could run any command in any pod of the cluster. Those of our schedules run one command, and that one
     `groups` may have. Who may restore may do everything in any case."""
@@ -159,11 +163,11 @@ def _backups_without_hooks(groups: Sequence[str]) -> list[Manifest]:
         "authorizer.group('velero.io').resource('restores')"
         f".namespace('{names.VELERO_NAMESPACE}').check('create').allowed()"
     )
-    return denying(
+    return validating_policy(
         names.ACCESS_BACKUPS,
         component="access",
         namespaces=[names.VELERO_NAMESPACE],
-        requests=writes("velero.io/v1", "backups"),
+        requests=match_writes("velero.io/v1", "backups"),
         conditions={
             "by-an-operator": f"request.userInfo.groups.exists(group, group in {json.dumps(list(groups))})",
             "who-may-not-restore": f"!{may_restore}",

@@ -10,7 +10,7 @@ REGION = lab(
 )
 
 
-def bound(region: Region) -> dict[tuple[str, str], set[str]]:
+def bound_groups(region: Region) -> dict[tuple[str, str], set[str]]:
     """Groups by role and namespace."""
     return {
         (each["roleRef"]["name"], each["metadata"].get("namespace", "")): {
@@ -21,31 +21,31 @@ def bound(region: Region) -> dict[tuple[str, str], set[str]]:
     }
 
 
-def rights(rules: tuple[dict[str, Any], ...]) -> set[tuple[str, str]]:
+def permissions(rules: tuple[dict[str, Any], ...]) -> set[tuple[str, str]]:
     return {(resource, verb) for rule in rules for resource in rule["resources"] for verb in rule["verbs"]}
 
 
-def test_viewers_and_operators_have_their_rights_in_our_namespaces_only() -> None:
-    found = bound(REGION)
-    assert found["novacron-access-viewer", "novacron"] == {"staff", "auditors"}
-    assert found["novacron-access-operator", "novacron-system"] == {"platform"}
-    everywhere = {role for role, namespace in found if not namespace}
-    assert everywhere == {"novacron-access-cluster", "cluster-admin"}
-    assert found["cluster-admin", ""] == {"emergency"}
+def test_viewer_and_operator_roles_are_bound_only_in_novacron_namespaces() -> None:
+    bindings = bound_groups(REGION)
+    assert bindings["novacron-access-viewer", "novacron"] == {"staff", "auditors"}
+    assert bindings["novacron-access-operator", "novacron-system"] == {"platform"}
+    cluster_wide = {role for role, namespace in bindings if not namespace}
+    assert cluster_wide == {"novacron-access-cluster", "cluster-admin"}
+    assert bindings["cluster-admin", ""] == {"emergency"}
 
 
-def test_nobody_but_who_breaks_the_glass_reads_secrets_or_changes_what_runs() -> None:
-    for rules in (access.VIEWER, access.OPERATOR, access.CLUSTER):
-        given = rights(rules)
-        assert not {resource for resource, _ in given if "secrets" in resource or "role" in resource}
+def test_viewers_and_operators_cannot_read_secrets_or_change_workloads() -> None:
+    for rules in (access.VIEWER_RULES, access.OPERATOR_RULES, access.CLUSTER_RULES):
+        granted = permissions(rules)
+        assert not {resource for resource, _ in granted if "secrets" in resource or "role" in resource}
         assert not {
             (resource, verb)
-            for resource, verb in given
+            for resource, verb in granted
             if resource in ("deployments", "statefulsets", "daemonsets", "jobs", "pods", "restores")
             and verb in ("create", "update", "patch")
         }
 
 
-def test_who_looks_at_backups_does_not_see_the_urls_that_open_them() -> None:
-    (of_velero,) = (rule for rule in access.VIEWER if rule["apiGroups"] == ["velero.io"])
-    assert not {"*", "downloadrequests"} & set(of_velero["resources"])
+def test_viewers_cannot_read_backup_download_urls() -> None:
+    (velero_rule,) = (rule for rule in access.VIEWER_RULES if rule["apiGroups"] == ["velero.io"])
+    assert not {"*", "downloadrequests"} & set(velero_rule["resources"])

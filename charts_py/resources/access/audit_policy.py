@@ -10,13 +10,13 @@ from typing import Any, Final
 
 from charts_py.contract import names
 
-_SECRETIVE: Final = [
+_SENSITIVE_RESOURCES: Final = [
     {"group": "", "resources": ["secrets", "configmaps", "serviceaccounts/token"]},
     {"group": "authentication.k8s.io", "resources": ["tokenreviews"]},
 ]
 """Their bodies hold passwords, and an audit log is read by more people."""
 
-_OURS: Final = [
+_PLATFORM_NAMESPACES: Final = [
     names.NAMESPACE,
     names.SYSTEM_NAMESPACE,
     names.DRILL_NAMESPACE,
@@ -59,7 +59,7 @@ def policy() -> dict[str, Any]:
             # Controllers and kubelets read the same all day.
             {"level": "None", "users": _CONTROL_PLANE, "verbs": _READS},
             {"level": "None", "userGroups": ["system:nodes"], "verbs": _READS},
-            {"level": "Metadata", "resources": _SECRETIVE},
+            {"level": "Metadata", "resources": _SENSITIVE_RESOURCES},
             # The command is in the address that was asked for.
             {
                 "level": "Metadata",
@@ -86,7 +86,7 @@ def policy() -> dict[str, Any]:
                 for level, verbs in (("None", {"verbs": _READS}), ("Metadata", {}))
             ),
             # What is left are people.
-            {"level": "Request", "verbs": _WRITES, "namespaces": _OURS},
+            {"level": "Request", "verbs": _WRITES, "namespaces": _PLATFORM_NAMESPACES},
             {"level": "Metadata"},
         ],
     }

@@ -3,7 +3,9 @@ from typing import Any
 from charts_py.resources.access import audit_policy
 
 
-def level(group: str, resource: str, verb: str, *, user: str = "ann", groups: tuple[str, ...] = ()) -> str:
+def audit_level(
+    group: str, resource: str, verb: str, *, user: str = "ann", groups: tuple[str, ...] = ()
+) -> str:
     """What the first rule that matches a request in `novacron` says, as the API server reads them."""
 
     def matches(rule: dict[str, Any]) -> bool:
@@ -24,25 +26,25 @@ def level(group: str, resource: str, verb: str, *, user: str = "ann", groups: tu
     return next(rule["level"] for rule in audit_policy.policy()["rules"] if matches(rule))
 
 
-def test_no_body_of_a_secret_is_written_whoever_writes_it() -> None:
+def test_secret_bodies_are_never_logged() -> None:
     for groups in ((), ("system:serviceaccounts",), ("system:nodes",), ("system:masters",)):
         for verb in ("create", "patch", "delete"):
-            assert level("", "secrets", verb, groups=groups) == "Metadata"
+            assert audit_level("", "secrets", verb, groups=groups) == "Metadata"
 
 
-def test_what_people_change_is_written_with_its_text_and_what_they_read_is_named() -> None:
-    assert level("apps", "deployments", "patch") == "Request"
-    assert level("rbac.authorization.k8s.io", "roles", "create") == "RequestResponse"
-    assert level("", "pods", "get") == "Metadata"
-    assert level("", "pods/exec", "create") == "Metadata"
+def test_user_writes_are_logged_with_bodies_and_reads_with_metadata() -> None:
+    assert audit_level("apps", "deployments", "patch") == "Request"
+    assert audit_level("rbac.authorization.k8s.io", "roles", "create") == "RequestResponse"
+    assert audit_level("", "pods", "get") == "Metadata"
+    assert audit_level("", "pods/exec", "create") == "Metadata"
 
 
-def test_an_administrators_own_certificate_hides_nothing() -> None:
-    assert level("", "secrets", "get", groups=("system:masters",)) == "Metadata"
-    assert level("", "pods", "delete", groups=("system:masters",)) == "Request"
+def test_requests_from_system_masters_are_logged() -> None:
+    assert audit_level("", "secrets", "get", groups=("system:masters",)) == "Metadata"
+    assert audit_level("", "pods", "delete", groups=("system:masters",)) == "Request"
 
 
-def test_what_programs_say_all_day_is_left_out() -> None:
-    assert level("coordination.k8s.io", "leases", "update", groups=("system:nodes",)) == "None"
-    assert level("", "pods", "list", groups=("system:serviceaccounts",)) == "None"
-    assert level("apps", "deployments", "list", user="system:kube-scheduler") == "None"
+def test_routine_controller_requests_are_not_logged() -> None:
+    assert audit_level("coordination.k8s.io", "leases", "update", groups=("system:nodes",)) == "None"
+    assert audit_level("", "pods", "list", groups=("system:serviceaccounts",)) == "None"
+    assert audit_level("apps", "deployments", "list", user="system:kube-scheduler") == "None"

@@ -12,14 +12,14 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import canonical
-from charts_py.contract.schema.setting import plain
+from charts_py.contract.schema.setting import to_plain_data
 from charts_py.resources import certificates, pods, rbac
 from charts_py.resources.api import rollout as api_rollout
 from charts_py.resources.dwcp import agent_pod
 from charts_py.resources.mesh.sidecar import in_mesh
 from charts_py.resources.monitoring import traces
 from charts_py.resources.nodes import lost_node, spot
-from charts_py.resources.objects import MAY_BE_MISSING, budget, manifest
+from charts_py.resources.objects import MAY_BE_MISSING, disruption_budget, manifest
 
 COMPONENT: Final = "api"
 
@@ -33,20 +33,20 @@ TOKENS_VOLUME: Final = "tokens"
 
 def manifests(region: Region) -> list[Manifest]:
     return [
-        *rbac.with_account(names.API, {}, component=COMPONENT),
+        *rbac.service_account_with_roles(names.API, {}, component=COMPONENT),
         _service(),
-        *(certificates.of(region, names.API, component=COMPONENT) if _shows_certificate(region) else []),
-        *_second_service(region),
+        *(certificates.for_app(region, names.API, component=COMPONENT) if _has_client_cert(region) else []),
+        *_new_version_service(region),
         # Karmada brings the pods of a federation, and scales them.
         *([] if region.federation is not None else [workload(region), autoscaler(region)]),
         *api_rollout.manifests(region),
         *([_recommender(region)] if region.api.recommender else []),
         # A tenth of the pods, rounded up, so that a drain always gets on; broken pods never hold one up.
-        budget(names.API, component=COMPONENT, maxUnavailable="10%"),
+        disruption_budget(names.API, component=COMPONENT, maxUnavailable="10%"),
     ]
 
 
-def _shows_certificate(region: Region) -> bool:
+def _has_client_cert(region: Region) -> bool:
     """Whether consensus knows the API by a certificate of its own. In a mesh the sidecars show theirs."""
     return not in_mesh(region, names.API)
 
@@ -62,11 +62,13 @@ def workload(region: Region) -> Manifest:
     One new pod at a time, none taken away before its successor has been ready for a while.
     """
     spec = {
-        **api_rollout.PACE,
-        "strategy": pods.ONE_MORE,
-        "selector": labels.pods_of(names.API),
+        **api_rollout.SHARED_SPEC,
+        "strategy": pods.SURGE_STRATEGY,
+        "selector": labels.match_labels(names.API),
         "template": {
-            "metadata": pods.metadata(region, names.API, component=COMPONENT, annotations=pods.movable()),
+            "metadata": pods.metadata(
+                region, names.API, component=COMPONENT, annotations=pods.safe_to_evict()
+            ),
             "spec": _pod(region),
         },
     }
@@ -75,7 +77,7 @@ def workload(region: Region) -> Manifest:
         api_rollout.DEPLOYMENT["kind"],
         api_rollout.DEPLOYMENT["name"],
         version=region.version,
-        annotations=pods.certificate_annotations(region, names.API) if _shows_certificate(region) else {},
+        annotations=pods.certificate_annotations(region, names.API) if _has_client_cert(region) else {},
         spec=spec,
     )
 
@@ -89,9 +91,9 @@ def _service() -> Manifest:
     )
 
 
-def _second_service(region: Region) -> list[Manifest]:
+def _new_version_service(region: Region) -> list[Manifest]:
     """Without a selector: Argo Rollouts says which pods are those of a new version."""
-    name = api_rollout.second_service(region)
+    name = api_rollout.new_version_service(region)
     spec = {"type": "ClusterIP", "ports": _service_ports()}
     return [] if name is None else [_object("v1", "Service", name, spec=spec)]
 
@@ -104,19 +106,19 @@ def _service_ports() -> list[dict[str, Any]]:
 
 
 def _pod(region: Region) -> dict[str, Any]:
-    on_spot = region.api.spot and region.cloud.spot
+    on_spot = region.api.spot and region.cloud.spot_labels
     return pods.spec(
         _container(region),
         account=names.API,
         priority=names.PRIORITY_SERVING,
-        grace=shutdown_timing.API_GRACE_SECONDS,
-        affinity=spot.preference(region.cloud) if on_spot else None,
+        grace_seconds=shutdown_timing.API_GRACE_SECONDS,
+        affinity=spot.preferred_affinity(region.cloud) if on_spot else None,
         tolerations=[*(spot.tolerations(region.cloud) if on_spot else []), *lost_node.tolerations()],
         topologySpreadConstraints=[_spread(labels.ZONE), _spread(labels.HOSTNAME)],
         volumes=[
             _tokens_volume(),
             *([agent_pod.token_volume(optional=True)] if region.dwcp.enabled else []),
-            *([pods.tls_volume(names.API, optional=True)] if _shows_certificate(region) else []),
+            *([pods.tls_volume(names.API, optional=True)] if _has_client_cert(region) else []),
             pods.tmp_volume(),
         ],
     )
@@ -129,7 +131,7 @@ def _spread(topology: str) -> dict[str, Any]:
         **pods.spread_over_hosts(names.API),
         "topologyKey": topology,
         # Of a Deployment and of a Rollout. Kubernetes ignores the one that a pod doesn't have.
-        "matchLabelKeys": ["pod-template-hash", api_rollout.HASH],
+        "matchLabelKeys": ["pod-template-hash", api_rollout.HASH_LABEL],
     }
 
 
@@ -137,13 +139,13 @@ def _container(region: Region) -> dict[str, Any]:
     return pods.container(
         names.API_CONTAINER,
         region.image("api"),
-        args=commands.arguments("api"),
+        args=commands.role_arguments("api"),
         env=[
             *pods.environment(region),
-            *pods.downward(commands.POD_NAME_VARIABLE, commands.POD_NAMESPACE_VARIABLE),
-            _cores(),
-            *([] if region.dwcp.enabled else [_no_agents()]),
-            *_sign_on(region),
+            *pods.downward_api_env(commands.POD_NAME_VARIABLE, commands.POD_NAMESPACE_VARIABLE),
+            _cores_variable(),
+            *([] if region.dwcp.enabled else [_no_agents_variable()]),
+            *_sso_variables(region),
             *traces.environment(region, names.API),
         ],
         ports=pods.container_ports(names.API),
@@ -153,13 +155,13 @@ def _container(region: Region) -> dict[str, Any]:
         mounts=[
             {"name": TOKENS_VOLUME, "mountPath": commands.TOKENS_MOUNT, "readOnly": True},
             *([agent_pod.token_mount()] if region.dwcp.enabled else []),
-            *([pods.tls_mount()] if _shows_certificate(region) else []),
+            *([pods.tls_mount()] if _has_client_cert(region) else []),
             pods.tmp_mount(),
         ],
     )
 
 
-def _cores() -> dict[str, Any]:
+def _cores_variable() -> dict[str, Any]:
     """The CPU request in whole cores, rounded up. The server runs a process for each: one process uses one
     core, and with fewer a large pod would never come near the CPU use at which the autoscaler adds
     another."""
@@ -167,17 +169,22 @@ def _cores() -> dict[str, Any]:
     return {"name": commands.CORES_VARIABLE, "valueFrom": {"resourceFieldRef": source}}
 
 
-def _no_agents() -> dict[str, Any]:
+def _no_agents_variable() -> dict[str, Any]:
     """Agents that nobody wants are not missing."""
     return {"name": commands.AGENTS_VARIABLE, "value": commands.NO_AGENTS}
 
 
-def _sign_on(region: Region) -> list[dict[str, Any]]:
-    found = region.api.sign_on
-    if found is None:
+def _sso_variables(region: Region) -> list[dict[str, Any]]:
+    sign_on = region.api.sign_on
+    if sign_on is None:
         return []
     # Kubernetes expands $(NAME) and $$ in a variable's value, but not JSON's escape for the dollar sign.
-    return [{"name": commands.SIGN_ON_VARIABLE, "value": json.dumps(plain(found)).replace("$", "\\u0024")}]
+    return [
+        {
+            "name": commands.SIGN_ON_VARIABLE,
+            "value": json.dumps(to_plain_data(sign_on)).replace("$", "\\u0024"),
+        }
+    ]
 
 
 def _tokens_volume() -> dict[str, Any]:
@@ -217,7 +224,7 @@ def autoscaler(region: Region) -> Manifest:
             }
         )
     spec = {
-        "scaleTargetRef": api_rollout.target(region),
+        "scaleTargetRef": api_rollout.scale_target(region),
         "minReplicas": region.api.min_replicas,
         "maxReplicas": region.api.max_replicas,
         "metrics": metrics,
@@ -247,5 +254,5 @@ def _recommender(region: Region) -> Manifest:
         "VerticalPodAutoscaler",
         names.API_VPA,
         annotations=MAY_BE_MISSING,
-        spec={"targetRef": api_rollout.target(region), "updatePolicy": {"updateMode": "Off"}},
+        spec={"targetRef": api_rollout.scale_target(region), "updatePolicy": {"updateMode": "Off"}},
     )

@@ -12,12 +12,12 @@ from tests.lab import lab
 LAB = lab()
 
 
-def made(region: Region = LAB) -> dict[str, Manifest]:
+def objects_by_kind(region: Region = LAB) -> dict[str, Manifest]:
     return {each["kind"]: each for each in api.manifests(region)}
 
 
 def pod(region: Region = LAB) -> dict[str, Any]:
-    return made(region)["Deployment"]["spec"]["template"]
+    return objects_by_kind(region)["Deployment"]["spec"]["template"]
 
 
 def environment(region: Region = LAB) -> dict[str, Any]:
@@ -25,16 +25,16 @@ def environment(region: Region = LAB) -> dict[str, Any]:
     return {each["name"]: each for each in container["env"]}
 
 
-def test_a_region_without_agents_says_so_and_no_other_does():
+def test_agents_variable_is_set_only_when_dwcp_is_disabled():
     assert "NOVACRON_AGENTS" not in environment()
     assert environment(replace(LAB, dwcp=Dwcp(enabled=False)))["NOVACRON_AGENTS"]["value"] == "none"
 
 
-def test_who_signs_people_on_is_told_only_where_the_fleet_says_so():
+def test_sso_variable_is_set_only_when_sign_on_is_configured():
     assert "NOVACRON_SIGN_ON" not in environment()
     sign_on = SignOn(proxy="sso", readers=("staff",))
-    told = environment(replace(LAB, api=replace(LAB.api, sign_on=sign_on)))["NOVACRON_SIGN_ON"]["value"]
-    assert json.loads(told) == {"proxy": "sso", "readers": ["staff"], "admins": []}
+    value = environment(replace(LAB, api=replace(LAB.api, sign_on=sign_on)))["NOVACRON_SIGN_ON"]["value"]
+    assert json.loads(value) == {"proxy": "sso", "readers": ["staff"], "admins": []}
 
 
 def test_sign_on_group_with_dollar_sign_is_not_expanded_by_kubernetes():
@@ -44,6 +44,6 @@ def test_sign_on_group_with_dollar_sign_is_not_expanded_by_kubernetes():
     assert json.loads(value)["admins"] == ["$(POD_NAME)", "a$$"]
 
 
-def test_a_new_platform_version_alone_does_not_change_pods_whose_image_is_pinned():
+def test_platform_version_change_keeps_pod_template_when_image_tag_is_pinned():
     pinned = replace(LAB, images=replace(LAB.images, api=replace(LAB.images.api, tag="3.0.0")))
     assert pod(pinned) == pod(replace(pinned, version="3.1.0"))

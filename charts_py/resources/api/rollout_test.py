@@ -21,29 +21,29 @@ LAB = lab(monitoring=Monitoring(prometheus=True))
 CANARY = replace(LAB, api=Api(strategy="canary"))
 
 
-def made(region: Region) -> dict[str, Manifest]:
+def objects_by_name(region: Region) -> dict[str, Manifest]:
     """By kind and name: of the Services there are two."""
     objects = [*api.manifests(region), *mesh_traffic.manifests(region)]
     return {f"{each['kind']}/{each['metadata']['name']}": each for each in objects}
 
 
-def rollout(region: Region) -> dict[str, Manifest]:
-    return made(region)["Rollout/novacron-api"]["spec"]["strategy"]
+def rollout_strategy(region: Region) -> dict[str, Manifest]:
+    return objects_by_name(region)["Rollout/novacron-api"]["spec"]["strategy"]
 
 
 @pytest.mark.parametrize("region", [CANARY, replace(CANARY, service_mesh=ServiceMesh(enabled=True))])
-def test_without_a_route_the_share_of_pods_is_that_of_the_requests(region: Region) -> None:
-    canary = rollout(region)["canary"]
+def test_canary_without_a_mesh_route_has_no_traffic_routing(region: Region) -> None:
+    canary = rollout_strategy(region)["canary"]
     assert "trafficRouting" not in canary
     # A Service for the old pods alone would leave the new ones without requests.
     assert "stableService" not in canary
-    assert "Service/novacron-api-canary" not in made(region)
+    assert "Service/novacron-api-canary" not in objects_by_name(region)
 
 
 @pytest.mark.parametrize("strategy", ["canary", "blueGreen"])
-def test_a_live_api_keeps_its_deployment_and_its_pods_template(strategy: Strategy) -> None:
-    before = made(LAB)
-    after = made(replace(LAB, api=Api(strategy=strategy)))
+def test_switching_to_a_rollout_keeps_the_deployment_and_its_pod_template(strategy: Strategy) -> None:
+    before = objects_by_name(LAB)
+    after = objects_by_name(replace(LAB, api=Api(strategy=strategy)))
     for name in ("Deployment/novacron-api", "Service/novacron-api", "PodDisruptionBudget/novacron-api"):
         assert after[name] == before[name]
     spec = after["Rollout/novacron-api"]["spec"]
@@ -51,16 +51,16 @@ def test_a_live_api_keeps_its_deployment_and_its_pods_template(strategy: Strateg
     assert "template" not in spec
 
 
-def test_the_quota_has_room_for_the_old_version_beside_the_new_one() -> None:
-    rolling, judged = (parse(namespaces.quota(region)["pods"]).nano // 10**9 for region in (LAB, CANARY))
-    assert judged - rolling >= LAB.api.max_replicas - 1
+def test_quota_fits_old_and_new_version_during_a_rollout() -> None:
+    rolling, canary = (parse(namespaces.quota(region)["pods"]).nano // 10**9 for region in (LAB, CANARY))
+    assert canary - rolling >= LAB.api.max_replicas - 1
 
 
-PROGRAM = Path(__file__).parents[3] / ".novacron" / "bin" / "alerts"
+RULE_TESTER = Path(__file__).parents[3] / ".novacron" / "bin" / "alerts"
 OLD, NEW = (f'job="novacron-api", pod="novacron-api-{version}-x2x4z"' for version in ("5d4f", "7c9b"))
 
 
-def requests(pod: str, good: int, bad: int) -> dict[str, str]:
+def request_series(pod: str, good: int, bad: int) -> dict[str, str]:
     """Requests a minute. Prometheus sees every 30 seconds half of them."""
     return {
         f'http_requests_total{{{pod}, code="{code}"}}': f"0+{count / 2}x40"
@@ -68,7 +68,7 @@ def requests(pod: str, good: int, bad: int) -> dict[str, str]:
     }
 
 
-def slow(pod: str, share: int) -> dict[str, str]:
+def latency_series(pod: str, share: int) -> dict[str, str]:
     """`share` percent of the requests take a second."""
     bounds = {"0.5": 100 - share, "1": 100, "+Inf": 100}
     return {
@@ -77,49 +77,49 @@ def slow(pod: str, share: int) -> dict[str, str]:
     }
 
 
-def measured(query: str, series: dict[str, str], value: float | None, folder: Path) -> None:
+def assert_query_result(query: str, series: dict[str, str], value: float | None, directory: Path) -> None:
     """Fails unless the query gives this value, None for no value at all."""
-    new = query.replace(f"{{{{args.{api_rollout.HASH_ARGUMENT}}}}}", "7c9b")
+    expression = query.replace(f"{{{{args.{api_rollout.HASH_ARGUMENT}}}}}", "7c9b")
     samples = [] if value is None else [{"labels": "{}", "value": value}]
-    asked: dict[str, Any] = {
+    test_file: dict[str, Any] = {
         "rule_files": [],
         "evaluation_interval": "1m",
         "tests": [
             {
                 "interval": "30s",
                 "input_series": [{"series": name, "values": values} for name, values in series.items()],
-                "promql_expr_test": [{"expr": new, "eval_time": "10m", "exp_samples": samples}],
+                "promql_expr_test": [{"expr": expression, "eval_time": "10m", "exp_samples": samples}],
             }
         ],
     }
-    path = folder / "test.json"
-    path.write_text(json.dumps(asked), encoding="utf-8")
-    assert PROGRAM.exists(), "run `python tools/build.py alerts` first"
-    done = subprocess.run(
-        [PROGRAM, "test", "rules", path], capture_output=True, text=True, check=False, timeout=60
+    path = directory / "test.json"
+    path.write_text(json.dumps(test_file), encoding="utf-8")
+    assert RULE_TESTER.exists(), "run `python tools/build.py alerts` first"
+    result = subprocess.run(
+        [RULE_TESTER, "test", "rules", path], capture_output=True, text=True, check=False, timeout=60
     )
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
 @pytest.mark.validator
-def test_only_the_errors_of_the_new_version_count(tmp_path: Path) -> None:
-    series = requests(OLD, 50, 50) | requests(NEW, 90, 10)
-    measured(api_rollout.error_rate(), series, 0.1, tmp_path)
+def test_error_rate_counts_only_the_new_version(tmp_path: Path) -> None:
+    series = request_series(OLD, 50, 50) | request_series(NEW, 90, 10)
+    assert_query_result(api_rollout.error_rate_query(), series, 0.1, tmp_path)
 
 
 @pytest.mark.validator
-def test_a_store_that_is_away_is_no_error_of_the_new_version(tmp_path: Path) -> None:
-    away = {f"novacron_api_store_away_total{{{NEW}}}": "0+4x40"}
-    rounded = f"round({api_rollout.error_rate()}, 0.001)"
-    measured(rounded, requests(NEW, 90, 10) | away, 0.02, tmp_path)
+def test_error_rate_excludes_errors_caused_by_an_unavailable_store(tmp_path: Path) -> None:
+    store_unavailable = {f"novacron_api_store_away_total{{{NEW}}}": "0+4x40"}
+    rounded = f"round({api_rollout.error_rate_query()}, 0.001)"
+    assert_query_result(rounded, request_series(NEW, 90, 10) | store_unavailable, 0.02, tmp_path)
 
 
 @pytest.mark.validator
-def test_a_version_that_nobody_asks_has_no_error_rate(tmp_path: Path) -> None:
-    measured(api_rollout.error_rate(), requests(OLD, 50, 50), None, tmp_path)
+def test_error_rate_is_empty_when_the_new_version_gets_no_requests(tmp_path: Path) -> None:
+    assert_query_result(api_rollout.error_rate_query(), request_series(OLD, 50, 50), None, tmp_path)
 
 
 @pytest.mark.validator
-def test_only_the_slowness_of_the_new_version_counts(tmp_path: Path) -> None:
-    rounded = f"round({api_rollout.slowest()}, 0.01)"
-    measured(rounded, slow(OLD, 100) | slow(NEW, 10), 0.75, tmp_path)
+def test_p95_latency_counts_only_the_new_version(tmp_path: Path) -> None:
+    rounded = f"round({api_rollout.p95_latency_query()}, 0.01)"
+    assert_query_result(rounded, latency_series(OLD, 100) | latency_series(NEW, 10), 0.75, tmp_path)

@@ -13,11 +13,11 @@ from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.platform import Backup, Bucket, Dns, Monitoring, ServiceMesh
 from charts_py.contract.settings.workloads import Api
 from charts_py.resources.argocd.add_ons import (
-    WAVES_OF_A_REGION,
+    WAVES_PER_REGION,
     applications,
     charts_project,
-    followers,
-    installed,
+    dependent_depths,
+    helm_releases,
 )
 from charts_py.resources.argocd.projects import Destination
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
@@ -33,81 +33,81 @@ REGION = lab(
     api=Api(requests_per_second=100),
     add_ons=AddOns(),
 )
-HERE = Path(__file__).resolve().parent
+TEST_DIR = Path(__file__).resolve().parent
 ARGOCD = ArgoCd(mode="hub", repo_url="https://git.example/fleet.git")
 
 
 def charts(region):
-    return [each.chart.name for each in installed(region)]
+    return [each.chart.name for each in helm_releases(region)]
 
 
-def made(region, argocd=ARGOCD):
+def applications_by_chart(region, argocd=ARGOCD):
     """The Application of each chart."""
-    found = applications(region, argocd, Destination.named(region.cluster))
-    return {each["spec"]["source"]["chart"]: each for each in found}
+    generated = applications(region, argocd, Destination.named(region.cluster))
+    return {each["spec"]["source"]["chart"]: each for each in generated}
 
 
 def waves(region, argocd=ARGOCD):
-    found = made(region, argocd)
+    by_chart = applications_by_chart(region, argocd)
     return {
         name: int(each["metadata"]["annotations"]["argocd.argoproj.io/sync-wave"])
-        for name, each in found.items()
+        for name, each in by_chart.items()
     }
 
 
 def values(region, name):
-    (found,) = (each.values for each in installed(region) if each.chart.name == name)
-    return found
+    (chart_values,) = (each.values for each in helm_releases(region) if each.chart.name == name)
+    return chart_values
 
 
-def test_a_region_gets_the_charts_that_its_settings_ask_for_and_no_others():
+def test_region_gets_only_the_charts_that_its_settings_require():
     assert {"istiod", "kube-prometheus-stack", "prometheus-adapter"} <= set(charts(REGION))
     assert not {"velero", "redis-operator"} & set(charts(REGION))
     assert charts(replace(REGION, add_ons=None)) == []
 
 
-def test_what_a_cluster_brings_is_left_alone():
+def test_unmanaged_and_cloud_provided_add_ons_are_not_installed():
     own_mesh = replace(REGION, add_ons=AddOns(istio=AddOnSettings(managed=False)))
     assert not {"base", "cni", "istiod", "gateway"} & set(charts(own_mesh))
     assert "metrics-server" in charts(REGION)
     assert "metrics-server" not in charts(replace(REGION, provider="gcp"))
 
 
-def test_a_chart_comes_after_those_that_it_needs():
-    found, charts_ = waves(REGION), [each.chart for each in installed(REGION)]
-    pairs = {(need, chart.name) for chart in charts_ for need in chart.needs if need in found}
+def test_chart_is_in_a_later_wave_than_its_dependencies():
+    chart_waves, charts_ = waves(REGION), [each.chart for each in helm_releases(REGION)]
+    pairs = {(need, chart.name) for chart in charts_ for need in chart.depends_on if need in chart_waves}
     assert ("istiod", "gateway") in pairs
-    assert [pair for pair in pairs if found[pair[0]] >= found[pair[1]]] == []
+    assert [pair for pair in pairs if chart_waves[pair[0]] >= chart_waves[pair[1]]] == []
 
 
-def test_what_a_chart_needs_is_a_chart_and_all_fit_into_the_waves_of_a_region():
+def test_chart_dependencies_exist_and_fit_in_the_waves_of_one_region():
     names = {chart.name for chart in CHARTS}
-    assert {chart.name: unknown for chart in CHARTS if (unknown := {*chart.needs} - names)} == {}
-    assert max(followers(CHARTS).values()) < WAVES_OF_A_REGION
+    assert {chart.name: unknown for chart in CHARTS if (unknown := {*chart.depends_on} - names)} == {}
+    assert max(dependent_depths(CHARTS).values()) < WAVES_PER_REGION
 
 
-def test_the_next_region_waits_for_the_one_before_unless_the_fleet_says_otherwise():
+def test_next_region_uses_later_waves_unless_region_by_region_is_off():
     second = replace(REGION, name="us", cluster="us", position=1)
     assert max(waves(REGION).values()) < min(waves(second).values())
     assert waves(second, replace(ARGOCD, region_by_region=False)) == waves(REGION)
 
 
-def test_values_of_the_fleet_lie_over_ours_and_null_goes_to_helm():
+def test_fleet_values_override_defaults_and_null_is_passed_to_helm():
     values = {"istiod": {"pilot": {"replicaCount": 2}, "meshConfig": None}}
     region = replace(REGION, add_ons=AddOns(istio=AddOnSettings(version="1.30.4", values=values)))
-    (istiod,) = (each for each in installed(region) if each.chart.name == "istiod")
+    (istiod,) = (each for each in helm_releases(region) if each.chart.name == "istiod")
     assert istiod.version == "1.30.4"
     assert istiod.values["pilot"] == {"cni": {"enabled": True}, "replicaCount": 2}
     assert istiod.values["meshConfig"] is None
 
 
-def test_values_that_name_no_chart_are_refused_with_those_that_there_are():
+def test_values_for_an_unknown_chart_are_rejected_with_the_valid_names():
     values = {"credentials": {"useSecret": False}}
     region = replace(REGION, add_ons=AddOns(istio=AddOnSettings(values=values)))
     with pytest.raises(
         UserError, match=r"lab/eu: .* Istio have .* key credentials, .* one of: base, cni, istiod"
     ):
-        list(installed(region))
+        list(helm_releases(region))
 
 
 @pytest.mark.parametrize("field", [field.name for field in fields(AddOns)])
@@ -124,34 +124,34 @@ def test_every_add_on_with_charts_has_a_setting_and_exact_versions(add_on):
         assert chart.version.removeprefix("v").replace(".", "").isdigit()
 
 
-def test_no_external_dns_takes_the_records_of_another_region_for_its_own():
+def test_external_dns_owner_id_differs_between_regions():
     dns = replace(REGION, dns=Dns(provider="route53"))
     owners = {
         each.values["txtOwnerId"]
         for region in (dns, replace(dns, name="us"))
-        for each in installed(region)
+        for each in helm_releases(region)
         if each.chart.name == "external-dns"
     }
-    (by_hand,) = (each for each in ADD_ONS if each.name == "external-dns")
+    (add_on,) = (each for each in ADD_ONS if each.name == "external-dns")
     assert owners == {"novacron-lab-eu", "novacron-lab-us"}
-    assert "--txt-owner-id" in by_hand.install
+    assert "--txt-owner-id" in add_on.install
 
 
-def test_external_dns_is_never_told_that_amazon_serves_a_zone_that_others_serve():
+def test_external_dns_requires_an_explicit_provider_when_dns_provider_is_other():
     other = replace(REGION, dns=Dns(provider="other"))
     with pytest.raises(
         UserError, match=r"lab/eu: .*addOns\.externalDns\.values\.external-dns\.provider\.name"
     ):
         charts(other)
     for provider in ({"name": "azure"}, "azure"):
-        own = AddOns(external_dns=AddOnSettings(values={"external-dns": {"provider": provider}}))
-        assert values(replace(other, add_ons=own), "external-dns")["provider"] == provider
+        add_ons = AddOns(external_dns=AddOnSettings(values={"external-dns": {"provider": provider}}))
+        assert values(replace(other, add_ons=add_ons), "external-dns")["provider"] == provider
     assert "external-dns" not in charts(
         replace(other, add_ons=AddOns(external_dns=AddOnSettings(managed=False)))
     )
 
 
-def test_external_dns_reads_no_gateways_where_the_cluster_has_no_such_kind():
+def test_external_dns_watches_istio_gateways_only_with_a_mesh():
     region = replace(REGION, dns=Dns(provider="route53"))
     assert "istio-gateway" in values(region, "external-dns")["sources"]
     assert (
@@ -159,10 +159,10 @@ def test_external_dns_reads_no_gateways_where_the_cluster_has_no_such_kind():
     )
 
 
-def test_the_plugin_for_archives_is_the_release_that_the_page_needs():
+def test_barman_cloud_image_matches_the_lock_file_unless_a_version_is_set():
     backup = Backup(enabled=True, bucket=Bucket(name="backups", region="x"))
     region = replace(REGION, backup=backup, postgresql=Postgresql())
-    lock = yaml.safe_load((HERE.parents[2] / "schemas" / "lock.yaml").read_text())
+    lock = yaml.safe_load((TEST_DIR.parents[2] / "schemas" / "lock.yaml").read_text())
     (release,) = (each["release"] for each in lock["upstreams"] if each["project"] == "plugin-barman-cloud")
     tag = {"tag": f"v{release}"}
     assert values(region, "plugin-barman-cloud") == {"image": tag, "sidecarImage": tag}
@@ -172,8 +172,8 @@ def test_the_plugin_for_archives_is_the_release_that_the_page_needs():
 
 @pytest.mark.parametrize("provider", ["aws", "gcp"])
 def test_istio_avoids_the_retired_repository_and_registry(provider):
-    found = made(replace(REGION, provider=provider))
-    sources = {name: found[name]["spec"]["source"] for name in ("base", "cni", "istiod", "gateway")}
+    by_chart = applications_by_chart(replace(REGION, provider=provider))
+    sources = {name: by_chart[name]["spec"]["source"] for name in ("base", "cni", "istiod", "gateway")}
     assert {each["repoURL"] for each in sources.values()} == {"https://blob.istio.io/istio-release/charts"}
     platform = {"platform": "gke"} if provider == "gcp" else {}
     for name in ("cni", "istiod"):
@@ -190,7 +190,7 @@ def test_istio_avoids_the_retired_repository_and_registry(provider):
 def test_repository_setting_reaches_every_application_and_the_project(written, url):
     mirrored = AddOns(**{field.name: AddOnSettings(repository=written) for field in fields(AddOns)})
     region = replace(REGION, add_ons=mirrored)
-    assert {each["spec"]["source"]["repoURL"] for each in made(region).values()} == {url}
+    assert {each["spec"]["source"]["repoURL"] for each in applications_by_chart(region).values()} == {url}
     assert charts_project(ARGOCD, [(Destination.named("eu"), region)])["spec"]["sourceRepos"] == [url]
 
 
@@ -206,13 +206,13 @@ def test_gateway_on_aws_is_internet_facing_only_if_the_api_has_a_public_host():
 
 
 @pytest.mark.parametrize(
-    "own",
+    "user_values",
     [
         {"service": {"annotations": {f"{AWS_LOAD_BALANCER}-scheme": "internal"}}},
         {"service": {"annotations": {f"{AWS_LOAD_BALANCER}-internal": "true"}}},
         {"annotations": {f"{AWS_LOAD_BALANCER}-scheme": "internal"}},
     ],
 )
-def test_gateway_that_the_fleet_file_made_internal_stays_internal(own):
-    region = replace(PUBLIC, add_ons=AddOns(istio=AddOnSettings(values={"gateway": own})))
-    assert values(region, "gateway") == {"name": "istio-ingressgateway", **own}
+def test_gateway_that_the_fleet_file_made_internal_stays_internal(user_values):
+    region = replace(PUBLIC, add_ons=AddOns(istio=AddOnSettings(values={"gateway": user_values})))
+    assert values(region, "gateway") == {"name": "istio-ingressgateway", **user_values}

@@ -8,14 +8,14 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
-from charts_py.contract.repository import part_folder
+from charts_py.contract.repository import layer_directory
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.api import rollout as api_rollout
 from charts_py.resources.argocd import rollout as argocd_rollout
-from charts_py.resources.argocd.projects import Destination, own
+from charts_py.resources.argocd.projects import Destination, argocd_object
 
 COMPARE_OPTIONS: Final = "argocd.argoproj.io/compare-options"
-COMPARE: Final = {COMPARE_OPTIONS: "ServerSideDiff=true"}
+SERVER_SIDE_DIFF: Final = {COMPARE_OPTIONS: "ServerSideDiff=true"}
 """Argo CD asks the API server what an apply would change. Otherwise it would take defaults that the API
 server fills in for a difference, above all those inside volumeClaimTemplates and the lists of custom
 resources."""
@@ -46,56 +46,60 @@ _PINNED_RETRY: Final = {**RETRY, "limit": 10}
 with: without an end, one that is refused would keep out the commit that mends it."""
 
 
-def _foreign_fields(part: str, regions: Sequence[Region]) -> Iterator[dict[str, Any]]:
+def _ignored_differences(layer: str, regions: Sequence[Region]) -> Iterator[dict[str, Any]]:
     """What others set, so that Argo CD must not compare it. Where the tree leaves it out, server-side apply
     doesn't touch it either."""
     replicas = {"jsonPointers": ["/spec/replicas"]}
-    if _holds_api(part, regions):
-        yield _of("apps", "Deployment", names.API, **replicas)  # an autoscaler decides how many run
-    if part == "dwcp":
+    if _contains_api(layer, regions):
+        yield _ignore_rule("apps", "Deployment", names.API, **replicas)  # an autoscaler decides how many run
+    if layer == "dwcp":
         # People stop the store while its volume is restored.
-        yield _of("apps", "StatefulSet", names.DWCP_STORE, **replicas)
-    if part != "core":
+        yield _ignore_rule("apps", "StatefulSet", names.DWCP_STORE, **replicas)
+    if layer != "core":
         return
     # The operator adds and removes members before it changes the number of pods.
-    yield _of("apps", "StatefulSet", names.CONSENSUS, **replicas)
+    yield _ignore_rule("apps", "StatefulSet", names.CONSENSUS, **replicas)
     # Argo Rollouts changes objects that Git holds whole: neither a selector nor a list of routes can have two
     # owners.
     if any(each.api.is_judged for each in regions):
-        yield _of("", "Service", names.API, jsonPointers=[f"/spec/selector/{api_rollout.HASH}"])
+        yield _ignore_rule(
+            "", "Service", names.API, jsonPointers=[f"/spec/selector/{api_rollout.HASH_LABEL}"]
+        )
     if any(api_rollout.is_weighted(each) for each in regions):
         weights = [".spec.http[].route[].weight"]
-        yield _of("networking.istio.io", "VirtualService", names.API, jqPathExpressions=weights)
+        yield _ignore_rule("networking.istio.io", "VirtualService", names.API, jqPathExpressions=weights)
 
 
-def _of(group: str, kind: str, name: str, **fields: list[str]) -> dict[str, Any]:
+def _ignore_rule(group: str, kind: str, name: str, **fields: list[str]) -> dict[str, Any]:
     return {"group": group, "kind": kind, "name": name, "namespace": names.NAMESPACE, **fields}
 
 
-def root_application(part: str, argocd: ArgoCd, path: str) -> Manifest:
+def root_application(layer: str, argocd: ArgoCd, path: str) -> Manifest:
     """What people apply by hand and sync by name: it delivers the folder `path` to Argo CD itself."""
     spec = {
-        "project": argocd.project or names.fleet_project(part),
+        "project": argocd.project or names.fleet_project(layer),
         "source": _source(argocd, path),
-        "destination": Destination.own().manifest(argocd.namespace),
+        "destination": Destination.in_cluster().manifest(argocd.namespace),
         "syncPolicy": SYNC_POLICY,
     }
-    name = names.argocd_application(part)
-    return own(argocd, "Application", name, spec, labels={labels.PART: part}, annotations=COMPARE)
+    name = names.argocd_application(layer)
+    return argocd_object(
+        argocd, "Application", name, spec, labels={labels.PART: layer}, annotations=SERVER_SIDE_DIFF
+    )
 
 
 def region_application(
-    part: str, argocd: ArgoCd, region: Region, to: Destination, namespace: str
+    layer: str, argocd: ArgoCd, region: Region, destination: Destination, namespace: str
 ) -> Manifest:
     """One part of one region, delivered to the cluster `to`. namespace: one that the part's project allows;
     every object of the tree names its own."""
-    name = names.region_application(region.environment, region.name, part)
-    spec = _region_spec(part, argocd, region.name, to, namespace, [region])
-    head = _labels(region.environment, region.name, part)
-    return own(argocd, "Application", name, spec, labels=head, annotations=COMPARE)
+    name = names.region_application(region.environment, region.name, layer)
+    spec = _region_spec(layer, argocd, region.name, destination, namespace, [region])
+    app_labels = _labels(region.environment, region.name, layer)
+    return argocd_object(argocd, "Application", name, spec, labels=app_labels, annotations=SERVER_SIDE_DIFF)
 
 
-def application_set(part: str, argocd: ArgoCd, regions: Sequence[Region], namespace: str) -> Manifest:
+def application_set(layer: str, argocd: ArgoCd, regions: Sequence[Region], namespace: str) -> Manifest:
     """One part of all `regions` of an environment, delivered by the hub.
 
     Makes each region's Application, or, where regions wait for each other, the one Application that makes
@@ -103,13 +107,13 @@ def application_set(part: str, argocd: ArgoCd, regions: Sequence[Region], namesp
     """
     environment = regions[0].environment
     if rolls_out(argocd, regions):
-        body = _in_order(part, argocd, environment)
+        body = _sequential_spec(layer, argocd, environment)
     else:
-        body = _at_once(part, argocd, regions, namespace)
-    name = names.application_set(environment, part)
+        body = _parallel_spec(layer, argocd, regions, namespace)
+    name = names.application_set(environment, layer)
     spec = {"goTemplate": True, "goTemplateOptions": ["missingkey=error"], **body}
-    return own(
-        argocd, "ApplicationSet", name, spec, labels={labels.ENVIRONMENT: environment, labels.PART: part}
+    return argocd_object(
+        argocd, "ApplicationSet", name, spec, labels={labels.ENVIRONMENT: environment, labels.PART: layer}
     )
 
 
@@ -118,98 +122,105 @@ def rolls_out(argocd: ArgoCd, regions: Sequence[Region]) -> bool:
     return argocd.region_by_region and len(regions) > 1
 
 
-def _at_once(part: str, argocd: ArgoCd, regions: Sequence[Region], namespace: str) -> dict[str, Any]:
+def _parallel_spec(layer: str, argocd: ArgoCd, regions: Sequence[Region], namespace: str) -> dict[str, Any]:
     environment = regions[0].environment
-    listed = [{"region": region.name, "cluster": region.cluster_of(part)} for region in regions]
-    to = Destination.named("{{.cluster}}")
+    elements = [{"region": region.name, "cluster": region.cluster_of(layer)} for region in regions]
+    destination = Destination.named("{{.cluster}}")
     return {
-        "generators": [{"list": {"elements": listed}}],
+        "generators": [{"list": {"elements": elements}}],
         "template": {
             "metadata": {
-                "name": names.region_application(environment, "{{.region}}", part),
-                "labels": _labels(environment, "{{.region}}", part),
-                "annotations": COMPARE,
+                "name": names.region_application(environment, "{{.region}}", layer),
+                "labels": _labels(environment, "{{.region}}", layer),
+                "annotations": SERVER_SIDE_DIFF,
             },
-            "spec": _region_spec(part, argocd, "{{.region}}", to, namespace, regions),
+            "spec": _region_spec(layer, argocd, "{{.region}}", destination, namespace, regions),
         },
         # Taking a region out of the fleet file stops delivery; it never deletes what runs there.
         "syncPolicy": {"preserveResourcesOnDeletion": True},
     }
 
 
-def _in_order(part: str, argocd: ArgoCd, environment: str) -> dict[str, Any]:
-    path = argocd.path(f"argocd/{argocd_rollout.folder(environment, part)}")
+def _sequential_spec(layer: str, argocd: ArgoCd, environment: str) -> dict[str, Any]:
+    path = argocd.path(f"argocd/{argocd_rollout.directory(environment, layer)}")
     return {
         "generators": [{"list": {"elements": [{"path": path}]}}],
         "template": {
             "metadata": {
-                "name": names.rollout_application(environment, part),
-                "labels": {labels.ENVIRONMENT: environment, labels.PART: part},
-                "annotations": COMPARE,
+                "name": names.rollout_application(environment, layer),
+                "labels": {labels.ENVIRONMENT: environment, labels.PART: layer},
+                "annotations": SERVER_SIDE_DIFF,
                 # Takes the regions' Applications along. They have none, so what runs there stays.
                 "finalizers": [FINALIZER],
             },
             "spec": {
-                "project": argocd.project or names.rollout_project(part),
+                "project": argocd.project or names.rollout_project(layer),
                 "source": argocd_rollout.source(argocd, "{{.path}}"),
-                "destination": Destination.own().manifest(argocd.namespace),
+                "destination": Destination.in_cluster().manifest(argocd.namespace),
                 "syncPolicy": SYNC_POLICY,
             },
         },
     }
 
 
-def rolled_out(part: str, argocd: ArgoCd, regions: Sequence[Region], namespace: str) -> list[Manifest]:
+def rollout_applications(
+    layer: str, argocd: ArgoCd, regions: Sequence[Region], namespace: str
+) -> list[Manifest]:
     """The Applications that a rollout makes, without the commit that they get from it."""
-    made = []
+    applications = []
     for position, region in enumerate(regions):
-        to = Destination.named(region.cluster_of(part))
-        application = region_application(part, argocd, region, to, namespace)
+        destination = Destination.named(region.cluster_of(layer))
+        application = region_application(layer, argocd, region, destination, namespace)
         application["metadata"]["annotations"][labels.SYNC_WAVE] = str(position)
         del application["spec"]["source"]["targetRevision"]
         application["spec"]["syncPolicy"] |= {"retry": _PINNED_RETRY}
-        made.append(application)
-    return made
+        applications.append(application)
+    return applications
 
 
 def _region_spec(
-    part: str, argocd: ArgoCd, region: str, to: Destination, namespace: str, of: Sequence[Region]
+    layer: str,
+    argocd: ArgoCd,
+    region: str,
+    destination: Destination,
+    namespace: str,
+    regions: Sequence[Region],
 ) -> dict[str, Any]:
     """region: its name, or what stands for it. of: the regions that share this text."""
     spec: dict[str, Any] = {
-        "project": argocd.project or names.argocd_application(part),
-        "source": _source(argocd, part_folder(of[0].environment, region, part)),
-        "destination": to.manifest(namespace),
+        "project": argocd.project or names.argocd_application(layer),
+        "source": _source(argocd, layer_directory(regions[0].environment, region, layer)),
+        "destination": destination.manifest(namespace),
         "syncPolicy": dict(SYNC_POLICY),
     }
     options = list(SYNC_POLICY["syncOptions"])
-    if part == "core" and any(each.api.is_judged for each in of):
+    if layer == "core" and any(each.api.is_judged for each in regions):
         # Each apply would undo what Argo Rollouts has set in an unchanged object, until it sets that again.
         options.append("ApplyOutOfSyncOnly=true")
-    if part == names.FEDERATION:
+    if layer == names.FEDERATION:
         # Git sets the initial replica count here. Later syncs must not undo the autoscaler's.
         options.append("RespectIgnoreDifferences=true")
-    if makes_namespace(part):
+    if creates_namespace(layer):
         options.append(CREATE_NAMESPACE)
     spec["syncPolicy"]["syncOptions"] = options
-    if others := list(_foreign_fields(part, of)):
-        spec["ignoreDifferences"] = others
+    if ignored := list(_ignored_differences(layer, regions)):
+        spec["ignoreDifferences"] = ignored
     return spec
 
 
-def makes_namespace(part: str) -> bool:
+def creates_namespace(layer: str) -> bool:
     """Whether this part makes its namespace where there is none. Another part holds the namespace itself.
 
     When people delete a namespace, Argo CD begins to bring back the first objects that are gone while the
     namespace is still on its way out. It tries just these again, without an end, and never the namespace.
     """
-    return part in ("dwcp", "monitoring")
+    return layer in ("dwcp", "monitoring")
 
 
-def _holds_api(part: str, regions: Sequence[Region]) -> bool:
-    if part == names.FEDERATION:
+def _contains_api(layer: str, regions: Sequence[Region]) -> bool:
+    if layer == names.FEDERATION:
         return any(each.federated for each in regions)
-    return part == "core" and any(each.federation is None for each in regions)
+    return layer == "core" and any(each.federation is None for each in regions)
 
 
 def _source(argocd: ArgoCd, path: str) -> dict[str, Any]:
@@ -221,5 +232,5 @@ def _source(argocd: ArgoCd, path: str) -> dict[str, Any]:
     }
 
 
-def _labels(environment: str, region: str, part: str) -> dict[str, str]:
-    return {labels.ENVIRONMENT: environment, labels.REGION: region, labels.PART: part}
+def _labels(environment: str, region: str, layer: str) -> dict[str, str]:
+    return {labels.ENVIRONMENT: environment, labels.REGION: region, labels.PART: layer}

@@ -8,7 +8,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
-from charts_py.resources.argocd.argocd import Files, Holds, files, programs
+from charts_py.resources.argocd.argocd import Files, LayerObjects, files, jsonnet_programs
 
 REPO = "https://git.example/novacron.git"
 NAMESPACE = ObjectId(group="", kind="Namespace", namespace="", name="novacron")
@@ -23,15 +23,17 @@ def environment(name: str, regions: Sequence[str], **argocd: Any) -> Environment
         version="3.0.0",
         argocd=ArgoCd(**{"mode": "hub", "repo_url": REPO, **argocd}),
         regions=tuple(
-            Region(environment=name, name=region, cluster=f"{name}-{region}", version="3.0.0", position=place)
-            for place, region in enumerate(regions)
+            Region(
+                environment=name, name=region, cluster=f"{name}-{region}", version="3.0.0", position=position
+            )
+            for position, region in enumerate(regions)
         ),
     )
 
 
 PRODUCTION = environment("production", ["us", "eu"])
 STAGING = environment("staging", ["us"])
-HOLDS: Holds = {
+LAYER_OBJECTS: LayerObjects = {
     ("production", "us", "core"): [NAMESPACE, DEPLOYMENT, SCHEDULE],
     ("production", "eu", "core"): [NAMESPACE, DEPLOYMENT],
     ("production", "us", "dwcp"): [DAEMONSET],
@@ -42,90 +44,109 @@ HOLDS: Holds = {
 PROJECT = "applicationsets/core/AppProject.argoproj.io_argocd_novacron-core.yaml"
 
 
-def by_kind(found: Files, path: str) -> dict[str, Manifest]:
-    return {obj["kind"]: obj for obj in found[path]}
+def by_kind(generated: Files, path: str) -> dict[str, Manifest]:
+    return {obj["kind"]: obj for obj in generated[path]}
 
 
-def application_set(found: Files, env: str) -> dict[str, Any]:
-    return by_kind(found, f"applicationsets/core/{env}.yaml")["ApplicationSet"]["spec"]
+def application_set(generated: Files, env: str) -> dict[str, Any]:
+    return by_kind(generated, f"applicationsets/core/{env}.yaml")["ApplicationSet"]["spec"]
 
 
-def regions_applications(found: Files, part: str = "core") -> list[Manifest]:
+def region_applications(generated: Files, layer: str = "core") -> list[Manifest]:
     """What the rollout of production makes."""
-    return found[f"rollouts/production/{part}/applications.jsonnet"]
+    return generated[f"rollouts/production/{layer}/applications.jsonnet"]
 
 
-def test_nothing_is_written_where_another_tool_delivers() -> None:
+def test_mode_none_generates_no_files() -> None:
     assert files([environment("lab", ["one"], mode="none")], {("lab", "one", "core"): [DEPLOYMENT]}) == {}
 
 
-def test_the_hand_applied_files_do_not_change_when_the_fleet_grows() -> None:
-    before = files([STAGING], HOLDS)
-    after = files([PRODUCTION, STAGING], HOLDS)
+def test_manually_applied_file_is_unchanged_when_the_fleet_grows() -> None:
+    before = files([STAGING], LAYER_OBJECTS)
+    after = files([PRODUCTION, STAGING], LAYER_OBJECTS)
     assert before["novacron-core.yaml"] == after["novacron-core.yaml"]
 
 
-def test_a_region_that_leaves_the_fleet_keeps_running() -> None:
-    assert application_set(files([STAGING], HOLDS), "staging")["syncPolicy"] == {
+def test_removing_a_region_preserves_its_workloads() -> None:
+    assert application_set(files([STAGING], LAYER_OBJECTS), "staging")["syncPolicy"] == {
         "preserveResourcesOnDeletion": True
     }
-    found = files([PRODUCTION], HOLDS)
-    rollout = application_set(found, "production")["template"]
+    generated = files([PRODUCTION], LAYER_OBJECTS)
+    rollout = application_set(generated, "production")["template"]
     assert rollout["metadata"]["finalizers"] == ["resources-finalizer.argocd.argoproj.io"]
-    assert [made for made in regions_applications(found) if "finalizers" in made["metadata"]] == []
+    assert [
+        application
+        for application in region_applications(generated)
+        if "finalizers" in application["metadata"]
+    ] == []
 
 
-def test_a_region_that_does_not_hold_a_part_is_left_out_of_its_list() -> None:
-    holds = {key: value for key, value in HOLDS.items() if key != ("production", "eu", "core")}
-    elements = application_set(files([PRODUCTION], holds), "production")["generators"][0]["list"]["elements"]
+def test_region_with_an_empty_layer_is_omitted_from_the_application_set() -> None:
+    layer_objects = {
+        key: value for key, value in LAYER_OBJECTS.items() if key != ("production", "eu", "core")
+    }
+    elements = application_set(files([PRODUCTION], layer_objects), "production")["generators"][0]["list"][
+        "elements"
+    ]
     assert [element["region"] for element in elements] == ["us"]
-    assert not programs(files([environment("production", ["us"])], holds))
+    assert not jsonnet_programs(files([environment("production", ["us"])], layer_objects))
 
 
-def test_each_cluster_delivers_to_itself_where_the_fleet_says_so() -> None:
-    own = environment("production", ["us", "eu"], mode="per-cluster")
-    found = files([own], HOLDS)
-    root = by_kind(found, "production/us/novacron-core.yaml")["Application"]
+def test_per_cluster_mode_syncs_each_region_to_the_local_cluster() -> None:
+    per_cluster = environment("production", ["us", "eu"], mode="per-cluster")
+    generated = files([per_cluster], LAYER_OBJECTS)
+    root = by_kind(generated, "production/us/novacron-core.yaml")["Application"]
     assert root["metadata"]["name"] == "novacron-core"
     assert root["spec"]["source"]["path"] == "argocd/production/us/core"
-    application = found["production/us/core/novacron-production-us-core.yaml"][0]
+    application = generated["production/us/core/novacron-production-us-core.yaml"][0]
     assert application["spec"]["destination"]["server"] == "https://kubernetes.default.svc"
     assert application["spec"]["source"]["path"] == "generated/production/us/core"
-    assert not [path for path in found if path.startswith("applicationsets")]
+    assert not [path for path in generated if path.startswith("applicationsets")]
 
 
-def test_one_hub_cannot_follow_two_repositories() -> None:
+def test_hub_with_two_repository_urls_is_rejected() -> None:
     other = environment("staging", ["us"], repo_url="https://git.example/other.git")
     with pytest.raises(UserError, match=r"argocd\.repoURL is .* in production .* in staging"):
-        files([PRODUCTION, other], HOLDS)
+        files([PRODUCTION, other], LAYER_OBJECTS)
 
 
-def test_an_argo_cd_in_another_namespace_gets_everything_there() -> None:
-    found = files([environment("production", ["us", "eu"], namespace="gitops")], HOLDS)
-    objects = [one for held in found.values() for one in held]
-    assert {one["metadata"].get("namespace") for one in objects} == {"gitops", None}
-    template = by_kind(found, "applicationsets/core/production.yaml")["ApplicationSet"]["spec"]["template"]
+def test_custom_argocd_namespace_applies_to_all_objects() -> None:
+    generated = files([environment("production", ["us", "eu"], namespace="gitops")], LAYER_OBJECTS)
+    objects = [obj for objects_in_file in generated.values() for obj in objects_in_file]
+    assert {obj["metadata"].get("namespace") for obj in objects} == {"gitops", None}
+    template = by_kind(generated, "applicationsets/core/production.yaml")["ApplicationSet"]["spec"][
+        "template"
+    ]
     assert template["spec"]["destination"]["namespace"] == "gitops"
 
 
-def test_a_project_that_people_keep_takes_the_place_of_ours() -> None:
-    found = files([environment("production", ["us", "eu"], project="platform")], HOLDS)
-    assert "AppProject" not in {one["kind"] for held in found.values() for one in held}
-    root = by_kind(found, "novacron-core.yaml")["Application"]
-    template = by_kind(found, "applicationsets/core/production.yaml")["ApplicationSet"]["spec"]["template"]
-    projects = {one["spec"]["project"] for one in (root, template, *regions_applications(found))}
+def test_existing_project_replaces_the_generated_projects() -> None:
+    generated = files([environment("production", ["us", "eu"], project="platform")], LAYER_OBJECTS)
+    assert "AppProject" not in {
+        obj["kind"] for objects_in_file in generated.values() for obj in objects_in_file
+    }
+    root = by_kind(generated, "novacron-core.yaml")["Application"]
+    template = by_kind(generated, "applicationsets/core/production.yaml")["ApplicationSet"]["spec"][
+        "template"
+    ]
+    projects = {obj["spec"]["project"] for obj in (root, template, *region_applications(generated))}
     assert projects == {"platform"}
 
 
-def test_rights_of_people_that_leave_the_tree_are_seen_and_pruned() -> None:
-    project = by_kind(files([STAGING], HOLDS), PROJECT)["AppProject"]["spec"]
+def test_project_allows_unused_access_roles_so_that_prune_removes_them() -> None:
+    project = by_kind(files([STAGING], LAYER_OBJECTS), PROJECT)["AppProject"]["spec"]
     binding = {"group": "rbac.authorization.k8s.io", "kind": "ClusterRoleBinding"}
     assert {**binding, "name": "novacron-access-break-glass"} in project["clusterResourceWhitelist"]
 
 
-def test_what_a_second_fleet_would_apply_over_the_first_ones_is_guarded() -> None:
-    found = files([PRODUCTION, STAGING], HOLDS)
-    policy = by_kind(found, "install/one-fleet.yaml")["ValidatingAdmissionPolicy"]["spec"]
+def test_single_fleet_policy_covers_all_manually_applied_objects() -> None:
+    generated = files([PRODUCTION, STAGING], LAYER_OBJECTS)
+    policy = by_kind(generated, "install/one-fleet.yaml")["ValidatingAdmissionPolicy"]["spec"]
     (rule,) = policy["matchConstraints"]["resourceRules"]
-    applied = {each["metadata"]["name"] for path, held in found.items() if "/" not in path for each in held}
+    applied = {
+        each["metadata"]["name"]
+        for path, objects_in_file in generated.items()
+        if "/" not in path
+        for each in objects_in_file
+    }
     assert applied <= set(rule["resourceNames"])

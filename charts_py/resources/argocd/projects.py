@@ -13,17 +13,17 @@ from charts_py.resources.objects import manifest
 
 API_VERSION: Final = "argoproj.io/v1alpha1"
 COMPONENT: Final = "delivery"
-OWN_CLUSTER: Final = "https://kubernetes.default.svc"
+IN_CLUSTER_SERVER: Final = "https://kubernetes.default.svc"
 """How Argo CD calls the cluster it runs in."""
 
 
-def _of_people(kind: str, *found: str) -> tuple[tuple[str, str, str], ...]:
-    return tuple(("rbac.authorization.k8s.io", kind, name) for name in found)
+def _rbac_objects(kind: str, *object_names: str) -> tuple[tuple[str, str, str], ...]:
+    return tuple(("rbac.authorization.k8s.io", kind, name) for name in object_names)
 
 
-RIGHTS: Final = (
-    *_of_people("ClusterRole", names.ACCESS_CLUSTER, names.ACCESS_OPERATOR, names.ACCESS_VIEWER),
-    *_of_people("ClusterRoleBinding", names.ACCESS_BREAK_GLASS, names.ACCESS_CLUSTER),
+ACCESS_OBJECTS: Final = (
+    *_rbac_objects("ClusterRole", names.ACCESS_CLUSTER, names.ACCESS_OPERATOR, names.ACCESS_VIEWER),
+    *_rbac_objects("ClusterRoleBinding", names.ACCESS_BREAK_GLASS, names.ACCESS_CLUSTER),
 )
 """Group, kind and name of what gives people rights in whole clusters. The project allows it even where no
 region has it: Argo CD doesn't see what a project doesn't allow, and rights that leave Git would stay."""
@@ -42,36 +42,36 @@ class Destination:
         return cls(field="name", value=cluster)
 
     @classmethod
-    def own(cls) -> Destination:
+    def in_cluster(cls) -> Destination:
         """The cluster that Argo CD itself runs in."""
-        return cls(field="server", value=OWN_CLUSTER)
+        return cls(field="server", value=IN_CLUSTER_SERVER)
 
     def manifest(self, namespace: str) -> dict[str, str]:
         return {self.field: self.value, "namespace": namespace}
 
 
 def region_project(
-    part: str,
+    layer: str,
     argocd: ArgoCd,
-    held: Collection[tuple[Destination, ObjectId]],
+    objects: Collection[tuple[Destination, ObjectId]],
     destinations: Iterable[tuple[Destination, str]] = (),
 ) -> Manifest:
     """The project of a part's regions: `held` are all objects of the part with the cluster they go to.
 
     Kinds inside namespaces are allowed by kind, cluster-scoped objects one by one, by name, and
-    `RIGHTS` always. `destinations` are those of the Applications, which the project must allow even in a
+    `ACCESS_OBJECTS` always. `destinations` are those of the Applications, which the project must allow even in a
     region that has no object in that namespace.
     """
-    namespaced = sorted({(obj.group, obj.kind) for _, obj in held if obj.namespace})
-    rights = RIGHTS if part == "core" else ()
+    namespaced = sorted({(obj.group, obj.kind) for _, obj in objects if obj.namespace})
+    access_objects = ACCESS_OBJECTS if layer == "core" else ()
     cluster_wide = sorted(
-        {*rights, *((obj.group, obj.kind, obj.name) for _, obj in held if not obj.namespace)}
+        {*access_objects, *((obj.group, obj.kind, obj.name) for _, obj in objects if not obj.namespace)}
     )
-    targets = sorted({*destinations, *((to, obj.namespace) for to, obj in held if obj.namespace)})
+    targets = sorted({*destinations, *((target, obj.namespace) for target, obj in objects if obj.namespace)})
     spec: dict[str, Any] = {
-        "description": f"Generated objects of NovaCron's {part} layer",
+        "description": f"Generated objects of NovaCron's {layer} layer",
         "sourceRepos": [argocd.repo_url],
-        "destinations": [to.manifest(namespace) for to, namespace in targets],
+        "destinations": [target.manifest(namespace) for target, namespace in targets],
     }
     if cluster_wide:
         spec["clusterResourceWhitelist"] = [
@@ -82,33 +82,33 @@ def region_project(
     else:
         # An absent list of namespaced kinds allows every kind.
         spec["namespaceResourceBlacklist"] = [{"group": "*", "kind": "*"}]
-    return own(argocd, "AppProject", names.argocd_application(part), spec)
+    return argocd_object(argocd, "AppProject", names.argocd_application(layer), spec)
 
 
-def fleet_project(part: str, argocd: ArgoCd, kinds: Iterable[str]) -> Manifest:
+def fleet_project(layer: str, argocd: ArgoCd, kinds: Iterable[str]) -> Manifest:
     """The project of a part's root Application, which delivers `kinds` of Argo CD's own to Argo CD."""
-    description = f"AppProjects and Applications of NovaCron's {part} layer"
-    return _own_project(names.fleet_project(part), argocd, description, kinds)
+    description = f"AppProjects and Applications of NovaCron's {layer} layer"
+    return _control_plane_project(names.fleet_project(layer), argocd, description, kinds)
 
 
-def rollout_project(part: str, argocd: ArgoCd) -> Manifest:
+def rollout_project(layer: str, argocd: ArgoCd) -> Manifest:
     """The project of what makes the regions' Applications in Argo CD's own namespace."""
-    description = f"Region-by-region rollout of NovaCron's {part} layer"
-    return _own_project(names.rollout_project(part), argocd, description, ["Application"])
+    description = f"Region-by-region rollout of NovaCron's {layer} layer"
+    return _control_plane_project(names.rollout_project(layer), argocd, description, ["Application"])
 
 
-def _own_project(name: str, argocd: ArgoCd, description: str, kinds: Iterable[str]) -> Manifest:
+def _control_plane_project(name: str, argocd: ArgoCd, description: str, kinds: Iterable[str]) -> Manifest:
     spec = {
         "description": description,
         "sourceRepos": [argocd.repo_url],
-        "destinations": [Destination.own().manifest(argocd.namespace)],
+        "destinations": [Destination.in_cluster().manifest(argocd.namespace)],
         "namespaceResourceWhitelist": [{"group": "argoproj.io", "kind": kind} for kind in sorted(kinds)],
     }
-    return own(argocd, "AppProject", name, spec)
+    return argocd_object(argocd, "AppProject", name, spec)
 
 
-def own(argocd: ArgoCd, kind: str, name: str, spec: dict[str, Any], **head: Any) -> Manifest:
+def argocd_object(argocd: ArgoCd, kind: str, name: str, spec: dict[str, Any], **metadata: Any) -> Manifest:
     """An object of Argo CD's own, where it looks for it."""
     return manifest(
-        API_VERSION, kind, name, component=COMPONENT, namespace=argocd.namespace, spec=spec, **head
+        API_VERSION, kind, name, component=COMPONENT, namespace=argocd.namespace, spec=spec, **metadata
     )

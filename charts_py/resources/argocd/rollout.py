@@ -16,7 +16,7 @@ from typing import Any, Final
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.delivery import ArgoCd
 
-FOLDER: Final = "rollouts"
+DIRECTORY: Final = "rollouts"
 """Below `argocd/`, with a folder for each rollout: Argo CD reads every Jsonnet file of a folder."""
 
 FILE: Final = "applications.jsonnet"
@@ -24,12 +24,12 @@ FILE: Final = "applications.jsonnet"
 COMMIT_LENGTH: Final = 40
 """Characters of a full commit hash (SHA-1), which is what Argo CD puts in."""
 
-PATIENCE: Final = 300
+REGION_WAIT_SECONDS: Final = 300
 """Seconds for which a rollout waits for a region before it looks for a newer commit. A region that takes
 longer goes on, and the next ones wait for it all the same."""
 
 HEALTH_KEY: Final = "resource.customizations.health.argoproj.io_Application"
-HEALTH: Final = f"""\
+HEALTH_SCRIPT: Final = f"""\
 -- An Application that is pinned to a commit is Healthy only when that commit is synced and healthy.
 local os = require("os")
 local hs = {{status = "Progressing", message = "Waiting for the comparison with Git"}}
@@ -47,11 +47,11 @@ end
 -- Report a slow sync as Degraded, so that the rollout waiting for it checks for a newer commit.
 -- Status timestamps are UTC strings, but os.date formats in the local time zone.
 local ahead = os.time() - os.time(os.date("!*t"))
-local long_ago = os.date("%Y-%m-%dT%H:%M:%SZ", os.time() - {PATIENCE} - ahead)
+local long_ago = os.date("%Y-%m-%dT%H:%M:%SZ", os.time() - {REGION_WAIT_SECONDS} - ahead)
 local function waiting(since)
   if since ~= nil and since < long_ago then
     hs.status = "Degraded"
-    hs.message = hs.message .. ". Over {PATIENCE // 60} minutes so far; a newer commit would supersede it"
+    hs.message = hs.message .. ". Over {REGION_WAIT_SECONDS // 60} minutes so far; a newer commit would supersede it"
   end
   return hs
 end
@@ -79,8 +79,8 @@ return hs
 """Without this script Argo CD doesn't judge an Application's health, and no wave waits for the one before."""
 
 
-def folder(environment: str, part: str) -> str:
-    return f"{FOLDER}/{environment}/{part}"
+def directory(environment: str, layer: str) -> str:
+    return f"{DIRECTORY}/{environment}/{layer}"
 
 
 def source(argocd: ArgoCd, path: str) -> dict[str, Any]:
@@ -93,18 +93,18 @@ def source(argocd: ArgoCd, path: str) -> dict[str, Any]:
     }
 
 
-def program(applications: Sequence[Manifest]) -> str:
+def to_jsonnet(applications: Sequence[Manifest]) -> str:
     """What makes these Applications, all at the commit that it is given.
 
     In Jsonnet, because Argo CD evaluates that itself. What all have in common stands once, so that one
     changed setting of many regions is one changed line.
     """
     common = _common(applications)
-    own = [_without(application, common) for application in applications]
+    differences = [_without(application, common) for application in applications]
     return (
         "// One Application per region, each in its own sync wave, in rollout order.\n"
         f"local common = {_json(common)};\n"
-        f"local regions = {_json(own)};\n"
+        f"local regions = {_json(differences)};\n"
         "function(commit) [\n"
         "  std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}}\n"
         "  for region in regions\n"
@@ -112,7 +112,7 @@ def program(applications: Sequence[Manifest]) -> str:
     )
 
 
-def applications(text: str) -> list[Manifest]:
+def from_jsonnet(text: str) -> list[Manifest]:
     """The Applications that a program of `program` makes, without their commit; none for another text."""
     try:
         common, regions = (
@@ -124,11 +124,11 @@ def applications(text: str) -> list[Manifest]:
     return [_merged(common, region) for region in regions]
 
 
-def _merged(common: Any, own: Any) -> Any:
+def _merged(common: Any, override: Any) -> Any:
     """As `std.mergePatch` does it."""
-    if not isinstance(common, dict) or not isinstance(own, dict):
-        return own
-    return {**common, **{key: _merged(common.get(key), value) for key, value in own.items()}}
+    if not isinstance(common, dict) or not isinstance(override, dict):
+        return override
+    return {**common, **{key: _merged(common.get(key), value) for key, value in override.items()}}
 
 
 def _json(value: Any) -> str:
@@ -138,19 +138,19 @@ def _json(value: Any) -> str:
 def _common(values: Sequence[dict[str, Any]]) -> dict[str, Any]:
     """The fields that are equal in all, at any depth. A list counts as one value."""
     first, *others = values
-    found: dict[str, Any] = {}
+    shared: dict[str, Any] = {}
     for key, value in first.items():
-        theirs = [other.get(key) for other in others]
-        if all(each == value for each in theirs):
-            found[key] = value
-        elif isinstance(value, dict) and all(isinstance(each, dict) for each in theirs):
-            found[key] = _common([value, *(each for each in theirs if isinstance(each, dict))])
-    return {key: value for key, value in found.items() if value != {}}
+        other_values = [other.get(key) for other in others]
+        if all(each == value for each in other_values):
+            shared[key] = value
+        elif isinstance(value, dict) and all(isinstance(each, dict) for each in other_values):
+            shared[key] = _common([value, *(each for each in other_values if isinstance(each, dict))])
+    return {key: value for key, value in shared.items() if value != {}}
 
 
 def _without(value: dict[str, Any], common: dict[str, Any]) -> dict[str, Any]:
     return {
-        key: _without(mine, common[key]) if key in common and isinstance(mine, dict) else mine
-        for key, mine in value.items()
-        if key not in common or common[key] != mine
+        key: _without(entry, common[key]) if key in common and isinstance(entry, dict) else entry
+        for key, entry in value.items()
+        if key not in common or common[key] != entry
     }

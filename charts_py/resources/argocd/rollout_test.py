@@ -1,7 +1,7 @@
 from typing import Any
 
 from charts_py.contract.manifest import Manifest
-from charts_py.resources.argocd.rollout import applications, program
+from charts_py.resources.argocd.rollout import from_jsonnet, to_jsonnet
 
 
 def application(region: str, **spec: Any) -> Manifest:
@@ -16,17 +16,17 @@ def application(region: str, **spec: Any) -> Manifest:
     }
 
 
-def test_each_region_gets_its_application_whole() -> None:
-    made = [application("us", retry=[1]), application("eu", retry=[1, 2]), application("ap", retry=[1])]
-    assert applications(program(made)) == made
+def test_applications_round_trip_through_jsonnet() -> None:
+    originals = [application("us", retry=[1]), application("eu", retry=[1, 2]), application("ap", retry=[1])]
+    assert from_jsonnet(to_jsonnet(originals)) == originals
 
 
-def test_what_all_regions_share_stands_once() -> None:
-    text = program([application("us"), application("eu")])
+def test_fields_shared_by_all_regions_are_written_once() -> None:
+    text = to_jsonnet([application("us"), application("eu")])
     assert text.count('"namespace": "novacron"') == text.count('"app": "novacron"') == 1
 
 
-def test_a_text_that_means_something_to_jsonnet_stays_text() -> None:
+def test_special_characters_are_escaped_in_jsonnet() -> None:
     awkward = 'https://git.example/a%20b/$c.git"\n'
-    us, _ = applications(program([application("us", repo=awkward), application("eu")]))
+    us, _ = from_jsonnet(to_jsonnet([application("us", repo=awkward), application("eu")]))
     assert us["spec"]["repo"] == awkward

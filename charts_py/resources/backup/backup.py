@@ -16,7 +16,7 @@ from charts_py.contract.processes.commands import SAVE_COMMAND
 from charts_py.contract.region import Region
 from charts_py.resources.backup import consensus as consensus_backup
 from charts_py.resources.backup import locations as backup_locations
-from charts_py.resources.backup.locations import API_VERSION, snapshot_locations
+from charts_py.resources.backup.locations import API_VERSION, snapshot_location_names
 from charts_py.resources.objects import add_on
 
 
@@ -37,30 +37,34 @@ the first 60 regions all get another minute."""
 
 HOOK_TIMEOUT: Final = "10m"
 
-EXCLUDED: Final = ("events", "events.events.k8s.io", "endpoints", "endpointslices.discovery.k8s.io")
+EXCLUDED_RESOURCES: Final = ("events", "events.events.k8s.io", "endpoints", "endpointslices.discovery.k8s.io")
 """What the cluster makes again by itself. Caches and the agents' volumes are left out by the label
 `velero.io/exclude-from-backup`."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Plan:
+class BackupPlan:
     name: str
     hours: str
     """The hour field of cron, in UTC."""
     minute: int
     """When the first region starts."""
-    kept_days: int
+    retention_days: int
     location: str
 
 
-HOURLY: Final = Plan(
-    name=names.HOURLY_BACKUP, hours="*", minute=0, kept_days=7, location=names.BACKUP_LOCATION
+HOURLY: Final = BackupPlan(
+    name=names.HOURLY_BACKUP, hours="*", minute=0, retention_days=7, location=names.BACKUP_LOCATION
 )
-DAILY: Final = Plan(
-    name=names.DAILY_BACKUP, hours="2", minute=20, kept_days=30, location=names.BACKUP_LOCATION
+DAILY: Final = BackupPlan(
+    name=names.DAILY_BACKUP, hours="2", minute=20, retention_days=30, location=names.BACKUP_LOCATION
 )
-CROSS_REGION: Final = Plan(
-    name=names.CROSS_REGION_BACKUP, hours="3", minute=40, kept_days=90, location=names.CROSS_REGION_LOCATION
+CROSS_REGION: Final = BackupPlan(
+    name=names.CROSS_REGION_BACKUP,
+    hours="3",
+    minute=40,
+    retention_days=90,
+    location=names.CROSS_REGION_LOCATION,
 )
 
 
@@ -71,23 +75,23 @@ def schedules(region: Region) -> list[Manifest]:
     return [_schedule(region, plan) for plan in plans]
 
 
-def cron(plan: Plan, position: int) -> str:
+def cron(plan: BackupPlan, position: int) -> str:
     """When the region at `position` of the fleet file runs it, in cron's five fields, UTC."""
     return f"{(plan.minute + MINUTES_BETWEEN_REGIONS * position) % 60} {plan.hours} * * *"
 
 
-def _schedule(region: Region, plan: Plan) -> Manifest:
+def _schedule(region: Region, plan: BackupPlan) -> Manifest:
     template: dict[str, Any] = {
         "includedNamespaces": [names.NAMESPACE, names.SYSTEM_NAMESPACE],
-        "excludedResources": list(EXCLUDED),
-        "labelSelector": _kept(),
+        "excludedResources": list(EXCLUDED_RESOURCES),
+        "labelSelector": _backup_selector(),
         "snapshotVolumes": True,
         "snapshotMoveData": True,
         # A server may be told to copy every volume file by file, scratch space of running pods included.
         "defaultVolumesToFsBackup": False,
         "storageLocation": plan.location,
-        "volumeSnapshotLocations": snapshot_locations(region),
-        "ttl": f"{plan.kept_days * 24}h0m0s",
+        "volumeSnapshotLocations": snapshot_location_names(region),
+        "ttl": f"{plan.retention_days * 24}h0m0s",
         "hooks": {"resources": [_consensus_hook()]},
     }
     if not template["volumeSnapshotLocations"]:
@@ -103,7 +107,7 @@ def _schedule(region: Region, plan: Plan) -> Manifest:
     )
 
 
-def _kept() -> dict[str, Any]:
+def _backup_selector() -> dict[str, Any]:
     """Everything but the consensus members and what the operator makes.
 
     The members' claims bear the same label as their pods. Copies of several members' volumes are of different
@@ -113,10 +117,10 @@ def _kept() -> dict[str, Any]:
     The operator makes the region's authority, certificates and tokens, and makes them anew where they are
     missing. A bucket holds everything in clear, and for longer than any of these is meant to be secret.
     """
-    left_out = {APP: names.CONSENSUS, MANAGED_BY_KEY: names.OPERATOR}
+    excluded = {APP: names.CONSENSUS, MANAGED_BY_KEY: names.OPERATOR}
     return {
         "matchExpressions": [
-            {"key": key, "operator": "NotIn", "values": [value]} for key, value in left_out.items()
+            {"key": key, "operator": "NotIn", "values": [value]} for key, value in excluded.items()
         ]
     }
 
@@ -127,7 +131,7 @@ def _consensus_hook() -> dict[str, Any]:
         "name": "consensus-snapshot",
         "includedNamespaces": [names.NAMESPACE],
         "includedResources": ["pods"],
-        "labelSelector": labels.pods_of(names.CONSENSUS_BACKUP),
+        "labelSelector": labels.match_labels(names.CONSENSUS_BACKUP),
         "pre": [
             {
                 "exec": {

@@ -9,35 +9,37 @@ from charts_py.resources.backup import locations as backup_locations
 from charts_py.resources.backup.backup import CROSS_REGION, DAILY, HOURLY
 from tests.lab import lab
 
-OWN = Bucket(name="backups-here", region="us-east-1")
-FAR = Bucket(name="backups-far", region="eu-west-1")
-THEIRS = Bucket(name="backups-theirs", region="us-east-1")
-REGION = lab(provider="aws", backup=Backup(enabled=True, bucket=OWN, cross_region=FAR))
+LOCAL_BUCKET = Bucket(name="backups-here", region="us-east-1")
+CROSS_REGION_BUCKET = Bucket(name="backups-far", region="eu-west-1")
+PEER_BUCKET = Bucket(name="backups-theirs", region="us-east-1")
+REGION = lab(
+    provider="aws", backup=Backup(enabled=True, bucket=LOCAL_BUCKET, cross_region=CROSS_REGION_BUCKET)
+)
 
 
 def specs(region: Region) -> dict[tuple[str, str], dict[str, Any]]:
     return {(obj["kind"], obj["metadata"]["name"]): obj["spec"] for obj in backup_locations.manifests(region)}
 
 
-def test_a_region_has_its_own_locations_however_many_others_there_are() -> None:
-    copies = tuple(Copies(region=f"lab-{n}", provider="aws", bucket=THEIRS) for n in range(2, 100))
+def test_region_has_only_its_own_storage_locations_regardless_of_fleet_size() -> None:
+    backups = tuple(Copies(region=f"lab-{n}", provider="aws", bucket=PEER_BUCKET) for n in range(2, 100))
     access = {
         name: spec["accessMode"]
-        for (_, name), spec in specs(replace(REGION, copies=copies)).items()
+        for (_, name), spec in specs(replace(REGION, copies=backups)).items()
         if "accessMode" in spec
     }
     assert access == {"novacron": "ReadWrite", "novacron-cross-region": "ReadWrite"}
 
 
-def test_copies_are_read_where_their_region_writes_them_and_nowhere_else() -> None:
+def test_read_only_location_matches_the_location_that_the_source_region_writes() -> None:
     written = specs(REGION)[("BackupStorageLocation", "novacron-cross-region")]
-    copies = Copies(region=REGION.name, provider="aws", bucket=FAR)
-    read = backup_locations.to_read(REGION.environment, copies)
+    backups = Copies(region=REGION.name, provider="aws", bucket=CROSS_REGION_BUCKET)
+    read = backup_locations.read_only_location(REGION.environment, backups)
     assert read["metadata"]["name"] == "novacron-of-lab-1"
     assert read["spec"] == {**written, "accessMode": "ReadOnly"}
 
 
-def test_two_clusters_never_share_a_prefix() -> None:
+def test_regions_of_different_environments_use_different_prefixes() -> None:
     other = replace(REGION, environment="staging")
     assert specs(REGION) != specs(other)
     for spec in specs(other).values():
@@ -47,36 +49,36 @@ def test_two_clusters_never_share_a_prefix() -> None:
 PLANS = (HOURLY, DAILY, CROSS_REGION)
 
 
-def test_schedules_of_one_region_and_copies_of_sixty_never_start_in_the_same_minute() -> None:
+def test_schedules_start_at_distinct_minutes_within_a_region_and_across_60_regions() -> None:
     for position in range(60):
         assert len({backup.cron(plan, position).split()[0] for plan in PLANS}) == len(PLANS)
     assert len({backup.cron(CROSS_REGION, position) for position in range(60)}) == 60
 
 
-def test_the_far_copies_are_taken_and_the_near_ones_where_there_are_no_others() -> None:
-    far = restore.copies_of(REGION)
-    near = restore.copies_of(replace(REGION, backup=Backup(enabled=True, bucket=OWN)))
-    assert far is not None and far.bucket == FAR
-    assert near is not None and near.bucket == OWN
-    assert restore.copies_of(replace(REGION, backup=Backup())) is None
+def test_restore_prefers_the_cross_region_bucket_and_falls_back_to_the_local_one() -> None:
+    cross_region = restore.preferred_backups(REGION)
+    local = restore.preferred_backups(replace(REGION, backup=Backup(enabled=True, bucket=LOCAL_BUCKET)))
+    assert cross_region is not None and cross_region.bucket == CROSS_REGION_BUCKET
+    assert local is not None and local.bucket == LOCAL_BUCKET
+    assert restore.preferred_backups(replace(REGION, backup=Backup())) is None
 
 
-def test_a_restore_takes_the_newest_backup_of_that_location_and_of_no_other() -> None:
-    copies = restore.copies_of(REGION)
-    assert copies is not None
-    location, order = restore.manifests("lab", copies)
-    named = location["metadata"]["name"]
-    assert order["spec"]["scheduleName"] == named
-    (label,) = (step.command for step in restore.steps(copies, "x") if " label " in step.command)
-    assert f"velero.io/storage-location={named} velero.io/schedule-name={named}" in label
+def test_restore_selects_only_backups_from_the_source_location() -> None:
+    backups = restore.preferred_backups(REGION)
+    assert backups is not None
+    location, restore_object = restore.manifests("lab", backups)
+    location_name = location["metadata"]["name"]
+    assert restore_object["spec"]["scheduleName"] == location_name
+    (label,) = (step.command for step in restore.steps(backups, "x") if " label " in step.command)
+    assert f"velero.io/storage-location={location_name} velero.io/schedule-name={location_name}" in label
 
 
-def test_a_restore_brings_the_snapshots_pod_and_puts_it_beside_what_runs() -> None:
-    copies = restore.copies_of(REGION)
-    assert copies is not None
-    _, order = restore.manifests("lab", copies)
+def test_restore_puts_the_snapshot_pod_into_a_separate_namespace() -> None:
+    backups = restore.preferred_backups(REGION)
+    assert backups is not None
+    _, restore_object = restore.manifests("lab", backups)
     (pod,) = consensus_backup.manifests(REGION)
-    spec = order["spec"]
+    spec = restore_object["spec"]
     assert spec["labelSelector"] == pod["spec"]["selector"]
     assert spec["includedNamespaces"] == [pod["metadata"]["namespace"]]
     assert spec["namespaceMapping"] == {"novacron": "novacron-restore"}

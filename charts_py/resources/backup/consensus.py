@@ -22,15 +22,15 @@ from charts_py.resources.nodes import lost_node
 COMPONENT: Final = "backup"
 VOLUME: Final = "snapshot"
 
-VELERO_VOLUMES: Final = "backup.velero.io/backup-volumes"
+VELERO_VOLUMES_ANNOTATION: Final = "backup.velero.io/backup-volumes"
 """On a pod: its volumes that Velero copies file by file."""
 
-SPACE: Final = "6Gi"
+VOLUME_SIZE: Final = "6Gi"
 """A store takes no more writes at 2 GiB. The old snapshot stays until the new one has been verified."""
 
-RESOURCES: Final = compute("50m", "128Mi", most="1Gi")
+RESOURCES: Final = compute("50m", "128Mi", memory_limit="1Gi")
 
-_STARTS: Final = {
+_PROBE: Final = {
     "exec": {"command": [commands.RUNTIME, "--version"]},
     "periodSeconds": 60,
     "timeoutSeconds": 20,
@@ -40,11 +40,11 @@ _STARTS: Final = {
 
 def manifests(region: Region) -> list[Manifest]:
     """A Deployment of one pod. It costs no disk: between backups it only waits."""
-    app, notes = names.CONSENSUS_BACKUP, {VELERO_VOLUMES: VOLUME, **pods.movable()}
+    app, annotations = names.CONSENSUS_BACKUP, {VELERO_VOLUMES_ANNOTATION: VOLUME, **pods.safe_to_evict()}
     return [
         pods.deployment(
             app,
-            pods.metadata(region, app, component=COMPONENT, annotations=notes),
+            pods.metadata(region, app, component=COMPONENT, annotations=annotations),
             _pod(region),
             # With two pods, a backup during an update would hold two snapshots.
             strategy={"type": "Recreate"},
@@ -60,19 +60,19 @@ def _pod(region: Region) -> dict[str, Any]:
     container = pods.container(
         names.CONSENSUS_BACKUP_CONTAINER,
         region.image("consensus"),
-        args=list(commands.STAY_ARGUMENTS),
-        env=pods.downward(commands.POD_NAMESPACE_VARIABLE),
-        resources=pods.with_disk(RESOURCES, SPACE),
-        livenessProbe=_STARTS,
-        readinessProbe=_STARTS,
+        args=list(commands.BACKUP_CONTAINER_ARGUMENTS),
+        env=pods.downward_api_env(commands.POD_NAMESPACE_VARIABLE),
+        resources=pods.with_ephemeral_storage(RESOURCES, VOLUME_SIZE),
+        livenessProbe=_PROBE,
+        readinessProbe=_PROBE,
         mounts=[{"name": VOLUME, "mountPath": commands.DATA_MOUNT}, pods.tls_mount(), pods.tmp_mount()],
     )
     return pods.spec(
         container,
-        grace=10,
+        grace_seconds=10,
         tolerations=lost_node.tolerations(),
         volumes=[
-            {"name": VOLUME, "emptyDir": {"sizeLimit": SPACE}},
+            {"name": VOLUME, "emptyDir": {"sizeLimit": VOLUME_SIZE}},
             pods.tls_volume(names.CONSENSUS, optional=True),
             pods.tmp_volume(),
         ],

@@ -20,7 +20,7 @@ def template() -> dict[str, Any]:
     return deployment["spec"]["template"]
 
 
-def test_the_pod_starts_in_a_namespace_that_holds_nothing_else(template: dict[str, Any]) -> None:
+def test_snapshot_pod_can_start_in_an_empty_namespace(template: dict[str, Any]) -> None:
     spec = template["spec"]
     assert "serviceAccountName" not in spec
     assert [

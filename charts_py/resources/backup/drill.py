@@ -16,15 +16,15 @@ from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.region import Region
 from charts_py.contract.settings.compute import compute
 from charts_py.resources import pods, rbac
-from charts_py.resources.admission import denying, writes
+from charts_py.resources.admission import match_writes, validating_policy
 from charts_py.resources.objects import manifest
 from charts_py.resources.rbac import rule
 
 COMPONENT: Final = "drill"
-MOST_SECONDS: Final = 2 * 3600
+TIMEOUT_SECONDS: Final = 2 * 3600
 """How long a drill may take. It gives up on Velero after an hour by itself, and tidies up."""
 
-LATE_SECONDS: Final = 6 * 3600
+MAX_START_DELAY_SECONDS: Final = 6 * 3600
 """How much later than planned one may begin, if nobody started it in time."""
 
 _USER: Final = names.service_account_user(names.DRILL_NAMESPACE, names.DRILL)
@@ -34,13 +34,13 @@ def manifests(region: Region) -> list[Manifest]:
     if region.drill is None:
         return []
     return [
-        *rbac.with_account(
+        *rbac.service_account_with_roles(
             names.DRILL,
-            {names.DRILL_NAMESPACE: _OWN_RULES, names.VELERO_NAMESPACE: _VELERO_RULES},
+            {names.DRILL_NAMESPACE: _DRILL_RULES, names.VELERO_NAMESPACE: _VELERO_RULES},
             component=COMPONENT,
-            home=names.DRILL_NAMESPACE,
+            account_namespace=names.DRILL_NAMESPACE,
         ),
-        *rbac.granted(
+        *rbac.role_and_binding(
             names.OPERATOR,
             [rule("", ["configmaps"], ["get"], names.DRILL)],
             rbac.account(names.OPERATOR, names.SYSTEM_NAMESPACE),
@@ -48,12 +48,12 @@ def manifests(region: Region) -> list[Manifest]:
             app=names.DRILL,
             component=COMPONENT,
         ),
-        *_only_drills(),
+        *_restore_policy(),
         _cron_job(region, region.drill),
     ]
 
 
-_OWN_RULES: Final = [
+_DRILL_RULES: Final = [
     rule("", ["pods"], ["deletecollection"]),
     # An apply may also create, and then the name is known.
     rule("", ["configmaps"], ["create", "patch"], names.DRILL),
@@ -65,16 +65,16 @@ _VELERO_RULES: Final = [
 ]
 
 
-def _only_drills() -> list[Manifest]:
+def _restore_policy() -> list[Manifest]:
     """Of what a Restore may say, all that leads elsewhere than into the namespace of the drills."""
-    wanted = snapshot_restore.spec(names.DRILL_NAMESPACE)
-    fields = [f"object.spec.?{key}.orValue(null) == {json.dumps(value)}" for key, value in wanted.items()]
-    return denying(
+    required = snapshot_restore.restore_spec(names.DRILL_NAMESPACE)
+    fields = [f"object.spec.?{key}.orValue(null) == {json.dumps(value)}" for key, value in required.items()]
+    return validating_policy(
         names.DRILL,
         app=names.DRILL,
         component=COMPONENT,
         namespaces=[names.VELERO_NAMESPACE],
-        requests=writes("velero.io/v1", "restores"),
+        requests=match_writes("velero.io/v1", "restores"),
         conditions={"by-a-drill": f"request.userInfo.username == '{_USER}'"},
         validations=[
             {
@@ -95,13 +95,13 @@ def _cron_job(region: Region, settings: BackupDrill) -> Manifest:
         "schedule": f"30 {settings.hour} {settings.day} * *",
         "timeZone": "Etc/UTC",
         "concurrencyPolicy": "Forbid",
-        "startingDeadlineSeconds": LATE_SECONDS,
+        "startingDeadlineSeconds": MAX_START_DELAY_SECONDS,
         "successfulJobsHistoryLimit": 1,
         "failedJobsHistoryLimit": 1,
         "jobTemplate": {
             "spec": {
                 "backoffLimit": 0,
-                "activeDeadlineSeconds": MOST_SECONDS,
+                "activeDeadlineSeconds": TIMEOUT_SECONDS,
                 "template": {
                     "metadata": pods.metadata(region, names.DRILL, component=COMPONENT),
                     "spec": _pod(region),
@@ -134,6 +134,6 @@ def _pod(region: Region) -> dict[str, Any]:
         account=names.DRILL,
         token=True,
         restart="Never",
-        grace=60,  # to take away what it has restored
+        grace_seconds=60,  # to take away what it has restored
         volumes=[pods.tmp_volume()],
     )

@@ -18,14 +18,14 @@ def of_kind(kind: str) -> list[dict[str, Any]]:
     return [each for each in drill.manifests(REGION) if each["kind"] == kind]
 
 
-def test_a_region_that_asks_for_no_drills_has_nothing_of_them() -> None:
+def test_region_without_drill_has_no_drill_objects() -> None:
     without = replace(REGION, drill=None)
     assert drill.manifests(without) == []
-    for made in (namespaces.manifests(without), network_policies.manifests(without)):
-        assert "novacron-drill" not in str(made)
+    for objects in (namespaces.manifests(without), network_policies.manifests(without)):
+        assert "novacron-drill" not in str(objects)
 
 
-def test_a_drill_has_no_rights_where_the_region_runs() -> None:
+def test_drill_has_no_permissions_in_the_workload_namespaces() -> None:
     bound = {each["metadata"]["namespace"] for each in of_kind("RoleBinding")}
     assert bound == {"novacron-drill", "velero"}
     assert of_kind("ClusterRole") == []

@@ -22,41 +22,45 @@ def manifests(region: Region) -> list[Manifest]:
     restore: Velero looks at each location every minute, and their number would grow with the square of the
     fleet.
     """
-    found: list[Manifest] = []
+    locations: list[Manifest] = []
     backup = region.backup
     prefix = f"{region.environment}/{region.name}"
     if backup.bucket is not None:
-        found.append(
-            _storage(names.BACKUP_LOCATION, region.provider, backup.bucket, prefix, "ReadWrite", default=True)
+        locations.append(
+            _storage_location(
+                names.BACKUP_LOCATION, region.provider, backup.bucket, prefix, "ReadWrite", default=True
+            )
         )
-        found += _snapshots(region.provider, backup.bucket)
+        locations += _snapshot_locations(region.provider, backup.bucket)
     if backup.cross_region is not None:
-        found.append(
-            _storage(names.CROSS_REGION_LOCATION, region.provider, backup.cross_region, prefix, "ReadWrite")
+        locations.append(
+            _storage_location(
+                names.CROSS_REGION_LOCATION, region.provider, backup.cross_region, prefix, "ReadWrite"
+            )
         )
-    return found
+    return locations
 
 
-def to_read(environment: str, copies: Copies) -> Manifest:
+def read_only_location(environment: str, backups: Copies) -> Manifest:
     """Where another region finds `copies`. Read-only, so that it can neither change them nor let them
     expire."""
-    name = names.copies_location(copies.region)
-    prefix = f"{environment}/{copies.region}"
-    return _storage(name, copies.provider, copies.bucket, prefix, "ReadOnly")
+    name = names.copies_location(backups.region)
+    prefix = f"{environment}/{backups.region}"
+    return _storage_location(name, backups.provider, backups.bucket, prefix, "ReadOnly")
 
 
-def snapshot_locations(region: Region) -> list[str]:
+def snapshot_location_names(region: Region) -> list[str]:
     bucket = region.backup.bucket
-    made = [] if bucket is None else _snapshots(region.provider, bucket)
-    return [location["metadata"]["name"] for location in made]
+    locations = [] if bucket is None else _snapshot_locations(region.provider, bucket)
+    return [location["metadata"]["name"] for location in locations]
 
 
-def _storage(
+def _storage_location(
     name: str, provider: str, bucket: Bucket, prefix: str, access: str, *, default: bool = False
 ) -> Manifest:
-    store = CLOUDS[provider].store
+    store = CLOUDS[provider].object_store
     spec: dict[str, Any] = {
-        "provider": store.velero,
+        "provider": store.velero_provider,
         "objectStorage": {"bucket": bucket.name, "prefix": prefix},
         "accessMode": access,
     }
@@ -72,9 +76,11 @@ def _storage(
     return _object("BackupStorageLocation", name, spec)
 
 
-def _snapshots(provider: str, bucket: Bucket) -> list[Manifest]:
+def _snapshot_locations(provider: str, bucket: Bucket) -> list[Manifest]:
     """For volumes that CSI can't snapshot; outside a cloud there is nobody to ask for those."""
-    config = {key: value.format(region=bucket.region) for key, value in CLOUDS[provider].snapshots.items()}
+    config = {
+        key: value.format(region=bucket.region) for key, value in CLOUDS[provider].snapshot_config.items()
+    }
     if not config:
         return []
     spec = {"provider": provider, "config": config}

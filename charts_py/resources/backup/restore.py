@@ -15,11 +15,11 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import snapshot_restore
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Copies
-from charts_py.resources.backup.locations import API_VERSION, to_read
+from charts_py.resources.backup.locations import API_VERSION, read_only_location
 from charts_py.resources.objects import manifest
 
-LOCATION: Final = "backup"
-RESTORE: Final = "restore"
+LOCATION_COMPONENT: Final = "backup"
+RESTORE_COMPONENT: Final = "restore"
 """The label `app.kubernetes.io/component` of each object, by which `kubectl apply -l` takes one of them."""
 
 
@@ -29,7 +29,7 @@ class Step:
     command: str
 
 
-def copies_of(region: Region) -> Copies | None:
+def preferred_backups(region: Region) -> Copies | None:
     """The backups of `region` that are best to restore elsewhere: the far ones, or those of its own bucket
     where there are no others. None without backups."""
     bucket = region.backup.cross_region or region.backup.bucket
@@ -38,27 +38,27 @@ def copies_of(region: Region) -> Copies | None:
     return Copies(region=region.name, provider=region.provider, bucket=bucket)
 
 
-def manifests(environment: str, copies: Copies) -> tuple[Manifest, Manifest]:
+def manifests(environment: str, backups: Copies) -> tuple[Manifest, Manifest]:
     """The location, and the Restore of the newest snapshot in it."""
-    location = to_read(environment, copies)
+    location = read_only_location(environment, backups)
     name = location["metadata"]["name"]
     return location, manifest(
         API_VERSION,
         "Restore",
         name,
-        component=RESTORE,
+        component=RESTORE_COMPONENT,
         namespace=names.VELERO_NAMESPACE,
-        spec=snapshot_restore.spec(names.RESTORE_NAMESPACE, scheduleName=name),
+        spec=snapshot_restore.restore_spec(names.RESTORE_NAMESPACE, scheduleName=name),
     )
 
 
-def steps(copies: Copies, file: str) -> tuple[Step, ...]:
+def steps(backups: Copies, file: str) -> tuple[Step, ...]:
     """What to type, in this order, when the manifests are in `file`, quoted for a shell."""
-    name = names.copies_location(copies.region)
+    name = names.copies_location(backups.region)
     velero = f"-n {names.VELERO_NAMESPACE}"
     apply = f"kubectl apply -f {file} -l app.kubernetes.io/component"
     return (
-        Step(why="register the backup location with Velero", command=f"{apply}={LOCATION}"),
+        Step(why="register the backup location with Velero", command=f"{apply}={LOCATION_COMPONENT}"),
         Step(
             why="wait until Velero has listed its backups",
             command=f"kubectl wait {velero} backupstoragelocations.velero.io/{name} "
@@ -73,7 +73,7 @@ def steps(copies: Copies, file: str) -> tuple[Step, ...]:
             why="create a separate namespace for the restore",
             command=f"kubectl create namespace {names.RESTORE_NAMESPACE}",
         ),
-        Step(why="restore the latest etcd snapshot", command=f"{apply}={RESTORE}"),
+        Step(why="restore the latest etcd snapshot", command=f"{apply}={RESTORE_COMPONENT}"),
         Step(
             why="wait for the restore to complete",
             command=f"kubectl wait {velero} restores.velero.io/{name} "

@@ -20,8 +20,8 @@ Loss = Literal["cluster", "namespace", "data"]
 """What a region has lost: its whole cluster, the objects in its namespace, or the truth of its data."""
 
 _STORE: Final = f"statefulset {names.DWCP_STORE}"
-_STORE_CLAIM: Final = f"pvc/{names.DWCP_DATA}-{names.DWCP_STORE}-0"
-_IN: Final = f"-n {names.NAMESPACE}"
+_STORE_PVC: Final = f"pvc/{names.DWCP_DATA}-{names.DWCP_STORE}-0"
+_IN_NAMESPACE: Final = f"-n {names.NAMESPACE}"
 
 
 def manifests(region: Region, loss: Loss, backup: str | None) -> list[Manifest]:
@@ -35,39 +35,43 @@ def manifests(region: Region, loss: Loss, backup: str | None) -> list[Manifest]:
             namespace=names.VELERO_NAMESPACE,
             spec=spec,
         )
-        for name, spec in _parts(region, loss, backup).items()
+        for name, spec in _restore_specs(region, loss, backup).items()
     ]
 
 
 def steps(region: Region, loss: Loss, file: str) -> list[Step]:
     """What to type, in this order, when the manifests are in `file`, quoted for a shell."""
 
-    def apply(part: str) -> str:
-        return f"kubectl apply -f {file} -l app.kubernetes.io/component={part}"
+    def apply(component: str) -> str:
+        return f"kubectl apply -f {file} -l app.kubernetes.io/component={component}"
 
-    found = [*_tree_steps(region, loss), _LISTED]
+    first_steps = [*_resync_steps(region, loss), _WAIT_FOR_BACKUP_LIST]
     if loss != "data":
-        found.append(Step(why="restore the Secrets that you created", command=apply(_SECRETS)))
+        first_steps.append(Step(why="restore the Secrets that you created", command=apply(_SECRETS)))
     if region.dwcp.enabled:
-        found += [
-            Step(why="stop the replica store", command=f"kubectl scale {_STORE} {_IN} --replicas=0"),
+        first_steps += [
+            Step(
+                why="stop the replica store", command=f"kubectl scale {_STORE} {_IN_NAMESPACE} --replicas=0"
+            ),
             Step(
                 why="wait until the replica store has stopped",
-                command=f"kubectl wait pod/{names.DWCP_STORE}-0 {_IN} --for=delete --timeout=5m",
+                command=f"kubectl wait pod/{names.DWCP_STORE}-0 {_IN_NAMESPACE} --for=delete --timeout=5m",
             ),
             Step(
                 why="delete the replica store's PVC, so that Velero can restore it",
-                command=f"kubectl delete {_STORE_CLAIM} {_IN} --ignore-not-found",
+                command=f"kubectl delete {_STORE_PVC} {_IN_NAMESPACE} --ignore-not-found",
             ),
             Step(why="restore the received files", command=apply(_FILES)),
             Step(
                 why="wait for the restored PVC",
-                command=f"kubectl wait {_STORE_CLAIM} {_IN} --for=create --timeout=5m",
+                command=f"kubectl wait {_STORE_PVC} {_IN_NAMESPACE} --for=create --timeout=5m",
             ),
-            Step(why="start the replica store", command=f"kubectl scale {_STORE} {_IN} --replicas=1"),
+            Step(
+                why="start the replica store", command=f"kubectl scale {_STORE} {_IN_NAMESPACE} --replicas=1"
+            ),
         ]
     return [
-        *found,
+        *first_steps,
         Step(
             why="create a separate namespace for the restore",
             command=f"kubectl create namespace {names.RESTORE_NAMESPACE}",
@@ -85,45 +89,48 @@ _STATE: Final = f"{names.PRODUCT}-state"
 _FILES: Final = f"{names.PRODUCT}-files"
 _SECRETS: Final = f"{names.PRODUCT}-secrets"
 
-_LISTED: Final = Step(
+_WAIT_FOR_BACKUP_LIST: Final = Step(
     why="wait until Velero has listed the backups",
     command=f"kubectl wait -n {names.VELERO_NAMESPACE} backupstoragelocations.velero.io/"
     f"{names.BACKUP_LOCATION} --for=jsonpath='{{.status.lastSyncedTime}}' --timeout=30m",
 )
 
 
-def _parts(region: Region, loss: Loss, backup: str | None) -> dict[str, dict[str, Any]]:
+def _restore_specs(region: Region, loss: Loss, backup: str | None) -> dict[str, dict[str, Any]]:
     """What each Restore brings back, by its name."""
     source = {"scheduleName": names.HOURLY_BACKUP} if backup is None else {"backupName": backup}
-    inside = {**source, "includedNamespaces": [names.NAMESPACE]}
-    parts = {_STATE: snapshot_restore.spec(names.RESTORE_NAMESPACE, **source)}
+    base = {**source, "includedNamespaces": [names.NAMESPACE]}
+    specs = {_STATE: snapshot_restore.restore_spec(names.RESTORE_NAMESPACE, **source)}
     if region.dwcp.enabled:
-        chosen = labels.pods_of(names.DWCP_STORE)
+        selector = labels.match_labels(names.DWCP_STORE)
         # Without the volumes Velero leaves a claim bound to one that is gone or that nobody may claim again.
         kinds = ["persistentvolumeclaims", "persistentvolumes"]
-        claims = {"includedResources": kinds, "labelSelector": chosen}
-        parts[_FILES] = {**inside, **claims}
+        pvcs = {"includedResources": kinds, "labelSelector": selector}
+        specs[_FILES] = {**base, **pvcs}
     if loss != "data":
         # The operator issues its own anew, under an authority that may be a new one, too.
-        others = {"key": labels.MANAGED_BY_KEY, "operator": "NotIn", "values": [names.OPERATOR]}
-        made = {"includedResources": ["secrets"], "labelSelector": {"matchExpressions": [others]}}
-        parts[_SECRETS] = {**inside, **made}
-    return parts
+        not_from_operator = {"key": labels.MANAGED_BY_KEY, "operator": "NotIn", "values": [names.OPERATOR]}
+        secrets = {
+            "includedResources": ["secrets"],
+            "labelSelector": {"matchExpressions": [not_from_operator]},
+        }
+        specs[_SECRETS] = {**base, **secrets}
+    return specs
 
 
-def _tree_steps(region: Region, loss: Loss) -> list[Step]:
+def _resync_steps(region: Region, loss: Loss) -> list[Step]:
     """Until the region's objects are there as Git has them."""
     if loss == "data":
         return []
-    arrived = Step(
+    wait_for_sync = Step(
         why="wait until the region's manifests are applied",
-        command=f"kubectl wait statefulset/{names.CONSENSUS} {_IN} --for=create --timeout=30m",
+        command=f"kubectl wait statefulset/{names.CONSENSUS} {_IN_NAMESPACE} --for=create --timeout=30m",
     )
     if loss == "cluster":
-        return [arrived]
+        return [wait_for_sync]
     applications = " ".join(
-        names.region_application(region.environment, region.name, part)
-        for part in (("core", "dwcp") if region.dwcp.enabled else ("core",))
+        names.region_application(region.environment, region.name, layer)
+        for layer in (("core", "dwcp") if region.dwcp.enabled else ("core",))
     )
     return [
         Step(
@@ -131,5 +138,5 @@ def _tree_steps(region: Region, loss: Loss) -> list[Step]:
             command=f"kubectl delete namespace {names.NAMESPACE} --timeout=10m",
         ),
         Step(why="recreate the namespace from Git", command=f"argocd app sync {applications}"),
-        arrived,
+        wait_for_sync,
     ]

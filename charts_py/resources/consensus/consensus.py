@@ -12,11 +12,11 @@ from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from charts_py.resources import certificates, pods, rbac, volumes
-from charts_py.resources.admission import denying, writes
+from charts_py.resources.admission import match_writes, validating_policy
 from charts_py.resources.mesh.sidecar import in_mesh
 from charts_py.resources.monitoring import traces
 from charts_py.resources.nodes import spot
-from charts_py.resources.objects import budget, manifest
+from charts_py.resources.objects import disruption_budget, manifest
 
 COMPONENT: Final = "consensus"
 
@@ -29,16 +29,16 @@ GRACE_SECONDS: Final = 60
 """When Kubernetes kills a pod: after the sleep, and enough time to hand leadership over and close the
 store."""
 
-QUORUM_SHARE: Final = "51%"
+QUORUM_PERCENT: Final = "51%"
 """How many members must stay. It is rounded up, which gives a quorum for up to 49 members."""
 
 _AGENTS_CONFIG: Final = "agents-config"
 
-STARTUP_SECONDS: Final = 600
+STARTUP_TIMEOUT_SECONDS: Final = 600
 """How long a member may take to start: one that lost its volume first receives a whole snapshot."""
 
 _LEASES: Final[rbac.Rule] = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"]}
-_FOUNDING: Final[list[rbac.Rule]] = [
+_BOOTSTRAP_RULES: Final[list[rbac.Rule]] = [
     {**_LEASES, "verbs": ["create"]},
     {**_LEASES, "resourceNames": [names.CONSENSUS_FOUNDING], "verbs": ["get", "update"]},
 ]
@@ -49,9 +49,11 @@ def manifests(region: Region) -> list[Manifest]:
     """The consensus members of one region. There is never an autoscaler: it would pick even counts."""
     return [
         *scaling_policy(),
-        *volumes.growth_policy(region),
-        *rbac.with_account(names.CONSENSUS, {names.NAMESPACE: _FOUNDING}, component=COMPONENT),
-        *certificates.of(region, names.CONSENSUS, component=COMPONENT),
+        *volumes.pvc_template_policy(region),
+        *rbac.service_account_with_roles(
+            names.CONSENSUS, {names.NAMESPACE: _BOOTSTRAP_RULES}, component=COMPONENT
+        ),
+        *certificates.for_app(region, names.CONSENSUS, component=COMPONENT),
         _headless_service(),
         _client_service(),
         _stateful_set(region),
@@ -59,7 +61,7 @@ def manifests(region: Region) -> list[Manifest]:
     ]
 
 
-def takes_plain_keys(region: Region) -> bool:
+def allows_plaintext(region: Region) -> bool:
     """Whether members take every plain request. In a mesh it is the sidecars that show certificates to each
     other and know who may ask what; what they pass on is plain."""
     return region.consensus.plain_keys or in_mesh(region, names.CONSENSUS)
@@ -80,15 +82,15 @@ def _client_service() -> Manifest:
 def _stateful_set(region: Region) -> Manifest:
     """The operator decides how many there are. A lone first member of a group that exists never gets ready,
     so all start at once."""
-    spec = volumes.stateful_set(
+    spec = volumes.stateful_set_spec(
         region,
         names.CONSENSUS,
         _pod(region),
         region.consensus.volume,
         component=COMPONENT,
         service=names.CONSENSUS_HEADLESS,
-        data=names.CONSENSUS_DATA,
-        steady_seconds=10,
+        pvc_name=names.CONSENSUS_DATA,
+        min_ready_seconds=10,
     )
     return _object(
         "apps/v1",
@@ -101,75 +103,75 @@ def _stateful_set(region: Region) -> Manifest:
 
 
 def _pod(region: Region) -> dict[str, Any]:
-    others = {"labelSelector": labels.pods_of(names.CONSENSUS), "topologyKey": labels.HOSTNAME}
-    agents = {"name": _AGENTS_CONFIG, "configMap": {"name": names.DWCP_CONFIG, "optional": True}}
+    other_members = {"labelSelector": labels.match_labels(names.CONSENSUS), "topologyKey": labels.HOSTNAME}
+    agent_config = {"name": _AGENTS_CONFIG, "configMap": {"name": names.DWCP_CONFIG, "optional": True}}
     return pods.spec(
         _container(region),
         account=names.CONSENSUS,
         token=True,
         priority=names.PRIORITY_CRITICAL,
-        grace=GRACE_SECONDS,
+        grace_seconds=GRACE_SECONDS,
         affinity={
             # Of a lone member too: otherwise it would restart when others join, and no write be taken
             # meanwhile.
-            "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [others]},
-            **(spot.avoidance(region.cloud) if region.nodes is not None else {}),
+            "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [other_members]},
+            **(spot.excluding_affinity(region.cloud) if region.nodes is not None else {}),
         },
         topologySpreadConstraints=[pods.spread_over_zones(region, names.CONSENSUS)],
         volumes=[
             pods.tls_volume(names.CONSENSUS),
             pods.tmp_volume(),
-            *([agents] if _knows_hosts(region) else []),
+            *([agent_config] if _needs_host_list(region) else []),
         ],
     )
 
 
 def _container(region: Region) -> dict[str, Any]:
-    agents = {"name": _AGENTS_CONFIG, "mountPath": commands.CONFIG_MOUNT, "readOnly": True}
+    agent_config = {"name": _AGENTS_CONFIG, "mountPath": commands.CONFIG_MOUNT, "readOnly": True}
     return pods.container(
         names.CONSENSUS_CONTAINER,
         region.image("consensus"),
-        args=commands.arguments("consensus"),
+        args=commands.role_arguments("consensus"),
         env=[
             *pods.environment(region),
-            *pods.downward(commands.POD_NAME_VARIABLE, commands.POD_NAMESPACE_VARIABLE),
+            *pods.downward_api_env(commands.POD_NAME_VARIABLE, commands.POD_NAMESPACE_VARIABLE),
             *traces.environment(region, names.CONSENSUS),
-            *([{"name": commands.PLAIN_KEYS_VARIABLE, "value": "true"}] if takes_plain_keys(region) else []),
-            *_rights(region),
-            *_store_limit(region),
+            *([{"name": commands.PLAIN_KEYS_VARIABLE, "value": "true"}] if allows_plaintext(region) else []),
+            *_acl_variables(region),
+            *_size_limit_variables(region),
         ],
         ports=pods.container_ports(names.CONSENSUS),
         resources=region.consensus.resources.manifest(),
-        **pods.probes(names.CONSENSUS, startup_seconds=STARTUP_SECONDS),
+        **pods.probes(names.CONSENSUS, startup_seconds=STARTUP_TIMEOUT_SECONDS),
         lifecycle=pods.pre_stop_sleep(PRE_STOP_SECONDS),
         mounts=[
             {"name": names.CONSENSUS_DATA, "mountPath": commands.DATA_MOUNT},
             pods.tls_mount(),
             pods.tmp_mount(),
-            *([agents] if _knows_hosts(region) else []),
+            *([agent_config] if _needs_host_list(region) else []),
         ],
     )
 
 
-def _knows_hosts(region: Region) -> bool:
+def _needs_host_list(region: Region) -> bool:
     """Whether members must know the hosts that bring copies by name. What these show opens nothing here, and
     older certificates don't say that they are a host's. A mounted file tells of another host without a
     restart."""
-    return bool(region.store.hosts) and region.dwcp.enabled and not takes_plain_keys(region)
+    return bool(region.store.hosts) and region.dwcp.enabled and not allows_plaintext(region)
 
 
-def _store_limit(region: Region) -> list[dict[str, str]]:
+def _size_limit_variables(region: Region) -> list[dict[str, str]]:
     limit = region.consensus.store_limit
     return (
         [] if limit == commands.KEY_STORE_LIMIT else [{"name": commands.KEY_STORE_VARIABLE, "value": limit}]
     )
 
 
-def _rights(region: Region) -> list[dict[str, str]]:
-    rights = region.consensus.rights
-    if rights is None or takes_plain_keys(region):
+def _acl_variables(region: Region) -> list[dict[str, str]]:
+    acl = region.consensus.rights
+    if acl is None or allows_plaintext(region):
         return []
-    return [{"name": commands.KEY_RIGHTS_VARIABLE, "value": " ".join(map(str, rights))}]
+    return [{"name": commands.KEY_PERMISSIONS_VARIABLE, "value": " ".join(map(str, acl))}]
 
 
 def _disruption_budget(region: Region) -> list[Manifest]:
@@ -184,11 +186,18 @@ def _disruption_budget(region: Region) -> list[Manifest]:
     acp = region.dwcp.acp
     if acp.nodes == acp.quorum:
         return []
-    return [budget(names.CONSENSUS, component=COMPONENT, broken="IfHealthyBudget", minAvailable=QUORUM_SHARE)]
+    return [
+        disruption_budget(
+            names.CONSENSUS,
+            component=COMPONENT,
+            unhealthy_eviction="IfHealthyBudget",
+            minAvailable=QUORUM_PERCENT,
+        )
+    ]
 
 
-_MOST_MEMBERS: Final = max(CONSENSUS_SIZES)
-_BY_OPERATOR: Final = names.service_account_user(names.SYSTEM_NAMESPACE, names.OPERATOR)
+_MAX_MEMBERS: Final = max(CONSENSUS_SIZES)
+_OPERATOR_USER: Final = names.service_account_user(names.SYSTEM_NAMESPACE, names.OPERATOR)
 
 _REPLICAS: Final = "(has({0}.spec.replicas) ? {0}.spec.replicas : 0)"
 """The count of a Scale or a StatefulSet. A Scale leaves the field out where it is 0."""
@@ -196,13 +205,13 @@ _REPLICAS: Final = "(has({0}.spec.replicas) ? {0}.spec.replicas : 0)"
 _VARIABLES: Final = {
     "wanted": _REPLICAS.format("object"),
     "current": f"(oldObject == null ? 0 : {_REPLICAS.format('oldObject')})",
-    "free": f"variables.wanted == variables.current || request.userInfo.username == '{_BY_OPERATOR}'",
+    "free": f"variables.wanted == variables.current || request.userInfo.username == '{_OPERATOR_USER}'",
 }
 """In CEL. `free`: whether any count is allowed, because it doesn't change or the operator changes it."""
 
 _VALIDATIONS: Final = {
-    f"variables.wanted <= {_MOST_MEMBERS}": (
-        f"'consensus supports at most {_MOST_MEMBERS} members, not ' + string(variables.wanted) + ': every "
+    f"variables.wanted <= {_MAX_MEMBERS}": (
+        f"'consensus supports at most {_MAX_MEMBERS} members, not ' + string(variables.wanted) + ': every "
         "write waits for a majority of them'"
     ),
     "variables.wanted == 0 || variables.wanted % 2 == 1": (
@@ -225,14 +234,20 @@ def scaling_policy() -> list[Manifest]:
     A replica count is not Raft membership: more pods join by themselves as learners, fewer pods are members
     that the rest would wait for, so the operator removes the member before the pod.
     """
-    return denying(
+    return validating_policy(
         names.CONSENSUS_SCALE_POLICY,
         app=names.CONSENSUS,
         component=COMPONENT,
-        requests=writes("apps/v1", "statefulsets", "statefulsets/scale", only=[names.CONSENSUS]),
+        requests=match_writes(
+            "apps/v1", "statefulsets", "statefulsets/scale", resource_names=[names.CONSENSUS]
+        ),
         variables=_VARIABLES,
         validations=[
-            {"expression": f"variables.free || {holds}", "messageExpression": message, "reason": "Invalid"}
-            for holds, message in _VALIDATIONS.items()
+            {
+                "expression": f"variables.free || {condition}",
+                "messageExpression": message,
+                "reason": "Invalid",
+            }
+            for condition, message in _VALIDATIONS.items()
         ],
     )

@@ -13,7 +13,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Prices
 from charts_py.contract.waves import Wave
 from charts_py.resources.dashboards import cost, region_dashboards
-from charts_py.resources.dashboards.grafana import Board, dashboard
+from charts_py.resources.dashboards.grafana import Dashboard, to_json_model
 from charts_py.resources.objects import manifest
 
 COMPONENT: Final = "dashboards"
@@ -37,28 +37,28 @@ def manifests(region: Region) -> list[Manifest]:
             labels=settings.labels,
             annotations=_NO_FLUX_SUBSTITUTION,
             # The sidecar puts all files into one folder, whoever they are from.
-            data={f"{board.identity}.json": text},
+            data={f"{board.uid}.json": text},
         )
-        for board, text in _texts(agents=region.dwcp.enabled, prices=settings.prices)
+        for board, text in _serialized_dashboards(has_agents=region.dwcp.enabled, prices=settings.prices)
     ]
 
 
 @cache
-def _texts(*, agents: bool, prices: Prices | None) -> tuple[tuple[Board, str], ...]:
+def _serialized_dashboards(*, has_agents: bool, prices: Prices | None) -> tuple[tuple[Dashboard, str], ...]:
     """Most regions have the same. To write them anew took a third of the time that all objects take."""
     return tuple(
-        (board, json.dumps(dashboard(board), indent=2, ensure_ascii=False) + "\n")
-        for board in shown(agents=agents, prices=prices)
+        (board, json.dumps(to_json_model(board), indent=2, ensure_ascii=False) + "\n")
+        for board in enabled_dashboards(has_agents=has_agents, prices=prices)
     )
 
 
-def shown(*, agents: bool, prices: Prices | None) -> Iterator[Board]:
+def enabled_dashboards(*, has_agents: bool, prices: Prices | None) -> Iterator[Dashboard]:
     """agents: whether the region has some."""
-    yield region_dashboards.overview(agents=agents)
+    yield region_dashboards.overview(has_agents=has_agents)
     yield region_dashboards.API
     yield region_dashboards.CONSENSUS
-    if agents:
+    if has_agents:
         yield region_dashboards.DWCP
     yield region_dashboards.OPERATOR
     if prices is not None:
-        yield cost.board(prices)
+        yield cost.dashboard(prices)

@@ -9,11 +9,11 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.contract.settings.platform import Prices
-from charts_py.resources.dashboards.grafana import WINDOW, Board, Panel
-from charts_py.resources.monitoring.promql import OURS, select
+from charts_py.resources.dashboards.grafana import WINDOW, Dashboard, Panel
+from charts_py.resources.monitoring.promql import IN_PLATFORM, select
 
-_OWNED_BY_REPLICA_SET: Final = select("kube_pod_owner", OURS, 'owner_kind="ReplicaSet"')
-_OWNED_BY_OTHERS: Final = select("kube_pod_owner", OURS, 'owner_kind!="ReplicaSet"')
+_OWNED_BY_REPLICA_SET: Final = select("kube_pod_owner", IN_PLATFORM, 'owner_kind="ReplicaSet"')
+_OWNED_BY_OTHERS: Final = select("kube_pod_owner", IN_PLATFORM, 'owner_kind!="ReplicaSet"')
 _WORKLOAD_OF_POD: Final = (
     "max by (namespace, pod, workload) ("
     # The name of a ReplicaSet is that of its Deployment with a hash behind it.
@@ -21,10 +21,10 @@ _WORKLOAD_OF_POD: Final = (
     f'or label_replace({_OWNED_BY_OTHERS}, "workload", "$1", "owner_name", "(.+)"))'
 )
 
-_PHASE: Final = select("kube_pod_status_phase", OURS, 'phase="Running"')
-_CLAIMED: Final = select("kube_persistentvolumeclaim_resource_requests_storage_bytes", OURS)
-_MOUNTED: Final = select("kube_pod_spec_volumes_persistentvolumeclaims_info", OURS)
-_WORKLOAD_OF_CLAIM: Final = (
+_PHASE: Final = select("kube_pod_status_phase", IN_PLATFORM, 'phase="Running"')
+_PVC_SIZE: Final = select("kube_persistentvolumeclaim_resource_requests_storage_bytes", IN_PLATFORM)
+_MOUNTED: Final = select("kube_pod_spec_volumes_persistentvolumeclaims_info", IN_PLATFORM)
+_WORKLOAD_OF_PVC: Final = (
     "max by (namespace, persistentvolumeclaim, workload) "
     f"({_MOUNTED} * on (namespace, pod) group_left (workload) {_WORKLOAD_OF_POD})"
 )
@@ -32,7 +32,7 @@ _WORKLOAD_OF_CLAIM: Final = (
 _GIB: Final = 1024**3
 
 
-def board(prices: Prices) -> Board:
+def dashboard(prices: Prices) -> Dashboard:
     """All figures are of a month, in the currency of the prices."""
     costs = {
         "CPU": f"{_reserved('cpu')} * {prices.cpu}",
@@ -40,27 +40,33 @@ def board(prices: Prices) -> Board:
         "volumes": f"{_volumes()} * {prices.volumes} / {_GIB}",
     }
     unit = f"suffix:{prices.currency}"
-    each = " or ".join(f'label_replace({cost}, "of", "{what}", "", "")' for what, cost in costs.items())
+    all_costs = " or ".join(
+        f'label_replace({cost}, "of", "{resource}", "", "")' for resource, cost in costs.items()
+    )
     cpu, memory = _requests("cpu"), _requests("memory")
-    cpu_used = select("container_cpu_usage_seconds_total", OURS, 'container!=""')
-    memory_used = select("container_memory_working_set_bytes", OURS, 'container!=""')
-    return Board(
+    cpu_used = select("container_cpu_usage_seconds_total", IN_PLATFORM, 'container!=""')
+    memory_used = select("container_memory_working_set_bytes", IN_PLATFORM, 'container!=""')
+    return Dashboard(
         name="cost",
         title="NovaCron: monthly cost",
         panels=(
             Panel(
                 "Monthly cost at the current size",
-                {"per month": f"sum({each})"},
+                {"per month": f"sum({all_costs})"},
                 unit,
                 view="figure",
             ),
             Panel(
                 "Monthly cost by workload",
-                {"{{workload}}": f"sort_desc(sum by (workload) ({each}))"},
+                {"{{workload}}": f"sort_desc(sum by (workload) ({all_costs}))"},
                 unit,
                 view="bars",
             ),
-            Panel("Monthly cost by resource", {what: f"sum({cost})" for what, cost in costs.items()}, unit),
+            Panel(
+                "Monthly cost by resource",
+                {resource: f"sum({cost})" for resource, cost in costs.items()},
+                unit,
+            ),
             Panel(
                 "Monthly cost of unused requests",
                 {
@@ -75,7 +81,7 @@ def board(prices: Prices) -> Board:
 
 def _requests(resource: str) -> str:
     """Of each container that runs. Pods that ended are still told of."""
-    requests = select("kube_pod_container_resource_requests", OURS, f'resource="{resource}"')
+    requests = select("kube_pod_container_resource_requests", IN_PLATFORM, f'resource="{resource}"')
     return f"({requests} and on (namespace, pod) {_PHASE} == 1)"
 
 
@@ -89,7 +95,7 @@ def _reserved(resource: str) -> str:
 
 def _volumes() -> str:
     """By workload. One that no pod has is paid for, too, and is shown by its own name."""
-    owned = f"{_CLAIMED} * on (namespace, persistentvolumeclaim) group_left (workload) {_WORKLOAD_OF_CLAIM}"
-    left = f"{_CLAIMED} unless on (namespace, persistentvolumeclaim) {_MOUNTED}"
-    named = f'label_replace({left}, "workload", "$1 (no pod)", "persistentvolumeclaim", "(.+)")'
+    owned = f"{_PVC_SIZE} * on (namespace, persistentvolumeclaim) group_left (workload) {_WORKLOAD_OF_PVC}"
+    unused = f"{_PVC_SIZE} unless on (namespace, persistentvolumeclaim) {_MOUNTED}"
+    named = f'label_replace({unused}, "workload", "$1 (no pod)", "persistentvolumeclaim", "(.+)")'
     return f"sum by (workload) ({owned} or {named})"

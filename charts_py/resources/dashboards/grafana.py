@@ -15,24 +15,24 @@ WINDOW: Final = "$__rate_interval"
 @dataclass(frozen=True)
 class Panel:
     title: str
-    lines: Mapping[str, str]
+    queries: Mapping[str, str]
     """Expressions of Prometheus by what their series are called. `{{peer}}` stands for a label's value."""
     unit: str = "none"
     """Grafana's name for it, such as `s`, `bytes` or `percentunit`."""
     view: Literal["graph", "figure", "bars"] = "graph"
     """Over time, or as it is now: one figure, or a bar for each series."""
-    nothing: str | None = None
+    no_data_text: str | None = None
     """What it means that there are no series, where that is an answer."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Board:
+class Dashboard:
     name: str
     title: str
     panels: tuple[Panel, ...]
 
     @property
-    def identity(self) -> str:
+    def uid(self) -> str:
         """By which Grafana and links know it, everywhere."""
         return f"{names.PRODUCT}-{self.name}"
 
@@ -40,22 +40,22 @@ class Board:
 SCHEMA_VERSION: Final = 39
 """Of Grafana 11. Later ones bring it up to theirs."""
 
-WIDTH: Final = 12
+PANEL_WIDTH: Final = 12
 """Of a panel, in Grafana's columns. There are 24."""
-HEIGHT: Final = 8
+PANEL_HEIGHT: Final = 8
 
-_SOURCE: Final = {"type": "prometheus", "uid": "${datasource}"}
+_DATASOURCE: Final = {"type": "prometheus", "uid": "${datasource}"}
 """Whichever Prometheus is chosen above the board."""
 
 _TYPES: Final = {"graph": "timeseries", "figure": "stat", "bars": "bargauge"}
 _LEGEND: Final = {"displayMode": "list", "placement": "bottom", "showLegend": True, "calcs": []}
-_NOW: Final = {"reduceOptions": {"calcs": ["lastNotNull"], "fields": "", "values": False}}
+_LATEST_VALUE: Final = {"reduceOptions": {"calcs": ["lastNotNull"], "fields": "", "values": False}}
 
 # Grafana's schema wants all of them, also those that are as they are by default.
 _OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "graph": {"legend": _LEGEND, "tooltip": {"mode": "multi", "sort": "desc"}},
     "figure": {
-        **_NOW,
+        **_LATEST_VALUE,
         "orientation": "auto",
         "graphMode": "none",
         "colorMode": "value",
@@ -66,7 +66,7 @@ _OPTIONS: Final[dict[str, dict[str, Any]]] = {
         "percentChangeColorMode": "standard",
     },
     "bars": {
-        **_NOW,
+        **_LATEST_VALUE,
         "orientation": "horizontal",
         "displayMode": "basic",
         "valueMode": "text",
@@ -81,9 +81,9 @@ _OPTIONS: Final[dict[str, dict[str, Any]]] = {
 }
 
 
-def dashboard(board: Board) -> dict[str, Any]:
+def to_json_model(board: Dashboard) -> dict[str, Any]:
     return {
-        "uid": board.identity,
+        "uid": board.uid,
         "title": board.title,
         "tags": [names.PRODUCT],
         "schemaVersion": SCHEMA_VERSION,
@@ -116,26 +116,31 @@ def dashboard(board: Board) -> dict[str, Any]:
 
 
 def _panel(number: int, panel: Panel) -> dict[str, Any]:
-    shown: dict[str, Any] = {"unit": panel.unit}
-    if panel.nothing is not None:
-        shown["noValue"] = panel.nothing
+    defaults: dict[str, Any] = {"unit": panel.unit}
+    if panel.no_data_text is not None:
+        defaults["noValue"] = panel.no_data_text
     return {
         "id": number + 1,
         "type": _TYPES[panel.view],
         "title": panel.title,
-        "gridPos": {"h": HEIGHT, "w": WIDTH, "x": number % 2 * WIDTH, "y": number // 2 * HEIGHT},
-        "datasource": _SOURCE,
-        "fieldConfig": {"defaults": shown, "overrides": []},
+        "gridPos": {
+            "h": PANEL_HEIGHT,
+            "w": PANEL_WIDTH,
+            "x": number % 2 * PANEL_WIDTH,
+            "y": number // 2 * PANEL_HEIGHT,
+        },
+        "datasource": _DATASOURCE,
+        "fieldConfig": {"defaults": defaults, "overrides": []},
         "options": _OPTIONS[panel.view],
         "targets": [
             {
-                "refId": chr(ord("A") + order),
-                "datasource": _SOURCE,
+                "refId": chr(ord("A") + index),
+                "datasource": _DATASOURCE,
                 "expr": expression,
                 "legendFormat": name,
                 "instant": panel.view != "graph",
                 "range": panel.view == "graph",
             }
-            for order, (name, expression) in enumerate(panel.lines.items())
+            for index, (name, expression) in enumerate(panel.queries.items())
         ],
     }

@@ -6,54 +6,54 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.processes import metrics
-from charts_py.resources.dashboards.grafana import WINDOW, Board, Panel
-from charts_py.resources.monitoring.promql import OURS, job, of, quantile, rate, select
-from charts_py.resources.monitoring.service_levels import BUDGET, failed_requests
+from charts_py.resources.dashboards.grafana import WINDOW, Dashboard, Panel
+from charts_py.resources.monitoring.promql import IN_PLATFORM, job, quantile, rate, select, series
+from charts_py.resources.monitoring.service_levels import ERROR_BUDGET, failed_requests
 
 _CONTAINER: Final = "namespace, pod, container"
 
-_BETWEEN_REGIONS: Final = Panel(
+_INTER_REGION_PANEL: Final = Panel(
     "Inter-region throughput",
     {"{{direction}}": rate(metrics.FILE_BYTES, window=WINDOW, by="direction")},
     "Bps",
 )
 
 
-def overview(*, agents: bool) -> Board:
+def overview(*, has_agents: bool) -> Dashboard:
     alerts = select("ALERTS", 'alertname=~"NovaCron.+"')
-    answering = select("up", 'job=~"novacron-.+"')
+    up = select("up", 'job=~"novacron-.+"')
     failed = rate(metrics.HTTP_REQUESTS, 'code=~"5.."', window=WINDOW)
-    used = select("container_memory_working_set_bytes", OURS, 'container!=""')
-    limit = select("kube_pod_container_resource_limits", OURS, 'resource="memory"')
-    restarts = select("kube_pod_container_status_restarts_total", OURS)
-    return Board(
+    used = select("container_memory_working_set_bytes", IN_PLATFORM, 'container!=""')
+    limit = select("kube_pod_container_resource_limits", IN_PLATFORM, 'resource="memory"')
+    restarts = select("kube_pod_container_status_restarts_total", IN_PLATFORM)
+    return Dashboard(
         name="overview",
         title="NovaCron: overview",
         panels=(
             Panel(
                 "Firing and pending alerts",
                 {"{{alertname}} ({{alertstate}})": f"max by (alertname, alertstate) ({alerts})"},
-                nothing="none",
+                no_data_text="none",
             ),
-            Panel("Pods up, by component", {"{{job}}": f"sum by (job) ({answering})"}),
+            Panel("Pods up, by component", {"{{job}}": f"sum by (job) ({up})"}),
             Panel(
                 "Region ready (1 = yes, 0 = no)",
-                {"ready": f"max({of(metrics.REGION_READY)})"},
+                {"ready": f"max({series(metrics.REGION_READY)})"},
                 view="figure",
-                nothing="no operator leader",
+                no_data_text="no operator leader",
             ),
             Panel(
                 "etcd quorum (1 = held, 0 = lost)",
-                {"quorum held": f"max({of(metrics.QUORUM_HELD)})"},
+                {"quorum held": f"max({series(metrics.QUORUM_HELD)})"},
                 view="figure",
-                nothing="no member is reachable",
+                no_data_text="no member is reachable",
             ),
             Panel(
                 "API error rate (5xx)",
                 {"5xx": f"({failed} or vector(0)) / {rate(metrics.HTTP_REQUESTS, window=WINDOW)}"},
                 "percentunit",
             ),
-            *((_BETWEEN_REGIONS,) if agents else ()),
+            *((_INTER_REGION_PANEL,) if has_agents else ()),
             Panel(
                 "Memory usage relative to limit (top 5 containers)",
                 {
@@ -65,25 +65,25 @@ def overview(*, agents: bool) -> Board:
             Panel(
                 "Container restarts in the last hour",
                 {"{{pod}} {{container}}": f"max by ({_CONTAINER}) (increase({restarts}[1h])) > 0"},
-                nothing="none",
+                no_data_text="none",
             ),
         ),
     )
 
 
-OPERATOR: Final = Board(
+OPERATOR: Final = Dashboard(
     name="operator",
     title="NovaCron: operator",
     panels=(
         Panel(
             "Operator leaders (should be 1)",
-            {"leaders": f"sum({of(metrics.OPERATOR_LEADS)})"},
-            nothing="no replica is reachable",
+            {"leaders": f"sum({series(metrics.OPERATOR_LEADS)})"},
+            no_data_text="no replica is reachable",
         ),
         Panel(
             "Region ready (1 = yes, 0 = no)",
-            {"{{region}}": f"max by (region) ({of(metrics.REGION_READY)})"},
-            nothing="no operator leader",
+            {"{{region}}": f"max by (region) ({series(metrics.REGION_READY)})"},
+            no_data_text="no operator leader",
         ),
         Panel(
             "Reconciliations by task and outcome",
@@ -97,14 +97,14 @@ OPERATOR: Final = Board(
         ),
         Panel(
             "Watch health (1 = working, 0 = failing)",
-            {"{{kind}}": f"min by (kind) ({of(metrics.OPERATOR_WATCHES)})"},
+            {"{{kind}}": f"min by (kind) ({series(metrics.OPERATOR_WATCHES)})"},
         ),
         Panel(
             "Time until issued certificates expire",
-            {"{{secret}}": f"min by (secret) ({of(metrics.CERTIFICATES_END)}) - time()"},
+            {"{{secret}}": f"min by (secret) ({series(metrics.ISSUED_CERTIFICATE_EXPIRY)}) - time()"},
             "s",
             view="bars",
-            nothing="no certificates issued",
+            no_data_text="no certificates issued",
         ),
     ),
 )
@@ -112,18 +112,18 @@ OPERATOR: Final = Board(
 
 _COMMITS: Final = select(metrics.COMMIT_DURATION.count, job(metrics.COMMIT_DURATION))
 
-CONSENSUS: Final = Board(
+CONSENSUS: Final = Dashboard(
     name="consensus",
     title="NovaCron: consensus (etcd)",
     panels=(
         Panel(
             "etcd quorum (1 = held, 0 = lost)",
-            {"quorum held": f"max({of(metrics.QUORUM_HELD)})"},
-            nothing="no member is reachable",
+            {"quorum held": f"max({series(metrics.QUORUM_HELD)})"},
+            no_data_text="no member is reachable",
         ),
         Panel(
             "Members by role and reachability",
-            {"{{role}}, reachable: {{reachable}}": f"max by (role, reachable) ({of(metrics.MEMBERS)})"},
+            {"{{role}}, reachable: {{reachable}}": f"max by (role, reachable) ({series(metrics.MEMBERS)})"},
         ),
         Panel(
             "Commit latency",
@@ -136,47 +136,50 @@ CONSENSUS: Final = Board(
         Panel("Commit rate", {"all members": f"sum(rate({_COMMITS}[{WINDOW}]))"}, "ops"),
         Panel(
             "Member lag behind the leader (Raft entries)",
-            {"{{member}}": f"max by (member) ({of(metrics.LAG)})"},
+            {"{{member}}": f"max by (member) ({series(metrics.LAG)})"},
             "short",
         ),
         Panel(
             "Leader changes in the last hour",
-            {"changes": f"max(increase({of(metrics.LEADER_CHANGES)}[1h]))"},
+            {"changes": f"max(increase({series(metrics.LEADER_CHANGES)}[1h]))"},
         ),
         Panel(
             "Round-trip time between members",
-            {"to {{member}}": f"max by (member) ({of(metrics.PEER_RTT)})"},
+            {"to {{member}}": f"max by (member) ({series(metrics.PEER_RTT)})"},
             "s",
         ),
         Panel(
             "Database size",
-            {"on disk": f"max({of(metrics.DATABASE_SIZE)})", "in use": f"max({of(metrics.DATABASE_IN_USE)})"},
+            {
+                "on disk": f"max({series(metrics.DATABASE_SIZE)})",
+                "in use": f"max({series(metrics.DATABASE_IN_USE)})",
+            },
             "bytes",
         ),
         Panel(
             "Age of the latest snapshot",
-            {"age": f"time() - max({of(metrics.LAST_SNAPSHOT)})"},
+            {"age": f"time() - max({series(metrics.LAST_SNAPSHOT)})"},
             "s",
             view="figure",
-            nothing="no snapshot",
+            no_data_text="no snapshot",
         ),
         Panel(
             "Time until the next certificate expires",
-            {"remaining": f"min({of(metrics.CERTIFICATE_END)}) - time()"},
+            {"remaining": f"min({series(metrics.CONSENSUS_CERTIFICATE_EXPIRY)}) - time()"},
             "s",
             view="figure",
-            nothing="no TLS",
+            no_data_text="no TLS",
         ),
     ),
 )
 
 
 _AUTOSCALER: Final = f'horizontalpodautoscaler="{names.API_HPA}"'
-_OF_API: Final = (f'namespace="{names.NAMESPACE}"', f'container="{names.API_CONTAINER}"')
-_USED: Final = select("container_cpu_usage_seconds_total", *_OF_API)
-_REQUESTED: Final = select("kube_pod_container_resource_requests", *_OF_API, 'resource="cpu"')
+_API_MATCHERS: Final = (f'namespace="{names.NAMESPACE}"', f'container="{names.API_CONTAINER}"')
+_CPU_USED: Final = select("container_cpu_usage_seconds_total", *_API_MATCHERS)
+_CPU_REQUESTED: Final = select("kube_pod_container_resource_requests", *_API_MATCHERS, 'resource="cpu"')
 
-API: Final = Board(
+API: Final = Dashboard(
     name="api",
     title="NovaCron: API",
     panels=(
@@ -187,7 +190,7 @@ API: Final = Board(
         ),
         Panel(
             "Error budget remaining (30 days)",
-            {"remaining": f"1 - ({failed_requests('30d')} or vector(0)) / {BUDGET}"},
+            {"remaining": f"1 - ({failed_requests('30d')} or vector(0)) / {ERROR_BUDGET}"},
             "percentunit",
             view="figure",
         ),
@@ -217,17 +220,17 @@ API: Final = Board(
         ),
         Panel(
             "CPU usage relative to requests",
-            {"all pods": f"sum(rate({_USED}[{WINDOW}])) / sum({_REQUESTED})"},
+            {"all pods": f"sum(rate({_CPU_USED}[{WINDOW}])) / sum({_CPU_REQUESTED})"},
             "percentunit",
         ),
     ),
 )
 
 
-_FILE: Final = rate(metrics.BLOCK_FILE_BYTES, window=WINDOW, by="direction")
-_WIRE: Final = rate(metrics.BLOCK_WIRE_BYTES, window=WINDOW, by="direction")
+_FILE_RATE: Final = rate(metrics.BLOCK_FILE_BYTES, window=WINDOW, by="direction")
+_WIRE_RATE: Final = rate(metrics.BLOCK_WIRE_BYTES, window=WINDOW, by="direction")
 
-DWCP: Final = Board(
+DWCP: Final = Dashboard(
     name="dwcp",
     title="NovaCron: transfers between regions",
     panels=(
@@ -240,9 +243,9 @@ DWCP: Final = Board(
             "Transfers finished in the last hour, by outcome",
             {
                 "{{direction}} {{outcome}} {{code}}": "sum by (direction, outcome, code) "
-                f"(increase({of(metrics.TRANSFERS)}[1h]))"
+                f"(increase({series(metrics.TRANSFERS)}[1h]))"
             },
-            nothing="no finished transfers",
+            no_data_text="no finished transfers",
         ),
         Panel(
             "Transfer bottlenecks",
@@ -250,48 +253,48 @@ DWCP: Final = Board(
         ),
         Panel(
             "Compression ratio (file bytes per wire byte)",
-            {"{{direction}}": f"{_FILE} / {_WIRE}"},
+            {"{{direction}}": f"{_FILE_RATE} / {_WIRE_RATE}"},
         ),
         Panel(
             "Packet loss",
-            {"to {{peer}}": f"max by (peer) ({of(metrics.PACKET_LOSS)})"},
+            {"to {{peer}}": f"max by (peer) ({series(metrics.PACKET_LOSS)})"},
             "percentunit",
         ),
         Panel(
             "Round-trip time",
-            {"to {{peer}}": f"max by (peer) ({of(metrics.RTT)})"},
+            {"to {{peer}}": f"max by (peer) ({series(metrics.RTT)})"},
             "s",
-            nothing="no active transfers",
+            no_data_text="no active transfers",
         ),
         Panel(
             "Connections by state",
-            {"{{peer}} {{state}}": f"sum by (peer, state) ({of(metrics.CONNECTIONS)})"},
+            {"{{peer}} {{state}}": f"sum by (peer, state) ({series(metrics.CONNECTIONS)})"},
         ),
         Panel(
             "Data streams",
-            {"{{direction}} {{peer}}": f"sum by (direction, peer) ({of(metrics.STREAMS)})"},
-            nothing="no active transfers",
+            {"{{direction}} {{peer}}": f"sum by (direction, peer) ({series(metrics.STREAMS)})"},
+            no_data_text="no active transfers",
         ),
         Panel(
             "Path MTU and configured MTU",
             {
-                "to {{peer}}": f"min by (peer) ({of(metrics.PATH_MTU)})",
-                "configured": f"max({of(metrics.CONFIGURED_MTU)})",
+                "to {{peer}}": f"min by (peer) ({series(metrics.PATH_MTU)})",
+                "configured": f"max({series(metrics.CONFIGURED_MTU)})",
             },
             "bytes",
         ),
         Panel(
             "VM replication lag (age of the latest recovery point)",
-            {"{{vm}}": f"time() - max by (vm) ({of(metrics.VM_COPY_TIME)})"},
+            {"{{vm}}": f"time() - max by (vm) ({series(metrics.VM_RECOVERY_POINT_TIME)})"},
             "s",
-            nothing="no replicated VMs",
+            no_data_text="no replicated VMs",
         ),
         Panel(
             "Time until the next certificate expires",
-            {"remaining": f"min({of(metrics.AGENT_CERTIFICATE_END)}) - time()"},
+            {"remaining": f"min({series(metrics.AGENT_CERTIFICATE_EXPIRY)}) - time()"},
             "s",
             view="figure",
-            nothing="no TLS",
+            no_data_text="no TLS",
         ),
     ),
 )

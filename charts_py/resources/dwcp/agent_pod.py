@@ -21,12 +21,12 @@ round trip of 134 ms. Both are safe sysctls since Kubernetes 1.32 and Linux 4.15
 admits them."""
 
 
-def security(region: Region) -> dict[str, Any]:
+def security_fields(region: Region) -> dict[str, Any]:
     """The pod's, as `pods.spec` takes it. In host mode no pod of the namespace may have sysctls."""
-    found = pods.pod_security()
+    context = pods.pod_security()
     if not region.dwcp.networking.host_network:
-        found["sysctls"] = [{"name": name, "value": value} for name, value in SYSCTLS]
-    return {"securityContext": found}
+        context["sysctls"] = [{"name": name, "value": value} for name, value in SYSCTLS]
+    return {"securityContext": context}
 
 
 def container(
@@ -51,7 +51,9 @@ def container(
             *environment,
         ],
         ports=ports,
-        resources=resources.manifest() if node_disk is None else pods.with_disk(resources, node_disk),
+        resources=resources.manifest()
+        if node_disk is None
+        else pods.with_ephemeral_storage(resources, node_disk),
         **pods.probes(names.DWCP, startup_seconds=60),
         **({"lifecycle": lifecycle} if lifecycle else {}),
         mounts=[
@@ -64,13 +66,13 @@ def container(
     )
 
 
-def volumes(*more: dict[str, Any]) -> list[dict[str, Any]]:
+def volumes(*extra: dict[str, Any]) -> list[dict[str, Any]]:
     """Configuration, certificate and scratch space, with `more` between them. All agents of a region have one
     certificate, because other regions know the region by it, whichever of them answers."""
     return [
         {"name": CONFIG_VOLUME, "configMap": {"name": names.DWCP_CONFIG}},
         pods.tls_volume(names.DWCP),
-        *more,
+        *extra,
         pods.tmp_volume(),
     ]
 

@@ -18,7 +18,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import canonical
-from charts_py.contract.schema.setting import plain
+from charts_py.contract.schema.setting import to_plain_data
 from charts_py.contract.settings.dwcp import AgentConfig, History, Host, Peer, Recovery, Scrub
 from charts_py.contract.settings.workloads import AgentVolume
 from charts_py.resources import certificates, pods
@@ -27,11 +27,11 @@ from charts_py.resources.dwcp import store as dwcp_store
 from charts_py.resources.monitoring import traces
 from charts_py.resources.network import dns
 from charts_py.resources.objects import manifest
-from charts_py.resources.volumes import claim_spec
+from charts_py.resources.volumes import pvc_spec
 
 COMPONENT: Final = "network"
 
-STORE: Final = f"{names.DWCP_STORE}:{ports.DWCP_TRANSPORT.number}"
+STORE_ADDRESS: Final = f"{names.DWCP_STORE}:{ports.DWCP_TRANSPORT.number}"
 """Where agents pass connections on to."""
 
 _object: Final = partial(manifest, namespace=names.NAMESPACE, app=names.DWCP, component=COMPONENT)
@@ -44,7 +44,7 @@ def manifests(region: Region) -> list[Manifest]:
         return []
     return [
         _object("v1", "ServiceAccount", names.DWCP, automountServiceAccountToken=False),
-        *certificates.of(region, names.DWCP, component=COMPONENT),
+        *certificates.for_app(region, names.DWCP, component=COMPONENT),
         _config_map(_config_text(region)),
         _daemon_set(region),
         _admin_service(),
@@ -63,19 +63,19 @@ def agent_config(region: Region) -> AgentConfig:
         networking=region.dwcp.networking,
         peers=region.peers,
         hosts=tuple(host.name for host in (*region.store.hosts, *region.vm_hosts)) or None,
-        together=_groups(region.store.hosts) or None,
+        together=_host_groups(region.store.hosts) or None,
         history=region.store.history if region.store.history != History() else None,
         scrub=region.store.scrub if region.store.scrub != Scrub() else None,
         recovery=region.store.recovery if region.store.recovery != Recovery() else None,
     )
 
 
-def _groups(hosts: Sequence[Host]) -> tuple[tuple[str, ...], ...]:
-    found: dict[str, list[str]] = {}
+def _host_groups(hosts: Sequence[Host]) -> tuple[tuple[str, ...], ...]:
+    groups: dict[str, list[str]] = {}
     for host in hosts:
         if host.group is not None:
-            found.setdefault(host.group, []).append(host.name)
-    return tuple(tuple(names) for names in found.values() if len(names) > 1)
+            groups.setdefault(host.group, []).append(host.name)
+    return tuple(tuple(names) for names in groups.values() if len(names) > 1)
 
 
 def _config_text(region: Region) -> str:
@@ -83,17 +83,17 @@ def _config_text(region: Region) -> str:
     config = agent_config(region)
     if not config.peers:
         return _yaml(config)
-    own, _, more = _yaml(replace(config, peers=())).partition("\npeers: []\n")
-    return f"{own}\npeers:\n{''.join(map(_entry, config.peers))}{more}"
+    before, _, after = _yaml(replace(config, peers=())).partition("\npeers: []\n")
+    return f"{before}\npeers:\n{''.join(map(_peer_yaml, config.peers))}{after}"
 
 
 @cache
-def _entry(peer: Peer) -> str:
+def _peer_yaml(peer: Peer) -> str:
     return _yaml([peer])
 
 
 def _yaml(settings: object) -> str:
-    return str(yaml.dump(plain(settings), Dumper=_Dumper, sort_keys=False, default_flow_style=False))
+    return str(yaml.dump(to_plain_data(settings), Dumper=_Dumper, sort_keys=False, default_flow_style=False))
 
 
 def _config_map(config: str) -> Manifest:
@@ -108,9 +108,9 @@ def _daemon_set(region: Region) -> Manifest:
         version=region.version,
         annotations={
             **pods.certificate_annotations(region, names.DWCP),
-            **dwcp_store.asked_for_hosts(region),
-            labels.MAKE_TOKEN: names.DWCP_TOKEN,
-            **host_network.explanation(region),
+            **dwcp_store.host_certificate_annotations(region),
+            labels.CREATE_TOKEN: names.DWCP_TOKEN,
+            **host_network.explanation_annotation(region),
         },
         spec={
             "revisionHistoryLimit": 5,
@@ -119,7 +119,7 @@ def _daemon_set(region: Region) -> Manifest:
                 "type": "RollingUpdate",
                 "rollingUpdate": {"maxSurge": 0, "maxUnavailable": "10%"},
             },
-            "selector": labels.pods_of(names.DWCP),
+            "selector": labels.match_labels(names.DWCP),
             "template": {
                 # No hash of the configuration: agents read it again by themselves, and the files of a pod's
                 # own volume would go with the pod.
@@ -134,12 +134,12 @@ def _pod(region: Region) -> dict[str, Any]:
     """On every node, whatever its taints: an agent moves the data of the machines on its own node."""
     container = agent_pod.container(
         region,
-        arguments=commands.arguments("network"),
+        arguments=commands.role_arguments("network"),
         ports=host_network.container_ports(region, names.DWCP),
         resources=region.agent.resources,
         node_disk=region.agent.volume.capacity if region.agent.volume.size is None else None,
         environment=(
-            {"name": commands.STORE_VARIABLE, "value": STORE},
+            {"name": commands.STORE_VARIABLE, "value": STORE_ADDRESS},
             *traces.environment(region, names.DWCP),
         ),
         lifecycle=pods.pre_stop_sleep(shutdown_timing.agent_pre_stop_seconds(region.cloud)),
@@ -148,8 +148,8 @@ def _pod(region: Region) -> dict[str, Any]:
         container,
         account=names.DWCP,
         priority=names.PRIORITY_CRITICAL,
-        grace=shutdown_timing.agent_grace_seconds(region.cloud),
-        security={**host_network.pod_fields(region), **agent_pod.security(region)},
+        grace_seconds=shutdown_timing.agent_grace_seconds(region.cloud),
+        security={**host_network.pod_fields(region), **agent_pod.security_fields(region)},
         tolerations=[{"operator": "Exists"}],
         volumes=agent_pod.volumes(_data_volume(region.agent.volume)),
     )
@@ -161,13 +161,13 @@ def _data_volume(volume: AgentVolume) -> dict[str, Any]:
     copies, and as many disks as there are nodes would be copied every hour."""
     if volume.size is None:
         return {"name": names.DWCP_DATA, "emptyDir": {"sizeLimit": canonical(volume.capacity)}}
-    claim = {
+    pvc = {
         "metadata": {
             "labels": {**labels.standard(names.DWCP, component=COMPONENT), labels.NO_BACKUP: "true"}
         },
-        "spec": claim_spec(size=volume.capacity, storage_class=volume.storage_class),
+        "spec": pvc_spec(size=volume.capacity, storage_class=volume.storage_class),
     }
-    return {"name": names.DWCP_DATA, "ephemeral": {"volumeClaimTemplate": claim}}
+    return {"name": names.DWCP_DATA, "ephemeral": {"volumeClaimTemplate": pvc}}
 
 
 def _admin_service() -> Manifest:
@@ -192,11 +192,11 @@ def _gateway(region: Region) -> Manifest:
         number = port.number
     else:
         spec = {"type": "LoadBalancer", "externalTrafficPolicy": "Local"}
-        senders = peers.known_senders(region)
+        senders = peers.sender_cidrs(region)
         if senders:
             spec["loadBalancerSourceRanges"] = senders
         number = int(endpoint.rpartition(":")[2])
-    if endpoint is None or not region.cloud.balancer_keeps_to_node:
+    if endpoint is None or not region.cloud.load_balancer_is_sticky:
         spec["sessionAffinity"] = "ClientIP"
     return _object(
         "v1",
@@ -213,7 +213,7 @@ def _gateway(region: Region) -> Manifest:
 
 def _balancer_annotations(region: Region) -> dict[str, str]:
     return {
-        **region.cloud.balancer,
+        **region.cloud.load_balancer_annotations,
         **dns.service_annotations(region),
-        **region.cloud.balancer_from.get(region.network.dwcp_balancer, {}),
+        **region.cloud.load_balancer_scope_annotations.get(region.network.dwcp_balancer, {}),
     }

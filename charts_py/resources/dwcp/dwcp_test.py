@@ -10,32 +10,35 @@ from tests.lab import lab
 
 LAB = lab()
 PEER = Peer(region="lab-2", endpoint="dwcp.lab-2.example:8888", cidrs=("192.0.2.0/24",))
-HOST = replace(LAB, dwcp=Dwcp(networking=Networking(host_network=True)))
+HOST_NETWORK = replace(LAB, dwcp=Dwcp(networking=Networking(host_network=True)))
 
 
-def made(region: Region = LAB) -> dict[tuple[str, str], Manifest]:
+def objects_by_name(region: Region = LAB) -> dict[tuple[str, str], Manifest]:
     return {(each["kind"], each["metadata"]["name"]): each for each in dwcp.manifests(region)}
 
 
 def template(region: Region = LAB) -> dict[str, Any]:
-    return made(region)["DaemonSet", "novacron-dwcp-network"]["spec"]["template"]
+    return objects_by_name(region)["DaemonSet", "novacron-dwcp-network"]["spec"]["template"]
 
 
 def gateway(region: Region) -> Manifest:
-    return made(region)["Service", "novacron-dwcp-gateway"]
+    return objects_by_name(region)["Service", "novacron-dwcp-gateway"]
 
 
-def test_a_changed_configuration_restarts_no_agent():
+def test_configuration_change_does_not_restart_agents():
     changed = replace(LAB, peers=(PEER,), dwcp=Dwcp(amst=Amst(min_streams=2)))
-    assert made()["ConfigMap", "novacron-dwcp-config"] != made(changed)["ConfigMap", "novacron-dwcp-config"]
+    assert (
+        objects_by_name()["ConfigMap", "novacron-dwcp-config"]
+        != objects_by_name(changed)["ConfigMap", "novacron-dwcp-config"]
+    )
     assert template() == template(changed)
 
 
-def test_a_changed_number_of_voters_does_not_touch_the_agents():
+def test_voter_count_does_not_change_agent_manifests():
     assert dwcp.manifests(LAB) == dwcp.manifests(replace(LAB, dwcp=Dwcp(acp=Acp(nodes=7))))
 
 
-def test_all_connections_of_a_sender_go_to_one_agent():
+def test_gateway_routes_all_connections_of_a_sender_to_one_agent():
     network = Network(dwcp_endpoint="dwcp.lab.example:8888")
     assert gateway(LAB)["spec"]["sessionAffinity"] == "ClientIP"
     assert gateway(replace(LAB, network=network))["spec"]["sessionAffinity"] == "ClientIP"
@@ -44,6 +47,6 @@ def test_all_connections_of_a_sender_go_to_one_agent():
     assert any("type=source_ip" in value for value in on_aws["metadata"]["annotations"].values())
 
 
-def test_buffers_are_tuned_in_the_pods_own_network_and_never_in_the_nodes():
+def test_tcp_buffer_sysctls_are_set_except_in_host_network_mode():
     assert template()["spec"]["securityContext"]["sysctls"]
-    assert "sysctls" not in template(HOST)["spec"]["securityContext"]
+    assert "sysctls" not in template(HOST_NETWORK)["spec"]["securityContext"]

@@ -15,7 +15,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources import pods
-from charts_py.resources.admission import denying, writes
+from charts_py.resources.admission import match_writes, validating_policy
 
 EXPLANATION: Final = (
     "dwcp.networking.hostNetwork is enabled. The agents share their node's network, so NetworkPolicies do "
@@ -25,7 +25,7 @@ EXPLANATION: Final = (
 
 _CONTAINERS: Final = "(object.spec.containers + object.spec.?initContainers.orValue([]))"
 _EPHEMERAL: Final = "object.spec.?ephemeralContainers.orValue([])"
-_VOLUMES: Final = (
+_VOLUME_TYPES: Final = (
     "configMap",
     "csi",
     "downwardAPI",
@@ -39,7 +39,7 @@ _VOLUMES: Final = (
 
 _AGENT: Final = "object.spec.?serviceAccountName.orValue('') == '" + names.DWCP + "'"
 
-_EVERY_CONTAINER: Final = {
+_CONTAINER_RULES: Final = {
     "containers must set allowPrivilegeEscalation: false": (
         "c.?securityContext.?allowPrivilegeEscalation.orValue(true) == false"
     ),
@@ -66,66 +66,68 @@ _EVERY_CONTAINER: Final = {
     ),
 }
 
-_WHOLE_POD: Final = {
+_POD_RULES: Final = {
     "only the DWCP agents may use the host network": f"!object.spec.?hostNetwork.orValue(false) || {_AGENT}",
     "pods must not use hostPID or hostIPC": (
         "!object.spec.?hostPID.orValue(false) && !object.spec.?hostIPC.orValue(false)"
     ),
     "volumes must not mount the node's file system or devices": (
-        "object.spec.?volumes.orValue([]).all(v, " + " || ".join(f"has(v.{kind})" for kind in _VOLUMES) + ")"
+        "object.spec.?volumes.orValue([]).all(v, "
+        + " || ".join(f"has(v.{kind})" for kind in _VOLUME_TYPES)
+        + ")"
     ),
     "pods must not set sysctls": "size(object.spec.?securityContext.?sysctls.orValue([])) == 0",
 }
 
 
-def explanation(region: Region) -> dict[str, str]:
+def explanation_annotation(region: Region) -> dict[str, str]:
     """The annotation that says what host mode means, on everything that it changes; else empty."""
-    return {labels.EXPLANATION: EXPLANATION} if _on(region) else {}
+    return {labels.EXPLANATION: EXPLANATION} if _is_enabled(region) else {}
 
 
 def enforced_level(region: Region) -> str:
-    return "privileged" if _on(region) else "restricted"
+    return "privileged" if _is_enabled(region) else "restricted"
 
 
 def pod_fields(region: Region) -> dict[str, Any]:
     """Fields of the agents' pod spec. Without the DNS policy a host-network pod can't resolve Services."""
-    return {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"} if _on(region) else {}
+    return {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"} if _is_enabled(region) else {}
 
 
 def container_ports(region: Region, app: str) -> list[dict[str, Any]]:
     """As `pods.container_ports`; in host mode with the host ports that the API server would fill in."""
-    listed = pods.container_ports(app)
-    if not _on(region):
-        return listed
+    declared = pods.container_ports(app)
+    if not _is_enabled(region):
+        return declared
     return [
         {
             "name": p["name"],
             "hostPort": p["containerPort"],
             **{k: p[k] for k in ("containerPort", "protocol")},
         }
-        for p in listed
+        for p in declared
     ]
 
 
 def manifests(region: Region) -> list[Manifest]:
-    if not _on(region):
+    if not _is_enabled(region):
         return []
-    return denying(
+    return validating_policy(
         names.HOST_NETWORK_POLICY,
         component="security",
-        annotations=explanation(region),
-        requests=writes("v1", "pods", "pods/ephemeralcontainers"),
+        annotations=explanation_annotation(region),
+        requests=match_writes("v1", "pods", "pods/ephemeralcontainers"),
         validations=[
-            *(_validation(message, holds) for message, holds in _WHOLE_POD.items()),
+            *(_validation(message, check) for message, check in _POD_RULES.items()),
             *(
-                _validation(message, f"{_CONTAINERS}.all(c, {holds}) && {_EPHEMERAL}.all(c, {holds})")
-                for message, holds in _EVERY_CONTAINER.items()
+                _validation(message, f"{_CONTAINERS}.all(c, {check}) && {_EPHEMERAL}.all(c, {check})")
+                for message, check in _CONTAINER_RULES.items()
             ),
         ],
     )
 
 
-def _on(region: Region) -> bool:
+def _is_enabled(region: Region) -> bool:
     return region.dwcp.enabled and region.dwcp.networking.host_network
 
 

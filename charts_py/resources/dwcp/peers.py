@@ -12,7 +12,7 @@ from charts_py.contract.settings.dwcp import Host, Peer
 ANYWHERE: Final = ("0.0.0.0/0", "::/0")
 
 
-def known_senders(region: Region) -> list[str]:
+def sender_cidrs(region: Region) -> list[str]:
     """The networks that peers and hosts with VMs connect from, sorted; empty if there is nobody or one of
     them doesn't say."""
     senders: tuple[Peer | Host, ...] = (*region.peers, *region.store.hosts, *region.vm_hosts)
@@ -21,18 +21,18 @@ def known_senders(region: Region) -> list[str]:
     return sorted({cidr for sender in senders for cidr in sender.cidrs})
 
 
-def port_of(peer: Peer) -> int:
+def gateway_port(peer: Peer) -> int:
     return int(peer.endpoint.rpartition(":")[2])
 
 
-def networks_of(peer: Peer) -> tuple[str, ...]:
+def gateway_cidrs(peer: Peer) -> tuple[str, ...]:
     """Where a peer's gateway may answer: its address, or anywhere if it is known by a name, because a load
     balancer's addresses change and a network policy knows no names."""
-    return networks_at(peer.endpoint.rpartition(":")[0])
+    return host_cidrs(peer.endpoint.rpartition(":")[0])
 
 
 @cache
-def networks_at(host: str) -> tuple[str, ...]:
+def host_cidrs(host: str) -> tuple[str, ...]:
     try:
         address = ipaddress.ip_address(host)
     except ValueError:

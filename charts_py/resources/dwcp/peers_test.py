@@ -9,12 +9,12 @@ NAMED = Peer(region="lab-2", endpoint="dwcp.lab-2.example:443", cidrs=("192.0.2.
 BARE = Peer(region="lab-3", endpoint="198.51.100.7:8888")
 
 
-def test_senders_are_known_only_if_every_peer_says_where_it_comes_from():
-    assert peers.known_senders(replace(LAB, peers=(NAMED,))) == ["192.0.2.0/24"]
-    assert peers.known_senders(replace(LAB, peers=(NAMED, BARE))) == []
+def test_sender_cidrs_are_empty_unless_every_peer_has_cidrs():
+    assert peers.sender_cidrs(replace(LAB, peers=(NAMED,))) == ["192.0.2.0/24"]
+    assert peers.sender_cidrs(replace(LAB, peers=(NAMED, BARE))) == []
 
 
-def test_an_address_narrows_the_way_out_and_a_name_cannot():
-    assert peers.networks_of(BARE) == ("198.51.100.7/32",)
-    assert peers.networks_of(NAMED) == peers.ANYWHERE
-    assert (peers.port_of(NAMED), peers.port_of(BARE)) == (443, 8888)
+def test_gateway_cidrs_are_narrow_for_an_ip_address_and_open_for_a_dns_name():
+    assert peers.gateway_cidrs(BARE) == ("198.51.100.7/32",)
+    assert peers.gateway_cidrs(NAMED) == peers.ANYWHERE
+    assert (peers.gateway_port(NAMED), peers.gateway_port(BARE)) == (443, 8888)

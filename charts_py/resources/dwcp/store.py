@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
-from charts_py.contract.access.certificates import of_hosts
+from charts_py.contract.access.certificates import host_certificates
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.region import Region
@@ -25,7 +25,7 @@ COMPONENT: Final = "store"
 _object: Final = partial(manifest, namespace=names.NAMESPACE, app=names.DWCP_STORE, component=COMPONENT)
 
 ARGUMENTS: Final = (
-    *commands.arguments("network"),
+    *commands.role_arguments("network"),
     "--token-file",
     f"{commands.AGENT_TOKEN_MOUNT}/{names.DWCP_TOKEN_KEY}",
     "--grace",
@@ -41,7 +41,7 @@ def manifests(region: Region) -> list[Manifest]:
     """
     return [
         _object("v1", "ServiceAccount", names.DWCP_STORE, automountServiceAccountToken=False),
-        *certificates.requested(region, *of_hosts(region), component=COMPONENT),
+        *certificates.for_requests(region, *host_certificates(region), component=COMPONENT),
         _service(),
         _stateful_set(region),
     ]
@@ -56,47 +56,47 @@ def _service() -> Manifest:
 def _stateful_set(region: Region) -> Manifest:
     """One pod, as there is where nothing is said of replicas, and Argo CD leaves it stopped while its volume
     is restored."""
-    spec = volumes.stateful_set(
+    spec = volumes.stateful_set_spec(
         region,
         names.DWCP_STORE,
         _pod(region),
         region.store.volume,
         component=COMPONENT,
         service=names.DWCP_STORE,
-        data=names.DWCP_DATA,
+        pvc_name=names.DWCP_DATA,
         file_system=region.store.file_system,
     )
     return _object("apps/v1", "StatefulSet", names.DWCP_STORE, version=region.version, spec=spec)
 
 
 def _pod(region: Region) -> dict[str, Any]:
-    hosts = _certificates_of_hosts(region)
-    told = {"name": commands.HOSTS_VARIABLE, "value": commands.HOSTS_MOUNT}
+    hosts = _host_certificate_volumes(region)
+    variable = {"name": commands.HOSTS_VARIABLE, "value": commands.HOSTS_MOUNT}
     # A whole folder, so that renewals arrive.
-    mount = {"name": _HOSTS, "mountPath": commands.HOSTS_MOUNT, "readOnly": True}
+    mount = {"name": _HOSTS_VOLUME, "mountPath": commands.HOSTS_MOUNT, "readOnly": True}
     container = agent_pod.container(
         region,
         arguments=list(ARGUMENTS),
         ports=pods.container_ports(names.DWCP_STORE),
         resources=region.store.resources,
-        environment=(*([told] if hosts else []), *traces.environment(region, names.DWCP_STORE)),
+        environment=(*([variable] if hosts else []), *traces.environment(region, names.DWCP_STORE)),
         mounts=(agent_pod.token_mount(), *([mount] if hosts else [])),
     )
     return pods.spec(
         container,
         account=names.DWCP_STORE,
         priority=names.PRIORITY_CRITICAL,
-        grace=shutdown_timing.STORE_GRACE_SECONDS,
-        security=agent_pod.security(region),
-        affinity=spot.avoidance(region.cloud) or None,
+        grace_seconds=shutdown_timing.STORE_GRACE_SECONDS,
+        security=agent_pod.security_fields(region),
+        affinity=spot.excluding_affinity(region.cloud) or None,
         volumes=agent_pod.volumes(agent_pod.token_volume(optional=False), *hosts),
     )
 
 
-_HOSTS: Final = "hosts"
+_HOSTS_VOLUME: Final = "hosts"
 
 
-def asked_for_hosts(region: Region) -> dict[str, str]:
+def host_certificate_annotations(region: Region) -> dict[str, str]:
     """Of the agents' DaemonSet: asks the operator for the certificates of hosts that bring copies of their
     VMs. Empty where cert-manager issues."""
     if region.security.certificates == "cert-manager":
@@ -104,17 +104,19 @@ def asked_for_hosts(region: Region) -> dict[str, str]:
     return {labels.ISSUE_FOR_HOSTS: names.DWCP_HOSTS}
 
 
-def _certificates_of_hosts(region: Region) -> list[dict[str, Any]]:
+def _host_certificate_volumes(region: Region) -> list[dict[str, Any]]:
     """The volume with them, of which the store gives each host its own. It runs without them. The operator
     keeps them all in one Secret, so that a further host leaves the pod alone; cert-manager makes a Secret for
     each."""
     if region.security.certificates != "cert-manager":
         secret = {"secretName": names.DWCP_HOSTS, "optional": True, "defaultMode": 0o440}
-        return [{"name": _HOSTS, "secret": secret}]
-    sources = [_source(host.name) for host in region.store.hosts]
-    return [{"name": _HOSTS, "projected": {"defaultMode": 0o440, "sources": sources}}] if sources else []
+        return [{"name": _HOSTS_VOLUME, "secret": secret}]
+    sources = [_host_secret_source(host.name) for host in region.store.hosts]
+    return (
+        [{"name": _HOSTS_VOLUME, "projected": {"defaultMode": 0o440, "sources": sources}}] if sources else []
+    )
 
 
-def _source(host: str) -> dict[str, Any]:
+def _host_secret_source(host: str) -> dict[str, Any]:
     items = [{"key": file, "path": names.host_file(host, file)} for file in names.TLS_FILES]
     return {"secret": {"name": names.host_secret(host), "optional": True, "items": items}}

@@ -18,19 +18,19 @@ LAB = lab()
 STORE = "novacron-dwcp-store"
 
 
-def made(region: Region = LAB) -> dict[tuple[str, str], Manifest]:
+def objects_by_name(region: Region = LAB) -> dict[tuple[str, str], Manifest]:
     return {(each["kind"], each["metadata"]["name"]): each for each in dwcp.manifests(region)}
 
 
 def stateful_set(region: Region = LAB) -> dict[str, Any]:
-    return made(region)["StatefulSet", STORE]["spec"]
+    return objects_by_name(region)["StatefulSet", STORE]["spec"]
 
 
 def pod(region: Region = LAB) -> dict[str, Any]:
     return stateful_set(region)["template"]["spec"]
 
 
-def test_a_host_with_vms_gets_a_certificate_and_is_let_in_from_where_it_says():
+def test_host_gets_a_certificate_and_its_cidrs_are_allowed_at_the_gateway():
     host = Host(name="kvm-1.example", cidrs=("192.0.2.0/24",))
     region = replace(
         LAB,
@@ -38,30 +38,30 @@ def test_a_host_with_vms_gets_a_certificate_and_is_let_in_from_where_it_says():
         network=Network(dwcp_endpoint="dwcp.lab.example:8888"),
         security=Security(certificates="cert-manager", issuer=Issuer(name="ca")),
     )
-    objects = made(region)
+    objects = objects_by_name(region)
     assert objects["Certificate", "novacron-host-kvm-1.example"]["spec"]["dnsNames"][0] == "kvm-1.example"
     assert dwcp.agent_config(region).hosts == ("kvm-1.example",)
     assert objects["Service", names.DWCP_GATEWAY]["spec"]["loadBalancerSourceRanges"] == ["192.0.2.0/24"]
 
 
 @pytest.mark.parametrize("certificates", ["self-signed", "cert-manager"])
-def test_the_store_has_the_certificates_of_its_hosts_and_starts_without_them(certificates: Any):
+def test_store_mounts_host_certificates_as_optional(certificates: Any):
     hosts = tuple(Host(name=f"kvm-{number}.example") for number in (1, 2))
     security = Security(certificates=certificates, issuer=Issuer(name="ca"))
     spec = pod(replace(LAB, store=Store(hosts=hosts), security=security))
-    (found,) = [each for each in spec["volumes"] if each["name"] == "hosts"]
+    (volume,) = [each for each in spec["volumes"] if each["name"] == "hosts"]
     if certificates == "self-signed":
         # A further host changes nothing here, so the pod stays.
         assert pod(replace(LAB, store=Store(hosts=hosts[:1]), security=security)) == spec
-        assert found["secret"]["optional"]
+        assert volume["secret"]["optional"]
     else:
-        sources = [each["secret"] for each in found["projected"]["sources"]]
+        sources = [each["secret"] for each in volume["projected"]["sources"]]
         assert [each["name"] for each in sources] == [f"novacron-host-{host.name}" for host in hosts]
         assert all(each["optional"] for each in sources)
         assert sources[1]["items"][1] == {"key": "tls.key", "path": "kvm-2.example.tls.key"}
 
 
-def test_agents_hear_between_which_hosts_machines_move():
+def test_agent_config_lists_host_groups_with_more_than_one_host():
     hosts = [
         Host(name=f"kvm-{number}.example", group=group)
         for number, group in enumerate(["east", "west", "east", None, None, "alone"])
@@ -70,14 +70,14 @@ def test_agents_hear_between_which_hosts_machines_move():
     assert dwcp.agent_config(region).together == (("kvm-0.example", "kvm-2.example"),)
 
 
-def test_an_agent_of_an_older_version_reads_the_configuration_of_a_region_without_hosts():
-    (config,) = made()["ConfigMap", names.DWCP_CONFIG]["data"].values()
+def test_agent_config_omits_unused_keys_so_that_older_agents_can_read_it():
+    (config,) = objects_by_name()["ConfigMap", names.DWCP_CONFIG]["data"].values()
     assert "hosts" not in config
     assert "together" not in config
     assert "history" not in config
 
 
-def test_the_store_has_time_to_close_its_files():
+def test_store_grace_period_leaves_time_to_close_files():
     (container,) = pod()["containers"]
     grace = int(container["args"][container["args"].index("--grace") + 1])
     assert (
@@ -87,7 +87,7 @@ def test_the_store_has_time_to_close_its_files():
     )
 
 
-def test_agents_on_the_host_network_leave_the_store_in_the_pods():
+def test_store_stays_on_the_pod_network_in_host_network_mode():
     spec = pod(replace(LAB, dwcp=Dwcp(networking=Networking(host_network=True))))
     assert "hostNetwork" not in spec
     assert [port for port in spec["containers"][0]["ports"] if "hostPort" in port] == []

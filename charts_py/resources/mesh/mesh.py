@@ -10,7 +10,7 @@ from charts_py.contract.access.ports import SIDECAR_METRICS
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources.mesh import traffic as mesh_traffic
-from charts_py.resources.mesh.sidecar import bypassing, in_mesh
+from charts_py.resources.mesh.sidecar import bypass_ports, in_mesh
 from charts_py.resources.objects import add_on
 
 TRUST_DOMAIN: Final = "cluster.local"
@@ -20,7 +20,7 @@ NAMESPACES: Final = (names.NAMESPACE, names.SYSTEM_NAMESPACE)
 def manifests(region: Region) -> list[Manifest]:
     if not region.service_mesh.enabled:
         return []
-    return [*security(region), *mesh_traffic.manifests(region), _telemetry()]
+    return [*security_policies(region), *mesh_traffic.manifests(region), _telemetry()]
 
 
 def _telemetry() -> Manifest:
@@ -41,24 +41,24 @@ def _telemetry() -> Manifest:
     )
 
 
-def security(region: Region) -> list[Manifest]:
+def security_policies(region: Region) -> list[Manifest]:
     """Per namespace STRICT mutual TLS and a default that allows nobody; per workload what its flows allow.
 
     Kubelet probes need no rule: Istio rewrites them to go through its agent, which the policies don't cover.
     """
-    found: list[Manifest] = []
+    policies: list[Manifest] = []
     for namespace in NAMESPACES:
-        found.append(
+        policies.append(
             _security_object("PeerAuthentication", names.PRODUCT, namespace, {"mtls": {"mode": "STRICT"}})
         )
         # An ALLOW policy without rules matches nothing, so whatever no other policy allows is refused.
-        found.append(_security_object("AuthorizationPolicy", "default-deny", namespace, {}))
+        policies.append(_security_object("AuthorizationPolicy", "default-deny", namespace, {}))
     for workload in WORKLOADS:
         rules = [rule for flow in FLOWS if flow.target == workload for rule in _rules(region, workload, flow)]
         if rules:
-            spec = {"selector": labels.pods_of(workload.app), "action": "ALLOW", "rules": rules}
-            found.append(_security_object("AuthorizationPolicy", workload.app, workload.namespace, spec))
-    return found
+            spec = {"selector": labels.match_labels(workload.app), "action": "ALLOW", "rules": rules}
+            policies.append(_security_object("AuthorizationPolicy", workload.app, workload.namespace, spec))
+    return policies
 
 
 def principal(workload: Workload) -> str:
@@ -68,12 +68,15 @@ def principal(workload: Workload) -> str:
 
 def _rules(region: Region, target: Workload, flow: Flow) -> list[dict[str, Any]]:
     """None for flows that never meet the target's sidecar."""
-    past_sidecar = {port.number for port in (*bypassing(target.app), SIDECAR_METRICS)}
-    numbers = {port.number for port in flow.ports} - past_sidecar
+    bypassed = {port.number for port in (*bypass_ports(target.app), SIDECAR_METRICS)}
+    numbers = {port.number for port in flow.ports} - bypassed
     if flow.when == "no-mesh" or not in_mesh(region, target.app) or not numbers:
         return []
     any_request = {"ports": [str(number) for number in sorted(numbers)]}
-    requests = [{**any_request, "methods": list(ask.methods), "paths": [ask.path]} for ask in flow.asks]
+    requests = [
+        {**any_request, "methods": list(request.methods), "paths": [request.path]}
+        for request in flow.requests
+    ]
     return [
         {
             "from": [{"source": _source(region, flow)}],

@@ -13,21 +13,21 @@ MESH = lab(service_mesh=ServiceMesh(enabled=True))
 def policies() -> dict[tuple[str, str], Manifest]:
     return {
         (obj["metadata"]["namespace"], obj["metadata"]["name"]): obj
-        for obj in mesh.security(MESH)
+        for obj in mesh.security_policies(MESH)
         if obj["kind"] == "AuthorizationPolicy"
     }
 
 
-def test_a_flow_from_a_caller_without_identity_is_refused_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_flow_from_a_source_without_mesh_identity_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     stray = Flow(source=flows.DWCP, target=flows.API, ports=(ports.API_HTTP,), reason="none")
     monkeypatch.setattr(mesh, "FLOWS", (stray,))
     with pytest.raises(ValueError, match=r"novacron-dwcp-network.*has no identity"):
-        mesh.security(MESH)
+        mesh.security_policies(MESH)
 
 
-def test_both_namespaces_demand_mutual_tls_and_allow_nobody_by_default() -> None:
-    found = mesh.security(MESH)
-    strict = {obj["metadata"]["namespace"] for obj in found if obj["spec"] == {"mtls": {"mode": "STRICT"}}}
+def test_both_namespaces_require_mutual_tls_and_deny_by_default() -> None:
+    objects = mesh.security_policies(MESH)
+    strict = {obj["metadata"]["namespace"] for obj in objects if obj["spec"] == {"mtls": {"mode": "STRICT"}}}
     assert strict == {"novacron", "novacron-system"}
     for namespace in strict:
         assert policies()[(namespace, "default-deny")]["spec"] == {}

@@ -21,10 +21,10 @@ NATIVE_SIDECAR: Final = "sidecar.istio.io/nativeSidecar"
 EXCLUDE_INBOUND: Final = "traffic.sidecar.istio.io/excludeInboundPorts"
 EXCLUDE_OUTBOUND: Final = "traffic.sidecar.istio.io/excludeOutboundPorts"
 
-RESOURCES: Final = compute("100m", "128Mi", most="1Gi")
+RESOURCES: Final = compute("100m", "128Mi", memory_limit="1Gi")
 """Of each sidecar. Asked for by annotation, so that the namespace's quota counts what really runs."""
 
-_OUTSIDE: Final = frozenset(
+_WITHOUT_SIDECAR: Final = frozenset(
     {
         names.DWCP,
         names.DWCP_STORE,
@@ -43,17 +43,19 @@ themselves, too. Drills are no part of the mesh: their namespace has no sidecars
 
 
 def in_mesh(region: Region, app: str) -> bool:
-    return region.service_mesh.enabled and app not in _OUTSIDE
+    return region.service_mesh.enabled and app not in _WITHOUT_SIDECAR
 
 
-def bypassing(app: str) -> tuple[Port, ...]:
+def bypass_ports(app: str) -> tuple[Port, ...]:
     """Ports of `app` that reach the container without its sidecar, by number.
 
     Those that bring their own mutual TLS, and the metrics port: Prometheus has no sidecar, so STRICT would
     refuse it. The network policies alone decide who reaches them.
     """
-    found = {port.number: port for port in (*ports.OWN_MTLS.get(app, ()), ports.METRICS_PORTS[app])}
-    return tuple(found[number] for number in sorted(found))
+    by_number = {
+        port.number: port for port in (*ports.NATIVE_MTLS_PORTS.get(app, ()), ports.METRICS_PORTS[app])
+    }
+    return tuple(by_number[number] for number in sorted(by_number))
 
 
 def pod_labels(region: Region, app: str) -> dict[str, str]:
@@ -74,14 +76,14 @@ def pod_annotations(region: Region, app: str) -> dict[str, str]:
         "sidecar.istio.io/proxyCPU": RESOURCES.requests.cpu,
         "sidecar.istio.io/proxyMemory": RESOURCES.requests.memory,
         "sidecar.istio.io/proxyMemoryLimit": RESOURCES.limits.memory or RESOURCES.requests.memory,
-        EXCLUDE_INBOUND: _numbers(bypassing(app)),
+        EXCLUDE_INBOUND: _port_list(bypass_ports(app)),
     }
-    if app in ports.OWN_MTLS:
+    if app in ports.NATIVE_MTLS_PORTS:
         # Members call each other, also at the metrics port, at which they measure their round trips: the own
         # sidecar would take the connection, and the time would be that to it.
-        annotations[EXCLUDE_OUTBOUND] = _numbers(bypassing(app))
+        annotations[EXCLUDE_OUTBOUND] = _port_list(bypass_ports(app))
     return annotations
 
 
-def _numbers(listed: Iterable[Port]) -> str:
-    return ",".join(str(number) for number in sorted({port.number for port in listed}))
+def _port_list(selected: Iterable[Port]) -> str:
+    return ",".join(str(number) for number in sorted({port.number for port in selected}))

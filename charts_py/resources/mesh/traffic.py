@@ -1,7 +1,7 @@
 """How requests travel: the public host of the API, retries, timeouts, and which endpoints are left alone.
 
 Requests stay in their zone while it has healthy endpoints, then go to the region's other zones. Istio merges
-Services of the same name in all clusters of a mesh, and a region is a cluster: `_NEAREST` puts other regions
+Services of the same name in all clusters of a mesh, and a region is a cluster: `_LOCALITY_FAILOVER` puts other regions
 last, and their network policies refuse the call, because another region holds another state.
 """
 
@@ -22,16 +22,16 @@ API_VERSION: Final = "networking.istio.io/v1"
 REQUEST_TIMEOUT: Final = "30s"
 """For a request with all its tries."""
 
-TRY_TIMEOUT: Final = "10s"
+PER_TRY_TIMEOUT: Final = "10s"
 
-NEVER_REACHED: Final = "connect-failure,refused-stream,reset-before-request"
+RETRY_IF_UNSENT: Final = "connect-failure,refused-stream,reset-before-request"
 """Failures before the server got the request. Any request may be sent again."""
 
-REPEATABLE: Final = f"{NEVER_REACHED},gateway-error,reset"
+RETRY_IF_READ_ONLY: Final = f"{RETRY_IF_UNSENT},gateway-error,reset"
 """Also failures after which nobody knows whether the server got the request. Only a request that changes
 nothing may be sent again."""
 
-_ONLY_CONNECTIONS: Final = {
+_EJECT_ON_CONNECTION_ERRORS: Final = {
     "splitExternalLocalOriginErrors": True,
     "consecutiveLocalOriginFailures": 5,
     "consecutive5xxErrors": 0,
@@ -40,19 +40,19 @@ _ONLY_CONNECTIONS: Final = {
 """Only failures of the connection eject a pod. One that answers 503 is not broken: a member without a leader
 says so, and while there is none, each pod of the API does."""
 
-_NEAREST: Final = {"enabled": True, "failoverPriority": ["topology.istio.io/cluster", labels.ZONE]}
+_LOCALITY_FAILOVER: Final = {"enabled": True, "failoverPriority": ["topology.istio.io/cluster", labels.ZONE]}
 
 
 def manifests(region: Region) -> list[Manifest]:
     """The public entry, where the fleet names a host, and the rules for the API and consensus."""
-    found: list[Manifest] = []
+    objects: list[Manifest] = []
     hosts = dns.api_hosts(region)
     if hosts:
-        found += [_gateway(region, name, host) for name, host in hosts.items()]
-        found.append(_virtual_service(region, hosts))
-    second = api_rollout.second_service(region)
-    found += [
-        *(_destination_rule(name, _API_POLICY) for name in (names.API, second) if name is not None),
+        objects += [_gateway(region, name, host) for name, host in hosts.items()]
+        objects.append(_virtual_service(region, hosts))
+    new_version = api_rollout.new_version_service(region)
+    objects += [
+        *(_destination_rule(name, _API_POLICY) for name in (names.API, new_version) if name is not None),
         _destination_rule(names.CONSENSUS_CLIENT, _consensus_policy(region)),
         _destination_rule(names.CONSENSUS_HEADLESS, _HEADLESS_POLICY),
         *(
@@ -61,10 +61,10 @@ def manifests(region: Region) -> list[Manifest]:
             if region.dwcp.enabled
         ),
     ]
-    return found
+    return objects
 
 
-def host(service: str) -> str:
+def service_host(service: str) -> str:
     """The full name of a Service of ours, which reads the same in every namespace."""
     return f"{service}.{names.NAMESPACE}.svc.cluster.local"
 
@@ -77,9 +77,9 @@ def max_ejection_percent(nodes: int) -> int:
     return (nodes - 1) // 2 * 100 // nodes
 
 
-def _gateway(region: Region, name: str, public: str) -> Manifest:
+def _gateway(region: Region, name: str, public_host: str) -> Manifest:
     # Both servers accept the host for this namespace's routes only.
-    hosts = [f"./{public}"]
+    hosts = [f"./{public_host}"]
     return _object(
         "Gateway",
         name,
@@ -103,7 +103,7 @@ def _gateway(region: Region, name: str, public: str) -> Manifest:
             ],
         },
         # It would lead the name to this region alone.
-        annotations=dns.LEFT_ALONE if name == names.API_SHARED else None,
+        annotations=dns.IGNORE_ANNOTATIONS if name == names.API_SHARED else None,
     )
 
 
@@ -113,26 +113,26 @@ def _virtual_service(region: Region, hosts: Mapping[str, str]) -> Manifest:
     downloads = {
         "name": download,
         "match": [
-            {"uri": {"regex": each.pattern}, "method": {"regex": "|".join(each.long)}}
+            {"uri": {"regex": each.pattern}, "method": {"regex": "|".join(each.streaming_methods)}}
             for each in http_paths.API_ROUTES
-            if each.long
+            if each.streaming_methods
         ],
         "route": destinations,
         # A disk takes as long as it takes: without a timeout there is no limit. Istio's definition refuses 0.
-        "retries": {"attempts": 2, "retryOn": NEVER_REACHED},
+        "retries": {"attempts": 2, "retryOn": RETRY_IF_UNSENT},
     }
     reads = {
         "name": read,
         "match": [{"method": {"regex": "GET|HEAD|OPTIONS"}}],
         "route": destinations,
         "timeout": REQUEST_TIMEOUT,
-        "retries": {"attempts": 2, "perTryTimeout": TRY_TIMEOUT, "retryOn": REPEATABLE},
+        "retries": {"attempts": 2, "perTryTimeout": PER_TRY_TIMEOUT, "retryOn": RETRY_IF_READ_ONLY},
     }
     writes = {
         "name": write,
         "route": destinations,
         "timeout": REQUEST_TIMEOUT,
-        "retries": {"attempts": 2, "retryOn": NEVER_REACHED},
+        "retries": {"attempts": 2, "retryOn": RETRY_IF_UNSENT},
     }
     spec = {"hosts": list(hosts.values()), "gateways": list(hosts), "http": [downloads, reads, writes]}
     return _object("VirtualService", names.API, spec)
@@ -141,24 +141,24 @@ def _virtual_service(region: Region, hosts: Mapping[str, str]) -> Manifest:
 def _destinations(region: Region) -> list[dict[str, Any]]:
     """The API; for a canary with the weights between two of its versions, which Argo Rollouts changes."""
 
-    def to(service: str) -> dict[str, Any]:
-        return {"destination": {"host": host(service), "port": {"number": ports.API_SERVICE_PORT}}}
+    def destination(service: str) -> dict[str, Any]:
+        return {"destination": {"host": service_host(service), "port": {"number": ports.API_SERVICE_PORT}}}
 
     if not api_rollout.is_weighted(region):
-        return [to(names.API)]
-    return [{**to(names.API), "weight": 100}, {**to(names.API_CANARY), "weight": 0}]
+        return [destination(names.API)]
+    return [{**destination(names.API), "weight": 100}, {**destination(names.API_CANARY), "weight": 0}]
 
 
-def _balanced(tcp: dict[str, Any], http: dict[str, Any], **ejection: str | int) -> dict[str, Any]:
+def _balanced_policy(tcp: dict[str, Any], http: dict[str, Any], **ejection: str | int) -> dict[str, Any]:
     return {
         "tls": {"mode": "ISTIO_MUTUAL"},
-        "loadBalancer": {"simple": "LEAST_REQUEST", "localityLbSetting": _NEAREST},
+        "loadBalancer": {"simple": "LEAST_REQUEST", "localityLbSetting": _LOCALITY_FAILOVER},
         "connectionPool": {"tcp": tcp, "http": {**http, "idleTimeout": "5m"}},
-        "outlierDetection": {**_ONLY_CONNECTIONS, **ejection},
+        "outlierDetection": {**_EJECT_ON_CONNECTION_ERRORS, **ejection},
     }
 
 
-_API_POLICY: Final = _balanced(
+_API_POLICY: Final = _balanced_policy(
     {"maxConnections": 10000, "connectTimeout": "3s"},
     {"http1MaxPendingRequests": 1024, "http2MaxRequests": 10000},
     interval="10s",
@@ -168,7 +168,7 @@ _API_POLICY: Final = _balanced(
 
 
 def _consensus_policy(region: Region) -> dict[str, Any]:
-    return _balanced(
+    return _balanced_policy(
         {"maxConnections": 1024, "connectTimeout": "2s"},
         {"http2MaxRequests": 1024},
         interval="5s",
@@ -177,15 +177,15 @@ def _consensus_policy(region: Region) -> dict[str, Any]:
     )
 
 
-_ONE_BY_ONE: Final = {"tcp": {"connectTimeout": "2s"}}
-_HEADLESS_POLICY: Final = {"tls": {"mode": "ISTIO_MUTUAL"}, "connectionPool": _ONE_BY_ONE}
+_DIRECT_POOL: Final = {"tcp": {"connectTimeout": "2s"}}
+_HEADLESS_POLICY: Final = {"tls": {"mode": "ISTIO_MUTUAL"}, "connectionPool": _DIRECT_POOL}
 """Members are called one by one, by name: there is nothing to balance or to eject."""
-_AGENT_POLICY: Final = {"tls": {"mode": "DISABLE"}, "connectionPool": _ONE_BY_ONE}
+_AGENT_POLICY: Final = {"tls": {"mode": "DISABLE"}, "connectionPool": _DIRECT_POOL}
 """Agents have no sidecar. Behind a headless Service a proxy can't tell that, and would speak TLS."""
 
 
 def _destination_rule(service: str, policy: dict[str, Any]) -> Manifest:
-    return _object("DestinationRule", service, {"host": host(service), "trafficPolicy": policy})
+    return _object("DestinationRule", service, {"host": service_host(service), "trafficPolicy": policy})
 
 
 def _object(

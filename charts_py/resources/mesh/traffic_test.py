@@ -12,15 +12,15 @@ from charts_py.contract.settings.workloads import Api
 from charts_py.resources.mesh import traffic as mesh_traffic
 from tests.lab import lab
 
-INNER = lab(service_mesh=ServiceMesh(enabled=True))
-PUBLIC = replace(INNER, api=Api(host="api.lab.example"))
+INTERNAL = lab(service_mesh=ServiceMesh(enabled=True))
+PUBLIC = replace(INTERNAL, api=Api(host="api.lab.example"))
 
 
 def specs(region: Region) -> dict[tuple[str, str], dict[str, Any]]:
     return {(obj["kind"], obj["metadata"]["name"]): obj["spec"] for obj in mesh_traffic.manifests(region)}
 
 
-def test_a_write_is_repeated_only_if_no_server_saw_it() -> None:
+def test_write_is_retried_only_if_it_never_reached_a_server() -> None:
     download, read, write = specs(PUBLIC)[("VirtualService", names.API)]["http"]
     assert "match" not in write
     for rule in (download, write):
@@ -28,7 +28,7 @@ def test_a_write_is_repeated_only_if_no_server_saw_it() -> None:
     assert "gateway-error" in read["retries"]["retryOn"].split(",")
 
 
-def test_a_disk_and_an_image_may_take_hours_and_nothing_else_may() -> None:
+def test_only_disk_and_image_downloads_have_no_timeout() -> None:
     download, *others = specs(PUBLIC)[("VirtualService", names.API)]["http"]
     disks, images = (match["uri"]["regex"] for match in download["match"])
     assert re.fullmatch(disks, "/v1/vms/web-1/points/20261222T062537.123Z/vda")
@@ -40,6 +40,6 @@ def test_a_disk_and_an_image_may_take_hours_and_nothing_else_may() -> None:
 
 
 @pytest.mark.parametrize("nodes", CONSENSUS_SIZES)
-def test_ejection_always_leaves_a_quorum_of_members(nodes: int) -> None:
+def test_outlier_ejection_always_leaves_a_quorum(nodes: int) -> None:
     ejected = nodes * mesh_traffic.max_ejection_percent(nodes) // 100
     assert nodes - ejected >= quorum(nodes)

@@ -18,16 +18,16 @@ class Alert:
     """The workload that it is about; None for all of them."""
     severity: Literal["warning", "critical"] = "warning"
     expression: str
-    lasting: str
+    for_duration: str
     """How long the expression must hold before the alert fires, such as `5m`."""
     summary: str
     description: str
-    first_look: str
+    triage_args: str
     """What of its first command comes after `first_look.KUBECTL`."""
 
     @property
     def command(self) -> str:
-        return f"{triage_command.KUBECTL} {self.first_look}"
+        return f"{triage_command.KUBECTL} {self.triage_args}"
 
     @property
     def runbook(self) -> str:
@@ -36,11 +36,11 @@ class Alert:
 
     def manifest(self, region: Region) -> dict[str, Any]:
         # Templates see no labels that the rule itself adds, so the region's cluster is written out.
-        command = triage_command.to_paste(self.command, region.cluster)
+        command = triage_command.with_variables(self.command, region.cluster)
         return {
             "alert": self.name,
             "expr": self.expression,
-            "for": self.lasting,
+            "for": self.for_duration,
             "labels": {
                 "severity": self.severity,
                 "environment": region.environment,

@@ -14,18 +14,20 @@ from charts_py.contract.access import http_paths
 from charts_py.contract.processes import metrics
 from charts_py.resources.monitoring import service_levels, triage_command
 from charts_py.resources.monitoring.alert import Alert
-from charts_py.resources.monitoring.promql import OURS, of, quantile, rate, select
+from charts_py.resources.monitoring.promql import IN_PLATFORM, quantile, rate, select, series
 
 _rate: Final = partial(rate, window="5m")
 _quantile: Final = partial(quantile, window="5m")
 
 _CONTAINER: Final = "namespace, pod, container"
 _MEMORY: Final = (
-    f"max by ({_CONTAINER}) (" + select("container_memory_working_set_bytes", OURS, 'container!=""') + ")"
+    f"max by ({_CONTAINER}) ("
+    + select("container_memory_working_set_bytes", IN_PLATFORM, 'container!=""')
+    + ")"
 )
 _CACHED_FILES: Final = (
     f"max by ({_CONTAINER}) ("
-    + select("container_memory_total_active_file_bytes", OURS, 'container!=""')
+    + select("container_memory_total_active_file_bytes", IN_PLATFORM, 'container!=""')
     + ")"
 )
 """A part of the working set that the kernel takes back before it kills. Databases fill their limit with it.
@@ -34,26 +36,26 @@ _PERCENT: Final = "{{ $value | humanizePercentage }}"
 _DURATION: Final = "{{ $value | humanizeDuration }}"
 _WHERE: Final = "Container {{ $labels.container }} in pod {{ $labels.namespace }}/{{ $labels.pod }}"
 
-_OUR_SCHEDULES: Final = f'schedule=~"{names.PRODUCT}-.+"'
+_ALL_SCHEDULES: Final = f'schedule=~"{names.PRODUCT}-.+"'
 _HOURLY: Final = f'schedule="{names.HOURLY_BACKUP}"'
 _ONCE_A_DAY: Final = f'schedule=~"{names.DAILY_BACKUP}|{names.CROSS_REGION_BACKUP}"'
 _LAST_SUCCESS: Final = "velero_backup_last_successful_timestamp"
-_FAILED_BACKUPS, _BEFORE = (
+_FAILED_BACKUPS, _FAILED_BEFORE = (
     "sum by (schedule) ({})".format(
         " + ".join(
-            select(f"velero_backup_{how}_total", _OUR_SCHEDULES) + since
+            select(f"velero_backup_{how}_total", _ALL_SCHEDULES) + since
             for how in ("failure", "partial_failure", "validation_failure")
         )
     )
     for since in ("", " offset 1m")
 )
-_SCHEDULED: Final = f"max by (schedule) ({select('velero_backup_failure_total', _OUR_SCHEDULES)})"
+_SCHEDULED: Final = f"max by (schedule) ({select('velero_backup_failure_total', _ALL_SCHEDULES)})"
 """The schedules that there are. Of one that was removed Velero goes on telling when it last succeeded, while
 there is a backup of it."""
 _SCHEDULED_BEFORE: Final = (
     f"max by (schedule) ({select('velero_backup_failure_total', _ONCE_A_DAY)} offset 30h)"
 )
-_LAST_FAILURE: Final = f"max_over_time((time() * ({_FAILED_BACKUPS} > bool {_BEFORE}))[25h:1m])"
+_LAST_FAILURE: Final = f"max_over_time((time() * ({_FAILED_BACKUPS} > bool {_FAILED_BEFORE}))[25h:1m])"
 """By schedule; 0: none within a day. Velero has a gauge of the last status, too, and sets it back to success
 each minute."""
 _SNAPSHOT_PODS: Final = select(
@@ -62,10 +64,10 @@ _SNAPSHOT_PODS: Final = select(
     f'deployment="{names.CONSENSUS_BACKUP}"',
 )
 
-_DRILLS_SINCE: Final = select(
+_DRILL_CREATED: Final = select(
     "kube_cronjob_created", f'namespace="{names.DRILL_NAMESPACE}"', f'cronjob="{names.DRILL}"'
 )
-_LAST_DRILL: Final = f"{of(metrics.DRILL_BEGUN)} or {_DRILLS_SINCE}"
+_LAST_DRILL: Final = f"{series(metrics.DRILL_START_TIME)} or {_DRILL_CREATED}"
 
 _REDIS_SLOTS: Final = select("redis_cluster_slots_ok", f'job="{names.REDIS}"')
 _POSTGRESQL: Final = f'job="{names.POSTGRESQL}"'
@@ -82,33 +84,33 @@ _STORE_PODS: Final = select(
 
 
 _WAITING: Final = (
-    OURS,
+    IN_PLATFORM,
     # These wait on purpose, until nobody needs their room.
     f'pod!~"{names.SPARE_ROOM}-.+"',
 )
-_AWAY: Final = of(metrics.MEMBERS, 'role="voter"', 'reachable="no"')
+_UNREACHABLE_VOTERS: Final = series(metrics.MEMBERS, 'role="voter"', 'reachable="no"')
 
 
-def _succeeded(schedules: str) -> str:
+def _last_success(schedules: str) -> str:
     return f"(max by (schedule) ({select(_LAST_SUCCESS, schedules)}) and {_SCHEDULED})"
 
 
-def _older(schedules: str, hours: int) -> str:
-    return f"time() - {_succeeded(schedules)} > {hours * 3600}"
+def _older_than(schedules: str, hours: int) -> str:
+    return f"time() - {_last_success(schedules)} > {hours * 3600}"
 
 
-def _grew(counter: str) -> str:
+def _increased(counter: str) -> str:
     """Within an hour. What a program counts as it starts, before anybody asks it, is no growth of its series:
     that begins above 0."""
-    began = f"{counter} unless count_over_time({counter}[15m] offset 1h)"
-    return f"sum(increase({counter}[1h])) > 0 or sum({began}) > 0"
+    new_series = f"{counter} unless count_over_time({counter}[15m] offset 1h)"
+    return f"sum(increase({counter}[1h])) > 0 or sum({new_series}) > 0"
 
 
-def _nobody_answers(app: str) -> str:
+def _no_pod_up(app: str) -> str:
     """For when every pod of `app` is gone or answers no scrape: its own metrics are gone, too, and alerts
     that compare them stay silent."""
-    answering = select("up", f'job="{app}"')
-    return f"absent({answering} == 1)"
+    up = select("up", f'job="{app}"')
+    return f"absent({up} == 1)"
 
 
 ALERTS: Final = (
@@ -116,55 +118,55 @@ ALERTS: Final = (
         name="NovaCronApiDown",
         app=names.API,
         severity="critical",
-        expression=_nobody_answers(names.API),
-        lasting="5m",
+        expression=_no_pod_up(names.API),
+        for_duration="5m",
         summary="The regional API is down",
         description="Prometheus cannot reach any API pod. Client requests are probably failing.",
-        first_look=triage_command.objects("pods", names.API),
+        triage_args=triage_command.get_objects("pods", names.API),
     ),
     Alert(
         name="NovaCronDwcpDown",
         app=names.DWCP,
         severity="critical",
-        expression=_nobody_answers(names.DWCP),
-        lasting="5m",
+        expression=_no_pod_up(names.DWCP),
+        for_duration="5m",
         summary="All DWCP agents are down",
         description="Prometheus cannot reach any DWCP agent. The region probably cannot receive files or VM "
         "recovery points, and its nodes cannot send data.",
-        first_look=triage_command.objects("pods", names.DWCP),
+        triage_args=triage_command.get_objects("pods", names.DWCP),
     ),
     Alert(
         name="NovaCronOperatorDown",
         app=names.OPERATOR,
-        expression=_nobody_answers(names.OPERATOR),
-        lasting="15m",
+        expression=_no_pod_up(names.OPERATOR),
+        for_duration="15m",
         summary="The NovaCron operator is down",
         description="Prometheus cannot reach any operator pod. While the operator is down, it does not "
         "renew certificates, add etcd members or expand volumes.",
-        first_look=triage_command.objects("pods", names.OPERATOR, names.SYSTEM_NAMESPACE),
+        triage_args=triage_command.get_objects("pods", names.OPERATOR, names.SYSTEM_NAMESPACE),
     ),
     Alert(
         name="NovaCronNodeLost",
         expression="max by (node) ("
         + select("kube_node_status_condition", 'condition="Ready"', 'status="true"')
         + ") == 0",
-        lasting="5m",
+        for_duration="5m",
         summary="A node is not ready",
         description="Node {{ $labels.node }} is not ready. Any etcd member or replica store on it stays "
         "down until the node returns or you mark it out of service.",
-        first_look=f"get pods {triage_command.HERE} -o wide --field-selector spec.nodeName=$NODE",
+        triage_args=f"get pods {triage_command.IN_NAMESPACE} -o wide --field-selector spec.nodeName=$NODE",
     ),
     Alert(
         name="NovaCronRegionNotReady",
         app=names.OPERATOR,
         # A roll-out that gets further may take its time. Without a series nobody knows how the region is.
-        expression=f"(max({of(metrics.REGION_READY)}) < 1 unless max({of(metrics.REGION_DEGRADED)}) < 1) "
-        f"or absent({of(metrics.REGION_READY)})",
-        lasting="15m",
+        expression=f"(max({series(metrics.REGION_READY)}) < 1 unless max({series(metrics.REGION_DEGRADED)}) < 1) "
+        f"or absent({series(metrics.REGION_READY)})",
+        for_duration="15m",
         summary="The region is not ready and is not making progress",
         description="A component has failed, a rollout has stalled, or the operator is not reporting. The "
         "NovaCronRegion status shows the cause.",
-        first_look=triage_command.REGION,
+        triage_args=triage_command.REGION,
     ),
     Alert(
         name="NovaCronPodNotStarting",
@@ -176,300 +178,300 @@ ALERTS: Final = (
                 ("kube_pod_status_unschedulable", _WAITING),
             )
         ),
-        lasting="10m",
+        for_duration="10m",
         summary="A pod cannot start",
         description="Pod {{ $labels.namespace }}/{{ $labels.pod }} is waiting for a container image, a "
         "Secret, a volume or a node.",
-        first_look=triage_command.POD,
+        triage_args=triage_command.POD,
     ),
     Alert(
         name="NovaCronApiErrorRate",
         app=names.API,
         severity="critical",
         expression=_rate(metrics.HTTP_REQUESTS, 'code=~"5.."')
-        + f" / {_rate(metrics.HTTP_REQUESTS)} > {service_levels.MOST_ERRORS}",
-        lasting="5m",
-        summary=f"More than {service_levels.MOST_ERRORS:.0%} of API requests are failing",
+        + f" / {_rate(metrics.HTTP_REQUESTS)} > {service_levels.MAX_ERROR_RATE}",
+        for_duration="5m",
+        summary=f"More than {service_levels.MAX_ERROR_RATE:.0%} of API requests are failing",
         description=f"{_PERCENT} of API requests in the last 5 minutes failed with a 5xx status.",
-        first_look=triage_command.REGION,
+        triage_args=triage_command.REGION,
     ),
     Alert(
         name="NovaCronApiLatency",
         app=names.API,
-        expression=f"{_quantile(0.95, metrics.HTTP_DURATION)} > {service_levels.SLOWEST_SECONDS}",
-        lasting="10m",
+        expression=f"{_quantile(0.95, metrics.HTTP_DURATION)} > {service_levels.MAX_P95_SECONDS}",
+        for_duration="10m",
         summary="API latency is high",
         description=f"The 95th percentile latency of API requests is {_DURATION}.",
-        first_look=f"top pods {triage_command.HERE} -l 'app in ({names.API},{names.CONSENSUS})'",
+        triage_args=f"top pods {triage_command.IN_NAMESPACE} -l 'app in ({names.API},{names.CONSENSUS})'",
     ),
     Alert(
         name="NovaCronCrashLoop",
         expression="max_over_time("
-        + select("kube_pod_container_status_waiting_reason", OURS, 'reason="CrashLoopBackOff"')
+        + select("kube_pod_container_status_waiting_reason", IN_PLATFORM, 'reason="CrashLoopBackOff"')
         + "[5m]) >= 1",
-        lasting="5m",
+        for_duration="5m",
         summary="A container is crash looping",
         description=f"{_WHERE} exits shortly after every start.",
-        first_look="logs $POD -n $NAMESPACE -c $CONTAINER --previous --tail=50",
+        triage_args="logs $POD -n $NAMESPACE -c $CONTAINER --previous --tail=50",
     ),
     Alert(
         name="NovaCronConsensusQuorumLost",
         app=names.CONSENSUS,
         severity="critical",
         # With every member gone there is no series to compare, so absence counts as loss.
-        expression=f"max({of(metrics.HAS_LEADER)}) < 1 or absent({of(metrics.HAS_LEADER)})",
-        lasting="1m",
+        expression=f"max({series(metrics.HAS_LEADER)}) < 1 or absent({series(metrics.HAS_LEADER)})",
+        for_duration="1m",
         summary="etcd has lost its quorum, and the region rejects all writes",
         description="No etcd member has a leader, or Prometheus cannot reach any member. Do not delete any "
         "volumes.",
-        first_look=triage_command.objects("pods,pvc", names.CONSENSUS),
+        triage_args=triage_command.get_objects("pods,pvc", names.CONSENSUS),
     ),
     Alert(
         name="NovaCronConsensusFoundedAnew",
         app=names.OPERATOR,
         severity="critical",
-        expression=f"max({of(metrics.FOUNDED_ANEW)}) > 0",
-        lasting="1m",
+        expression=f"max({series(metrics.CONSENSUS_REINITIALIZED)}) > 0",
+        for_duration="1m",
         summary="The etcd cluster was re-initialized with no data",
         description="An empty etcd cluster has replaced the previous one. Recover the data from the old "
         "volumes or from a backup. Do not delete any volumes.",
-        first_look="get pv",
+        triage_args="get pv",
     ),
     Alert(
         name="NovaCronConsensusMemberAway",
         app=names.CONSENSUS,
-        expression=f"max(sum by (pod) ({_AWAY})) > 0",
-        lasting="15m",
+        expression=f"max(sum by (pod) ({_UNREACHABLE_VOTERS})) > 0",
+        for_duration="15m",
         summary="An etcd member is unreachable",
         description="A voting etcd member is unreachable. The region now tolerates fewer failures before "
         "it loses its quorum and rejects writes.",
-        first_look=triage_command.REGION,
+        triage_args=triage_command.REGION,
     ),
     Alert(
         name="NovaCronConsensusCommitLatency",
         app=names.CONSENSUS,
         expression=f"{_quantile(0.99, metrics.COMMIT_DURATION)} > 0.25",
-        lasting="10m",
+        for_duration="10m",
         summary="etcd commit latency is high",
         description=f"The 99th percentile latency of etcd commits is {_DURATION}. Writes are slow.",
-        first_look=triage_command.log(
+        triage_args=triage_command.grep_logs(
             names.CONSENSUS_CONTAINER, "fdatasync|too long", names.CONSENSUS, since="15m"
         ),
     ),
     Alert(
         name="NovaCronConsensusLeaderElections",
         app=names.CONSENSUS,
-        expression=f"max(increase({of(metrics.LEADER_CHANGES)}[1h])) > 4",
-        lasting="5m",
+        expression=f"max(increase({series(metrics.LEADER_CHANGES)}[1h])) > 4",
+        for_duration="5m",
         summary="etcd leader elections are frequent",
         description="The etcd leader changed {{ $value | humanize }} times in the last hour. Each election "
         "briefly pauses writes.",
-        first_look=triage_command.objects("pods", names.CONSENSUS),
+        triage_args=triage_command.get_objects("pods", names.CONSENSUS),
     ),
     Alert(
         name="NovaCronConsensusSnapshotLate",
         app=names.CONSENSUS,
         # One is due each hour, and a member that has never taken any has no such series.
-        expression=f"max by (pod) (time() - {of(metrics.LAST_SNAPSHOT)}) > {2 * 3600} "
-        f"or max by (pod) ({of(metrics.HAS_LEADER)}) == 1 "
-        f"unless max by (pod) ({of(metrics.LAST_SNAPSHOT)})",
-        lasting="1h",
+        expression=f"max by (pod) (time() - {series(metrics.LAST_SNAPSHOT)}) > {2 * 3600} "
+        f"or max by (pod) ({series(metrics.HAS_LEADER)}) == 1 "
+        f"unless max by (pod) ({series(metrics.LAST_SNAPSHOT)})",
+        for_duration="1h",
         summary="An etcd member is not taking snapshots",
         description="etcd member {{ $labels.pod }} has no recent local snapshot to use in a recovery from "
         "quorum loss.",
-        first_look=f"exec $POD {triage_command.HERE} -c {names.CONSENSUS_CONTAINER} "
+        triage_args=f"exec $POD {triage_command.IN_NAMESPACE} -c {names.CONSENSUS_CONTAINER} "
         "-- dwcp-runtime consensus snapshot",
     ),
     Alert(
         name="NovaCronConsensusStoreFilling",
         app=names.CONSENSUS,
         # What is not in use is given back before.
-        expression=f"max by (pod) ({of(metrics.DATABASE_SIZE)} / {of(metrics.DATABASE_LIMIT)}) > 0.85",
-        lasting="15m",
+        expression=f"max by (pod) ({series(metrics.DATABASE_SIZE)} / {series(metrics.DATABASE_LIMIT)}) > 0.85",
+        for_duration="15m",
         summary="The etcd database is almost full",
         description="The etcd database on {{ $labels.pod }} is at "
         + _PERCENT
         + " of its size limit. At the limit, etcd rejects all writes except deletions.",
-        first_look=f"exec $POD {triage_command.HERE} -c {names.CONSENSUS_CONTAINER} "
+        triage_args=f"exec $POD {triage_command.IN_NAMESPACE} -c {names.CONSENSUS_CONTAINER} "
         "-- dwcp-runtime consensus status",
     ),
     Alert(
         name="NovaCronApiTokenExpiry",
         app=names.API,
-        expression=f"min by (name) ({of(metrics.TOKEN_END)}) - time() < {metrics.TOKEN_WARNING_DAYS} * 86400",
-        lasting="15m",
+        expression=f"min by (name) ({series(metrics.TOKEN_EXPIRY)}) - time() < {metrics.TOKEN_WARNING_DAYS} * 86400",
+        for_duration="15m",
         summary="An API token expires soon or has expired",
         description="API token {{ $labels.name }} expires in {{ $value | humanizeDuration }}. Clients that "
         "use an expired token get HTTP 401.",
-        first_look=triage_command.log(names.API_CONTAINER, "caller-end|ended-token", names.API),
+        triage_args=triage_command.grep_logs(names.API_CONTAINER, "caller-end|ended-token", names.API),
     ),
     Alert(
         name="NovaCronCopiesFail",
         app=names.API,
-        expression=f"sum({of(metrics.FAILING_COPIES)}) > 0",
+        expression=f"sum({series(metrics.FAILING_REPLICATIONS)}) > 0",
         # A region that is away for a moment is waited for.
-        lasting="30m",
+        for_duration="30m",
         summary="Disk image replication is failing",
         description="{{ $value }} replication job(s) have failed or keep being retried. The target regions "
         "do not have the current disk images.",
-        first_look=triage_command.store(http_paths.DWCP_TRANSFERS),
+        triage_args=triage_command.query_store(http_paths.DWCP_TRANSFERS),
     ),
     Alert(
         name="NovaCronConsensusCertificateExpiry",
         app=names.CONSENSUS,
         # cert-manager renews 30 days before the end.
-        expression=f"min({of(metrics.CERTIFICATE_END)}) - time() < 14 * 86400",
-        lasting="15m",
+        expression=f"min({series(metrics.CONSENSUS_CERTIFICATE_EXPIRY)}) - time() < 14 * 86400",
+        for_duration="15m",
         summary="An etcd certificate expires soon",
         description="An etcd member's certificate or its CA expires in {{ $value | humanizeDuration }}. "
         "The members will then be unable to connect to each other.",
-        first_look=triage_command.CERTIFICATES,
+        triage_args=triage_command.CERTIFICATES,
     ),
     Alert(
         name="NovaCronVmCopyLate",
         app=names.DWCP,
-        expression=f"time() - min by (vm) ({of(metrics.VM_COPY_DUE)}) > 0",
-        lasting="5m",
+        expression=f"time() - min by (vm) ({series(metrics.VM_RECOVERY_POINT_DUE)}) > 0",
+        for_duration="5m",
         summary="A VM is missing its recovery point objective (RPO)",
         description="The next recovery point of VM {{ $labels.vm }} is overdue by {{ $value | "
         "humanizeDuration }}. A failover would lose all changes since its latest one.",
-        first_look=triage_command.store(http_paths.DWCP_POINTS),
+        triage_args=triage_command.query_store(http_paths.DWCP_RECOVERY_POINTS),
     ),
     Alert(
         name="NovaCronVmCopyMissing",
         app=names.DWCP,
-        expression=f"max by (vm) ({of(metrics.VM_COPIES)}) == 0",
+        expression=f"max by (vm) ({series(metrics.VM_RECOVERY_POINTS)}) == 0",
         # The first copy of a large machine takes its time.
-        lasting="1d",
+        for_duration="1d",
         summary="A VM has no recovery point in this region",
         description="VM {{ $labels.vm }} has had no complete recovery point for a day. It cannot be failed "
         "over to this region.",
-        first_look=triage_command.store(http_paths.DWCP_POINTS),
+        triage_args=triage_command.query_store(http_paths.DWCP_RECOVERY_POINTS),
     ),
     Alert(
         name="NovaCronVmCopyDamaged",
         app=names.DWCP,
         # Retention may delete the damaged recovery points within minutes, but the storage is still suspect.
-        expression=f"max by (vm) (max_over_time({of(metrics.VM_DAMAGED_COPIES)}[1h])) > 0",
-        lasting="5m",
+        expression=f"max by (vm) (max_over_time({series(metrics.VM_DAMAGED_COPIES)}[1h])) > 0",
+        for_duration="5m",
         summary="Recovery points of a VM are damaged",
         description="Verification found {{ $value }} damaged recovery points of VM {{ $labels.vm }}. They "
         "cannot be used for a failover, and the replica store's volume may be failing.",
-        first_look=triage_command.store(http_paths.DWCP_POINTS),
+        triage_args=triage_command.query_store(http_paths.DWCP_RECOVERY_POINTS),
     ),
     Alert(
         name="NovaCronVmVerificationLate",
         app=names.DWCP,
-        expression=f"time() - min by (vm) ({of(metrics.VM_VERIFICATION_DUE)}) > 0",
-        lasting="1h",
+        expression=f"time() - min by (vm) ({series(metrics.VM_VERIFICATION_DUE)}) > 0",
+        for_duration="1h",
         summary="Recovery points of a VM have not been verified in time",
         description="The verification of VM {{ $labels.vm }} is overdue by {{ $value | humanizeDuration }}. "
         "Damage to its recovery points could go unnoticed until a failover.",
-        first_look=triage_command.store(http_paths.DWCP_POINTS),
+        triage_args=triage_command.query_store(http_paths.DWCP_RECOVERY_POINTS),
     ),
     Alert(
         name="NovaCronVmDrillLate",
         app=names.DWCP,
-        expression=f"time() - max({of(metrics.VM_DRILL_DUE)}) > 0",
-        lasting="5m",
+        expression=f"time() - max({series(metrics.VM_DRILL_DUE)}) > 0",
+        for_duration="5m",
         summary="The VM test failover has failed or is overdue",
         description="The last test failover of all VMs failed, or none has passed within "
         "store.recovery.drillDays. The VMs replicated to this region might not boot in a real "
         "failover.",
-        first_look=triage_command.store(http_paths.DWCP_POINTS),
+        triage_args=triage_command.query_store(http_paths.DWCP_RECOVERY_POINTS),
     ),
     Alert(
         name="NovaCronDwcpCertificateExpiry",
         app=names.DWCP,
-        expression=f"min({of(metrics.AGENT_CERTIFICATE_END)}) - time() < 14 * 86400",
-        lasting="15m",
+        expression=f"min({series(metrics.AGENT_CERTIFICATE_EXPIRY)}) - time() < 14 * 86400",
+        for_duration="15m",
         summary="A DWCP agent certificate expires soon",
         description="A DWCP agent's certificate or its CA expires in {{ $value | humanizeDuration }}. "
         "Transfers between this region and other regions will then fail.",
-        first_look=triage_command.CERTIFICATES,
+        triage_args=triage_command.CERTIFICATES,
     ),
     Alert(
         name="NovaCronDwcpPacketLoss",
         app=names.DWCP,
-        expression=f"avg by (peer) ({of(metrics.PACKET_LOSS)}) > {metrics.LOSSY}",
-        lasting="10m",
+        expression=f"avg by (peer) ({series(metrics.PACKET_LOSS)}) > {metrics.DEGRADED_LOSS_RATIO}",
+        for_duration="10m",
         summary="Packet loss to another region is high",
         description=f"{_PERCENT} of the packets sent to {{{{ $labels.peer }}}} are lost. Transfers to that "
         "region are slow.",
-        first_look=triage_command.LINKS,
+        triage_args=triage_command.LINKS,
     ),
     Alert(
         name="NovaCronDwcpCompressionFailures",
         app=names.DWCP,
         expression=f"{_rate(metrics.ENCODING_FAILURES)} / {_rate(metrics.ENCODED_BLOCKS)} > 0.01",
-        lasting="10m",
+        for_duration="10m",
         summary="DWCP blocks are arriving corrupted",
         description=f"{_PERCENT} of blocks fail decoding or checksum verification and are resent. Files "
         "arrive intact, but transfers use more bandwidth.",
-        first_look=triage_command.log(names.DWCP_CONTAINER, "corrupt", names.DWCP, names.DWCP_STORE),
+        triage_args=triage_command.grep_logs(names.DWCP_CONTAINER, "corrupt", names.DWCP, names.DWCP_STORE),
     ),
     Alert(
         name="NovaCronDwcpConnectionsDegraded",
         app=names.DWCP,
         expression="sum by (peer) ("
-        + of(metrics.CONNECTIONS, f'state="{metrics.DEGRADED}"')
-        + f") / sum by (peer) ({of(metrics.CONNECTIONS)}) > 0.2",
-        lasting="10m",
+        + series(metrics.CONNECTIONS, f'state="{metrics.DEGRADED}"')
+        + f") / sum by (peer) ({series(metrics.CONNECTIONS)}) > 0.2",
+        for_duration="10m",
         summary="Connections to another region are degraded",
         description=f"{_PERCENT} of the connections to {{{{ $labels.peer }}}} are losing packets or cannot "
         "be established. Transfers to that region are slow or stalled.",
-        first_look=triage_command.LINKS,
+        triage_args=triage_command.LINKS,
     ),
     Alert(
         name="NovaCronDwcpStoreAway",
         app=names.DWCP_STORE,
         severity="critical",
         expression=f"max({_STORE_PODS}) < 1 or absent({_STORE_PODS})",
-        lasting="10m",
+        for_duration="10m",
         summary="The replica store is down",
         description="The replica store has no ready pod. The region cannot receive files or VM recovery "
         "points until the pod is back.",
-        first_look=triage_command.objects("pods,pvc", names.DWCP_STORE),
+        triage_args=triage_command.get_objects("pods,pvc", names.DWCP_STORE),
     ),
     Alert(
         name="NovaCronMemoryHigh",
         expression=f"(({_MEMORY} - {_CACHED_FILES}) or {_MEMORY}) / max by ({_CONTAINER}) ("
-        + select("kube_pod_container_resource_limits", OURS, 'resource="memory"')
+        + select("kube_pod_container_resource_limits", IN_PLATFORM, 'resource="memory"')
         + ") > 0.9",
-        lasting="10m",
+        for_duration="10m",
         summary="A container is close to its memory limit",
         description=f"{_WHERE} is using {_PERCENT} of its memory limit, excluding the page cache. At 100%, "
         "the kernel kills it.",
-        first_look="top pods -n $NAMESPACE --containers --sort-by=memory",
+        triage_args="top pods -n $NAMESPACE --containers --sort-by=memory",
     ),
     Alert(
         name="NovaCronOutOfMemory",
         # Where the kernel ends only a child of the container's process, Kubernetes sees neither a restart nor
         # a reason. The members of consensus count such ends themselves.
-        expression=f"max by ({_CONTAINER}) (increase({of(metrics.MEMORY_KILLS)}[1h])) > 0 "
+        expression=f"max by ({_CONTAINER}) (increase({series(metrics.MEMORY_KILLS)}[1h])) > 0 "
         f"or max by ({_CONTAINER}) (increase("
-        + select("kube_pod_container_status_restarts_total", OURS)
+        + select("kube_pod_container_status_restarts_total", IN_PLATFORM)
         + f"[1h])) > 0 and max by ({_CONTAINER}) ("
-        + select("kube_pod_container_status_last_terminated_reason", OURS, 'reason="OOMKilled"')
+        + select("kube_pod_container_status_last_terminated_reason", IN_PLATFORM, 'reason="OOMKilled"')
         + ") == 1",
-        lasting="0m",
+        for_duration="0m",
         summary="A container ran out of memory",
         description=f"{_WHERE} exceeded its memory limit in the last hour, and the kernel killed one of "
         "its processes.",
-        first_look=triage_command.POD,
+        triage_args=triage_command.POD,
     ),
     Alert(
         name="NovaCronCpuHigh",
         expression=f"sum by ({_CONTAINER}) (rate("
-        + select("container_cpu_usage_seconds_total", OURS, 'container!=""')
+        + select("container_cpu_usage_seconds_total", IN_PLATFORM, 'container!=""')
         + f"[5m])) / max by ({_CONTAINER}) ("
-        + select("kube_pod_container_resource_requests", OURS, 'resource="cpu"')
+        + select("kube_pod_container_resource_requests", IN_PLATFORM, 'resource="cpu"')
         + ") > 0.9",
-        lasting="15m",
+        for_duration="15m",
         summary="A container is using more than 90% of its CPU request",
         description=f"{_WHERE} is using {_PERCENT} of its CPU request. It can slow down if its node has no "
         "spare CPU.",
-        first_look="top pods -n $NAMESPACE --containers --sort-by=cpu",
+        triage_args="top pods -n $NAMESPACE --containers --sort-by=cpu",
     ),
     Alert(
         name="NovaCronPostgresqlWritesBlocked",
@@ -478,12 +480,12 @@ ALERTS: Final = (
         # Only a primary has replicas, and only with one of them it commits. In a region that follows another
         # one, the server that reads the archive has them.
         expression=f"absent({select('cnpg_pg_replication_streaming_replicas', _POSTGRESQL)} > 0)",
-        lasting="2m",
+        for_duration="2m",
         summary="PostgreSQL writes are blocked or not replicated",
         description="PostgreSQL has no primary, or no replica is connected to the primary. Without a "
         "primary, all writes fail. Without a replica, writes are blocked or no longer replicated, depending "
         "on postgresql.replicas.",
-        first_look=triage_command.objects("cluster.postgresql.cnpg.io,pods,pvc", names.POSTGRESQL),
+        triage_args=triage_command.get_objects("cluster.postgresql.cnpg.io,pods,pvc", names.POSTGRESQL),
     ),
     Alert(
         name="NovaCronPostgresqlReplicaLag",
@@ -494,11 +496,11 @@ ALERTS: Final = (
         f"or {select('cnpg_pg_replication_is_wal_receiver_up', _POSTGRESQL)} == 0 "
         f"and on (pod) {select('cnpg_pg_replication_in_recovery', _POSTGRESQL)} == 1) "
         f"unless on (pod) {select('cnpg_collector_replica_mode', _POSTGRESQL)} == 1)",
-        lasting="5m",
+        for_duration="5m",
         summary="A PostgreSQL replica is lagging",
         description="Replica {{ $labels.pod }} is more than 5 minutes behind the primary or is not "
         "receiving changes. Clients that read from it see stale data.",
-        first_look=f"logs $POD {triage_command.HERE} -c postgres --tail=50",
+        triage_args=f"logs $POD {triage_command.IN_NAMESPACE} -c postgres --tail=50",
     ),
     Alert(
         name="NovaCronPostgresqlArchiveLate",
@@ -507,11 +509,11 @@ ALERTS: Final = (
         expression="max("
         + select("cnpg_collector_pg_wal_archive_status", _POSTGRESQL, 'value="ready"')
         + f") > 10 or time() - max({_LAST_BASE_BACKUP}) > {30 * 3600}",
-        lasting="30m",
+        for_duration="30m",
         summary="PostgreSQL archiving is behind",
         description="More than 10 WAL files are waiting to be archived, or the last base backup is more "
         "than 30 hours old. A restore would lose any changes that are not archived.",
-        first_look=f"logs {triage_command.HERE} -l app={names.POSTGRESQL} -c plugin-barman-cloud "
+        triage_args=f"logs {triage_command.IN_NAMESPACE} -l app={names.POSTGRESQL} -c plugin-barman-cloud "
         "--tail=20 --prefix --ignore-errors",
     ),
     Alert(
@@ -520,35 +522,35 @@ ALERTS: Final = (
         severity="critical",
         # A server outside of the cluster sees no slots at all, so that the best view counts.
         expression=f"max({_REDIS_SLOTS}) < 16384 or absent({_REDIS_SLOTS})",
-        lasting="2m",
+        for_duration="2m",
         summary="Some or all Redis keys are unavailable",
         description="A Redis master is down and no replica has taken over, or no server is responding. "
         "Requests for the affected keys fail.",
-        first_look=triage_command.objects("rediscluster,pods", names.REDIS),
+        triage_args=triage_command.get_objects("rediscluster,pods", names.REDIS),
     ),
     Alert(
         name="NovaCronVolumeSpace",
         app=names.CONSENSUS,
-        expression=select("kubelet_volume_stats_available_bytes", OURS)
+        expression=select("kubelet_volume_stats_available_bytes", IN_PLATFORM)
         + " / "
-        + select("kubelet_volume_stats_capacity_bytes", OURS)
+        + select("kubelet_volume_stats_capacity_bytes", IN_PLATFORM)
         + " < 0.15",
-        lasting="10m",
+        for_duration="10m",
         summary="A volume is almost full",
         description="PVC {{ $labels.persistentvolumeclaim }} has "
         + _PERCENT
         + " free space. When it is full, its pod can no longer write data.",
-        first_look="describe pvc $CLAIM -n $NAMESPACE",
+        triage_args="describe pvc $CLAIM -n $NAMESPACE",
     ),
     Alert(
         name="NovaCronBackupFailed",
         app=names.CONSENSUS_BACKUP,
-        expression=f"{_LAST_FAILURE} > ({_succeeded(_OUR_SCHEDULES)} or 0 * {_FAILED_BACKUPS})",
-        lasting="5m",
+        expression=f"{_LAST_FAILURE} > ({_last_success(_ALL_SCHEDULES)} or 0 * {_FAILED_BACKUPS})",
+        for_duration="5m",
         summary="The latest backup failed or partially failed",
         description="The latest backup of Velero schedule {{ $labels.schedule }} is incomplete. A restore "
         "might have to use an older backup.",
-        first_look=triage_command.velero(
+        triage_args=triage_command.get_velero(
             "backups.velero.io -l velero.io/schedule-name=$SCHEDULE",
             STATUS="phase",
             ERRORS="errors",
@@ -561,57 +563,57 @@ ALERTS: Final = (
         app=names.CONSENSUS_BACKUP,
         severity="critical",
         # Without any success there is no series to compare, so absence counts as late.
-        expression=f"{_older(_HOURLY, 2)} or {_older(_ONCE_A_DAY, 30)} "
+        expression=f"{_older_than(_HOURLY, 2)} or {_older_than(_ONCE_A_DAY, 30)} "
         f"or absent({select(_LAST_SUCCESS, _HOURLY)}) "
-        f"or ({_SCHEDULED} and {_SCHEDULED_BEFORE} unless {_succeeded(_OUR_SCHEDULES)})",
-        lasting="90m",
+        f"or ({_SCHEDULED} and {_SCHEDULED_BEFORE} unless {_last_success(_ALL_SCHEDULES)})",
+        for_duration="90m",
         summary="There is no recent successful backup",
         description="Velero schedule {{ $labels.schedule }} has no recent successful backup. A restore "
         "would lose all changes since its last one.",
-        first_look=f"get pods,schedules.velero.io,backupstoragelocations -n {names.VELERO_NAMESPACE}",
+        triage_args=f"get pods,schedules.velero.io,backupstoragelocations -n {names.VELERO_NAMESPACE}",
     ),
     Alert(
         name="NovaCronBackupUploadFailed",
         app=names.CONSENSUS_BACKUP,
-        expression=f"{_grew('podVolume_data_upload_failure_total')} "
-        f"or {_grew('podVolume_data_upload_cancel_total')}",
-        lasting="1m",
+        expression=f"{_increased('podVolume_data_upload_failure_total')} "
+        f"or {_increased('podVolume_data_upload_cancel_total')}",
+        for_duration="1m",
         summary="A backup could not upload volume data",
         description="Velero uploads to object storage failed or were canceled in the last hour. The "
         "affected backups cannot restore those volumes.",
-        first_look=triage_command.velero("datauploads", STATUS="phase", NODE="node", WHY="message"),
+        triage_args=triage_command.get_velero("datauploads", STATUS="phase", NODE="node", WHY="message"),
     ),
     Alert(
         name="NovaCronBackupWithoutConsensus",
         app=names.CONSENSUS_BACKUP,
         severity="critical",
         expression=f"max({_SNAPSHOT_PODS}) < 1 or absent({_SNAPSHOT_PODS})",
-        lasting="15m",
+        for_duration="15m",
         summary="New backups contain no etcd snapshot",
         description="The pod that takes the etcd snapshot for each backup is not running. Velero still "
         "marks backups as completed, but they cannot restore etcd.",
-        first_look=f"describe pods {triage_command.HERE} -l app={names.CONSENSUS_BACKUP}",
+        triage_args=f"describe pods {triage_command.IN_NAMESPACE} -l app={names.CONSENSUS_BACKUP}",
     ),
     Alert(
         name="NovaCronDrillFailed",
         app=names.DRILL,
         # One that runs has not passed yet, and is ended after two hours.
-        expression=f"max({of(metrics.DRILL_PASSED)}) < 1",
-        lasting="150m",
+        expression=f"max({series(metrics.DRILL_PASSED)}) < 1",
+        for_duration="150m",
         summary="The last restore test failed",
         description="The restore test could not restore and read the latest backup. That backup might be "
         "unusable if the region is lost.",
-        first_look=f"describe configmap {names.DRILL} -n {names.DRILL_NAMESPACE}",
+        triage_args=f"describe configmap {names.DRILL} -n {names.DRILL_NAMESPACE}",
     ),
     Alert(
         name="NovaCronDrillMissed",
         app=names.DRILL,
         # Before the first drill, the time counts from when they were asked for.
         expression=f"time() - max({_LAST_DRILL}) > {35 * 86400} or absent({_LAST_DRILL})",
-        lasting="1h",
+        for_duration="1h",
         summary="No restore test has run for 35 days",
         description="The region's recent backups have not been tested and might not be restorable.",
-        first_look=f"get cronjobs,jobs,pods -n {names.DRILL_NAMESPACE}",
+        triage_args=f"get cronjobs,jobs,pods -n {names.DRILL_NAMESPACE}",
     ),
     *service_levels.ALERTS,
 )

@@ -7,7 +7,7 @@ from charts_py.resources.monitoring.alert import Alert
 from charts_py.resources.monitoring.alerts import ALERTS
 from tests.lab import lab
 
-FOLDER = Path(__file__).parents[3] / "docs" / "runbooks"
+RUNBOOKS_DIR = Path(__file__).parents[3] / "docs" / "runbooks"
 
 
 @pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert.name)
@@ -17,8 +17,8 @@ def test_every_alert_has_a_severity_a_summary_a_description_and_a_runbook(alert:
     assert rule["annotations"]["summary"]
     assert alert.description
     assert rule["annotations"]["runbook_url"] == f"{names.RUNBOOKS}/{alert.runbook}"
-    assert (FOLDER / alert.runbook).is_file()
+    assert (RUNBOOKS_DIR / alert.runbook).is_file()
 
 
 def test_every_runbook_belongs_to_an_alert() -> None:
-    assert {path.name for path in FOLDER.glob("novacron-*.md")} == {alert.runbook for alert in ALERTS}
+    assert {path.name for path in RUNBOOKS_DIR.glob("novacron-*.md")} == {alert.runbook for alert in ALERTS}

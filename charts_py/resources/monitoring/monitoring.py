@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.access.flows import Workload, workloads_of
+from charts_py.contract.access.flows import Workload, region_workloads
 from charts_py.contract.access.ports import METRICS_PORTS
-from charts_py.contract.external import External
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources.monitoring.alerts import ALERTS
@@ -15,17 +15,17 @@ from charts_py.resources.objects import manifest
 
 API_VERSION: Final = "monitoring.coreos.com/v1"
 COMPONENT: Final = "monitoring"
-INTERVAL: Final = "30s"
+SCRAPE_INTERVAL: Final = "30s"
 
 VELERO_PODS: Final = {"component": "velero"}
 """The label of all pods that `velero install` makes."""
 
 
-def externals(region: Region) -> tuple[External, ...]:
+def externals(region: Region) -> tuple[ExternalObject, ...]:
     if not (region.monitoring.prometheus and region.backup.enabled):
         return ()
     return tuple(
-        External.of(
+        ExternalObject.create(
             f"{kind}.apps",
             name,
             f"Velero, installed with {option}",
@@ -43,11 +43,11 @@ def manifests(region: Region) -> list[Manifest]:
     if not region.monitoring.prometheus:
         return []
     velero = [_velero_monitor(region)] if region.backup.enabled else []
-    watched = [workload for workload in workloads_of(region) if workload.app in METRICS_PORTS]
-    found = [*(_pod_monitor(region, workload) for workload in watched), *velero, _rules(region)]
-    for each in found:
-        each["metadata"]["labels"] |= region.monitoring.labels
-    return found
+    scraped = [workload for workload in region_workloads(region) if workload.app in METRICS_PORTS]
+    objects = [*(_pod_monitor(region, workload) for workload in scraped), *velero, _rules(region)]
+    for obj in objects:
+        obj["metadata"]["labels"] |= region.monitoring.labels
+    return objects
 
 
 def _pod_monitor(region: Region, workload: Workload) -> Manifest:
@@ -55,9 +55,9 @@ def _pod_monitor(region: Region, workload: Workload) -> Manifest:
     spec = {
         "jobLabel": labels.APP,
         "namespaceSelector": {"matchNames": [workload.namespace]},
-        "selector": labels.pods_of(workload.app),
+        "selector": labels.match_labels(workload.app),
         "podMetricsEndpoints": [
-            {"port": METRICS_PORTS[workload.app].name, "path": "/metrics", "interval": INTERVAL}
+            {"port": METRICS_PORTS[workload.app].name, "path": "/metrics", "interval": SCRAPE_INTERVAL}
         ],
     }
     return _object(region, "PodMonitor", workload.app, spec, app=workload.app)
@@ -68,13 +68,13 @@ def _velero_monitor(region: Region) -> Manifest:
     spec = {
         "namespaceSelector": {"matchNames": [names.VELERO_NAMESPACE]},
         "selector": {"matchLabels": dict(VELERO_PODS)},
-        "podMetricsEndpoints": [{"port": "metrics", "path": "/metrics", "interval": INTERVAL}],
+        "podMetricsEndpoints": [{"port": "metrics", "path": "/metrics", "interval": SCRAPE_INTERVAL}],
     }
     return _object(region, "PodMonitor", names.VELERO_SERVER, spec)
 
 
 def _rules(region: Region) -> Manifest:
-    apps = {workload.app for workload in workloads_of(region)}
+    apps = {workload.app for workload in region_workloads(region)}
     if region.postgresql is not None and region.backup.enabled:
         apps.add(names.POSTGRESQL_ARCHIVE)
     rules = [alert.manifest(region) for alert in ALERTS if alert.app is None or alert.app in apps]

@@ -15,14 +15,14 @@ from tests.lab import lab
 REGION = lab(monitoring=Monitoring(prometheus=True))
 
 
-def test_a_region_without_dwcp_has_no_alert_about_it() -> None:
+def test_region_without_dwcp_has_no_dwcp_monitors_or_alerts() -> None:
     *monitors, rules = monitoring.manifests(replace(REGION, dwcp=Dwcp(enabled=False)))
     alerts = [(rule["alert"], rule["expr"]) for rule in rules["spec"]["groups"][0]["rules"]]
     assert "dwcp" not in str([*monitors, *alerts]).lower()
     assert "NovaCronConsensusQuorumLost" in str(alerts)
 
 
-def test_all_that_belongs_to_prometheus_goes_where_the_fleet_file_says_that_it_runs() -> None:
+def test_custom_monitoring_namespace_applies_to_all_components() -> None:
     region = replace(
         REGION,
         kubernetes="1.37",
@@ -33,9 +33,9 @@ def test_all_that_belongs_to_prometheus_goes_where_the_fleet_file_says_that_it_r
         access=Access(operators=("ops",)),
     )
     modules = (access, api, config_maps, monitoring, namespaces, network_policies, traces)
-    made = [each for module in modules for each in module.manifests(region)]
-    places = {each["metadata"].get("namespace") for each in made}
-    places |= {each["metadata"]["name"] for each in made if each["kind"] == "Namespace"}
-    assert "observability" in places
-    assert "monitoring" not in places
-    assert "monitoring.svc" not in json.dumps(made)
+    objects = [each for module in modules for each in module.manifests(region)]
+    used_namespaces = {each["metadata"].get("namespace") for each in objects}
+    used_namespaces |= {each["metadata"]["name"] for each in objects if each["kind"] == "Namespace"}
+    assert "observability" in used_namespaces
+    assert "monitoring" not in used_namespaces
+    assert "monitoring.svc" not in json.dumps(objects)

@@ -10,7 +10,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.processes.metrics import Metric
 
-OURS: Final = f'namespace=~"{names.NAMESPACE}|{names.SYSTEM_NAMESPACE}"'
+IN_PLATFORM: Final = f'namespace=~"{names.NAMESPACE}|{names.SYSTEM_NAMESPACE}"'
 """Matches all pods of the platform, in what others tell of them."""
 
 
@@ -19,7 +19,7 @@ def select(name: str, *matchers: str) -> str:
     return f"{name}{{{', '.join(matchers)}}}"
 
 
-def of(metric: Metric, *matchers: str) -> str:
+def series(metric: Metric, *matchers: str) -> str:
     """The same for a metric of ours."""
     return select(metric.name, job(metric), *matchers)
 
@@ -31,11 +31,11 @@ def job(metric: Metric) -> str:
 
 def rate(metric: Metric, *matchers: str, window: str, by: str = "") -> str:
     """By how much all series of a counter grow a second, together or `by` some labels."""
-    return f"sum{f' by ({by}) ' if by else ''}(rate({of(metric, *matchers)}[{window}]))"
+    return f"sum{f' by ({by}) ' if by else ''}(rate({series(metric, *matchers)}[{window}]))"
 
 
-def quantile(share: float, metric: Metric, *, window: str, by: str = "") -> str:
+def quantile(fraction: float, metric: Metric, *, window: str, by: str = "") -> str:
     """What so large a share of a histogram's values is at most."""
     buckets = select(metric.buckets, job(metric))
     labels = f"le, {by}" if by else "le"
-    return f"histogram_quantile({share}, sum by ({labels}) (rate({buckets}[{window}])))"
+    return f"histogram_quantile({fraction}, sum by ({labels}) (rate({buckets}[{window}])))"

@@ -15,29 +15,29 @@ from charts_py.contract.processes import metrics
 from charts_py.resources.monitoring import triage_command
 from charts_py.resources.monitoring.alert import Alert
 
-BUDGET: Final = 0.001
+ERROR_BUDGET: Final = 0.001
 """The share of 30 days that may fail: 43 minutes."""
 
-MOST_ERRORS: Final = 0.05
+MAX_ERROR_RATE: Final = 0.05
 """The share of requests that may fail for a few minutes."""
 
-SLOWEST_SECONDS: Final = 0.5
+MAX_P95_SECONDS: Final = 0.5
 """Within which 95 % of the requests are answered."""
 
-SPEEDS: Final = ((14.4, "1h", "5m"), (6, "6h", "30m"), (3, "1d", "2h"), (1, "3d", "6h"))
+BURN_RATES: Final = ((14.4, "1h", "5m"), (6, "6h", "30m"), (3, "1d", "2h"), (1, "3d", "6h"))
 """Times the speed at which the budget lasts 30 days, the long window and the short one."""
 
 
 def failed_requests(window: str, pods: str = f'job="{names.API}"') -> str:
     """The share of the API's answers that were errors of its own. That the region's store is away is none of
     them. pods: the labels of those that count."""
-    name, away = metrics.HTTP_REQUESTS.name, metrics.STORE_AWAY.name
+    name, unavailable = metrics.HTTP_REQUESTS.name, metrics.STORE_UNAVAILABLE.name
     # Pods of older versions don't tell how often the store was away.
-    own = (
+    api_errors = (
         f'sum(rate({name}{{{pods}, code=~"5.."}}[{window}])) '
-        f"- (sum(rate({away}{{{pods}}}[{window}])) or vector(0))"
+        f"- (sum(rate({unavailable}{{{pods}}}[{window}])) or vector(0))"
     )
-    return f"({own}) / sum(rate({name}{{{pods}}}[{window}]))"
+    return f"({api_errors}) / sum(rate({name}{{{pods}}}[{window}]))"
 
 
 def _without_quorum(window: str) -> str:
@@ -45,36 +45,38 @@ def _without_quorum(window: str) -> str:
     return f"1 - max(avg_over_time({quorum_held}[{window}]))"
 
 
-def _alert(name: str, app: str, failed: Callable[[str], str], what: str, look: str) -> Alert:
+def _burn_rate_alert(
+    name: str, app: str, failed: Callable[[str], str], subject: str, triage_args: str
+) -> Alert:
     """failed: the share that failed within a window, as an expression."""
     return Alert(
         name=name,
         app=app,
         expression=" or ".join(
-            f"({failed(long)} > {speed * BUDGET:g} and {failed(short)} > {speed * BUDGET:g})"
-            for speed, long, short in SPEEDS
+            f"({failed(long)} > {burn * ERROR_BUDGET:g} and {failed(short)} > {burn * ERROR_BUDGET:g})"
+            for burn, long, short in BURN_RATES
         ),
-        lasting="2m",
-        summary=f"{what} is using up its 30-day error budget too fast",
-        description=f"{what} has a failure rate of {{{{ $value | humanizePercentage }}}}. Its SLO allows "
-        f"{BUDGET:.1%} over 30 days.",
-        first_look=look,
+        for_duration="2m",
+        summary=f"{subject} is using up its 30-day error budget too fast",
+        description=f"{subject} has a failure rate of {{{{ $value | humanizePercentage }}}}. Its SLO allows "
+        f"{ERROR_BUDGET:.1%} over 30 days.",
+        triage_args=triage_args,
     )
 
 
 ALERTS: Final = (
-    _alert(
+    _burn_rate_alert(
         "NovaCronApiErrorBudget",
         names.API,
         failed_requests,
         "The regional API",
-        triage_command.log(names.API_CONTAINER, "request-fault", names.API, since="6h"),
+        triage_command.grep_logs(names.API_CONTAINER, "request-fault", names.API, since="6h"),
     ),
-    _alert(
+    _burn_rate_alert(
         "NovaCronConsensusErrorBudget",
         names.CONSENSUS,
         _without_quorum,
         "The etcd cluster",
-        triage_command.objects("pods", names.CONSENSUS),
+        triage_command.get_objects("pods", names.CONSENSUS),
     ),
 )

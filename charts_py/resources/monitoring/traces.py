@@ -17,15 +17,15 @@ from charts_py.contract.settings.platform import Traces
 from charts_py.resources import pods
 from charts_py.resources.objects import add_on, manifest
 
-MOST_TRACES: Final = 20_000
+MAX_TRACES: Final = 20_000
 """That are kept. One of ten spans takes about 20 KB."""
 
-DECISION_SECONDS: Final = 10
+DECISION_WAIT_SECONDS: Final = 10
 """After its first span a trace is judged, by the spans that have come. Later ones share its fate."""
 
 SLOW_MILLISECONDS: Final = 1000
 
-CHANGES: Final = ("POST", "PUT", "PATCH", "DELETE")
+WRITE_METHODS: Final = ("POST", "PUT", "PATCH", "DELETE")
 """Requests whose traces are all kept, as are those of transfers: one may go on for hours, and nobody can know
 after ten seconds whether it will fail."""
 
@@ -33,12 +33,12 @@ _STORAGE: Final = "memory"
 
 
 def manifests(region: Region) -> list[Manifest]:
-    if region.traces is None or not runs_here(region):
+    if region.traces is None or not runs_jaeger(region):
         return []
-    own = [] if region.pods.image_pull_secrets == () else [_account(region)]
-    account = {"serviceAccount": names.TRACES} if own else {}
+    accounts = [] if region.pods.image_pull_secrets == () else [_account(region)]
+    account = {"serviceAccount": names.TRACES} if accounts else {}
     return [
-        *own,
+        *accounts,
         add_on(
             "opentelemetry.io/v1beta1",
             "OpenTelemetryCollector",
@@ -77,13 +77,13 @@ def _account(region: Region) -> Manifest:
     )
 
 
-def runs_here(region: Region) -> bool:
+def runs_jaeger(region: Region) -> bool:
     return region.traces is not None and region.traces.endpoint is None
 
 
 def endpoint_port(region: Region) -> int:
     assert region.traces is not None and region.traces.endpoint is not None
-    return ports.of_url(urlsplit(region.traces.endpoint))
+    return ports.url_port(urlsplit(region.traces.endpoint))
 
 
 def environment(region: Region, app: str) -> list[dict[str, str]]:
@@ -91,12 +91,12 @@ def environment(region: Region, app: str) -> list[dict[str, str]]:
     none."""
     if region.traces is None:
         return []
-    here = f"http://{names.TRACES_SERVICE}.{region.monitoring.namespace}.svc:{ports.OTLP_HTTP.number}"
-    where = f"deployment.environment.name={region.environment},cloud.region={region.name}"
+    jaeger_url = f"http://{names.TRACES_SERVICE}.{region.monitoring.namespace}.svc:{ports.OTLP_HTTP.number}"
+    attributes = f"deployment.environment.name={region.environment},cloud.region={region.name}"
     return [
-        {"name": "OTEL_EXPORTER_OTLP_ENDPOINT", "value": region.traces.endpoint or here},
+        {"name": "OTEL_EXPORTER_OTLP_ENDPOINT", "value": region.traces.endpoint or jaeger_url},
         {"name": "OTEL_SERVICE_NAME", "value": app},
-        {"name": "OTEL_RESOURCE_ATTRIBUTES", "value": where},
+        {"name": "OTEL_RESOURCE_ATTRIBUTES", "value": attributes},
     ]
 
 
@@ -107,14 +107,14 @@ def configuration(settings: Traces) -> dict[str, Any]:
         "processors": {
             "memory_limiter": {"check_interval": "1s", "limit_percentage": 80, "spike_limit_percentage": 20},
             "tail_sampling": {
-                "decision_wait": f"{DECISION_SECONDS}s",
-                "num_traces": MOST_TRACES,
-                "policies": _policies(settings.percent),
+                "decision_wait": f"{DECISION_WAIT_SECONDS}s",
+                "num_traces": MAX_TRACES,
+                "policies": _sampling_policies(settings.percent),
             },
         },
         "exporters": {"jaeger_storage_exporter": {"trace_storage": _STORAGE}},
         "extensions": {
-            "jaeger_storage": {"backends": {_STORAGE: {"memory": {"max_traces": MOST_TRACES}}}},
+            "jaeger_storage": {"backends": {_STORAGE: {"memory": {"max_traces": MAX_TRACES}}}},
             "jaeger_query": {
                 "storage": {"traces": _STORAGE},
                 "http": {"endpoint": f"0.0.0.0:{ports.JAEGER.number}"},
@@ -135,7 +135,7 @@ def configuration(settings: Traces) -> dict[str, Any]:
     }
 
 
-def _policies(percent: int) -> list[dict[str, Any]]:
+def _sampling_policies(percent: int) -> list[dict[str, Any]]:
     """A trace is kept if one of them wants it."""
     return [
         {"name": "failed", "type": "status_code", "status_code": {"status_codes": ["ERROR"]}},
@@ -143,7 +143,7 @@ def _policies(percent: int) -> list[dict[str, Any]]:
         {
             "name": "changes",
             "type": "string_attribute",
-            "string_attribute": {"key": "http.request.method", "values": list(CHANGES)},
+            "string_attribute": {"key": "http.request.method", "values": list(WRITE_METHODS)},
         },
         {
             "name": "transfers",

@@ -45,7 +45,7 @@ def server_of(region: Region, workloads: Sequence[Workload], port: Port) -> Serv
     return Server(
         name=first.app,
         namespace=first.namespace,
-        selector=several if len(apps) > 1 else labels.pods_of(first.app),
+        selector=several if len(apps) > 1 else labels.match_labels(first.app),
         port=port,
         has_sidecar=in_mesh(region, first.app),
         flows=tuple(Flow("cluster", each, (port,), "client requests") for each in workloads),
@@ -82,7 +82,7 @@ def manifests(region: Region, server: Server, client: Client, *, egress: bool) -
     }
     rule = {"from": [source], "ports": [{"protocol": server.port.protocol, "port": server.port.number}]}
     ingress = {"podSelector": dict(server.selector), "policyTypes": ["Ingress"], "ingress": [rule]}
-    found = [_object("networking.k8s.io/v1", "NetworkPolicy", server.namespace, inbound, ingress)]
+    objects = [_object("networking.k8s.io/v1", "NetworkPolicy", server.namespace, inbound, ingress)]
     if egress:
         flows = [*server.flows, Flow("cluster", "dns", (ports.DNS_UDP, ports.DNS_TCP), "name resolution")]
         if server.has_sidecar:
@@ -93,7 +93,7 @@ def manifests(region: Region, server: Server, client: Client, *, egress: bool) -
             "egress": policies.egress_rules(region, flows),
         }
         outbound = f"{client_name}-to-{server.name}"
-        found.append(_object("networking.k8s.io/v1", "NetworkPolicy", workload.namespace, outbound, spec))
+        objects.append(_object("networking.k8s.io/v1", "NetworkPolicy", workload.namespace, outbound, spec))
     if server.has_sidecar:
         principal = f"{TRUST_DOMAIN}/ns/{workload.namespace}/sa/{client.service_account}"
         allowed = {
@@ -101,8 +101,10 @@ def manifests(region: Region, server: Server, client: Client, *, egress: bool) -
             "to": [{"operation": {"ports": [str(server.port.number)]}}],
         }
         spec = {"selector": dict(server.selector), "action": "ALLOW", "rules": [allowed]}
-        found.append(_object("security.istio.io/v1", "AuthorizationPolicy", server.namespace, inbound, spec))
-    return found
+        objects.append(
+            _object("security.istio.io/v1", "AuthorizationPolicy", server.namespace, inbound, spec)
+        )
+    return objects
 
 
 def restricts_egress(network_policies: Iterable[Manifest], namespace: str, pod: Mapping[str, str]) -> bool:
@@ -121,10 +123,10 @@ def restricts_egress(network_policies: Iterable[Manifest], namespace: str, pod: 
 
 def _satisfies(pod: Mapping[str, str], expression: Mapping[str, Any]) -> bool:
     key, operator = expression.get("key"), expression.get("operator")
-    holds = (
+    matches = (
         pod.get(key or "") in (expression.get("values") or ()) if operator in ("In", "NotIn") else key in pod
     )
-    return holds == (operator in ("In", "Exists"))
+    return matches == (operator in ("In", "Exists"))
 
 
 def _object(api_version: str, kind: str, namespace: str, name: str, spec: Mapping[str, Any]) -> Manifest:

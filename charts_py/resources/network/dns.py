@@ -23,37 +23,37 @@ def _annotation(name: str, value: str) -> dict[str, str]:
     return {f"{prefix}/{name}": value for prefix in prefixes}
 
 
-LEFT_ALONE: Final = _annotation("controller", "none")
+IGNORE_ANNOTATIONS: Final = _annotation("controller", "none")
 """Annotations of an object in which external-dns is not to look for names."""
 
-SECONDS: Final = 60
+TTL_SECONDS: Final = 60
 """For so long clients may go on to a region whose health check fails."""
 
 
 def manifests(region: Region) -> list[Manifest]:
-    settings, own = region.dns, region.api.host
-    if settings is None or own is None:
+    settings, region_host = region.dns, region.api.host
+    if settings is None or region_host is None:
         return []
-    found = []
+    objects = []
     if settings.shared is not None:
-        found.append(_record(region, settings.shared, own))
+        objects.append(_shared_record(region, settings.shared, region_host))
     if settings.issuer is not None and region.service_mesh.enabled:
-        found.append(
-            certificates.of_gateway(
+        objects.append(
+            certificates.for_gateway(
                 region.service_mesh.gateway_secret,
                 list(api_hosts(region).values()),
                 settings.issuer,
                 component="dns",
             )
         )
-    return found
+    return objects
 
 
 def api_hosts(region: Region) -> dict[str, str]:
     """Every public name of the region's API, by the Gateway that serves it."""
     shared = region.dns.shared if region.dns is not None else None
-    found = {names.API: region.api.host, names.API_SHARED: shared.host if shared else None}
-    return {gateway: host for gateway, host in found.items() if host is not None}
+    hosts = {names.API: region.api.host, names.API_SHARED: shared.host if shared else None}
+    return {gateway: host for gateway, host in hosts.items() if host is not None}
 
 
 def service_annotations(region: Region) -> dict[str, str]:
@@ -61,16 +61,16 @@ def service_annotations(region: Region) -> dict[str, str]:
     endpoint = region.network.dwcp_endpoint
     if region.dns is None or endpoint is None:
         return {}
-    found = _annotation("hostname", endpoint.rpartition(":")[0])
+    annotations = _annotation("hostname", endpoint.rpartition(":")[0])
     if region.dns.provider == "cloudflare":
         # Its proxies speak HTTP only.
-        found |= _annotation("cloudflare-proxied", "false")
-    return found
+        annotations |= _annotation("cloudflare-proxied", "false")
+    return annotations
 
 
-def _record(region: Region, shared: SharedName, own: str) -> Manifest:
+def _shared_record(region: Region, shared: SharedName, region_host: str) -> Manifest:
     """One of the records of that name, told apart by the region."""
-    decides = {
+    routing = {
         "latency": {"aws/region": shared.aws_region or region.name},
         "weight": {"aws/weight": str(shared.weight)},
         "place": (
@@ -79,14 +79,14 @@ def _record(region: Region, shared: SharedName, own: str) -> Manifest:
             else {"aws/geolocation-country-code": "*"}
         ),
     }[shared.by]
-    properties: dict[str, Any] = {**decides, "aws/health-check-id": shared.health_check}
+    properties: dict[str, Any] = {**routing, "aws/health-check-id": shared.health_check}
     spec = {
         "endpoints": [
             {
                 "dnsName": shared.host,
                 "recordType": "CNAME",
-                "recordTTL": SECONDS,
-                "targets": [own],
+                "recordTTL": TTL_SECONDS,
+                "targets": [region_host],
                 "setIdentifier": region.path,
                 "providerSpecific": [{"name": name, "value": value} for name, value in properties.items()],
             }

@@ -10,9 +10,9 @@ from charts_py.resources.dwcp import dwcp
 from charts_py.resources.network import dns
 from tests.lab import lab
 
-CHECK = "0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01"
-SHARED = SharedName(host="api.example", health_check=CHECK)
-NEAR = lab(
+HEALTH_CHECK = "0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01"
+SHARED = SharedName(host="api.example", health_check=HEALTH_CHECK)
+REGION = lab(
     name="eu-west-1",
     cluster="eu-west-1",
     api=Api(host="api.eu.example"),
@@ -23,13 +23,13 @@ NEAR = lab(
 
 
 def record(region: Region) -> dict[str, Any]:
-    (found,) = (one for one in dns.manifests(region) if one["kind"] == "DNSEndpoint")
-    (endpoint,) = found["spec"]["endpoints"]
+    (manifest,) = (obj for obj in dns.manifests(region) if obj["kind"] == "DNSEndpoint")
+    (endpoint,) = manifest["spec"]["endpoints"]
     return dict(endpoint)
 
 
 @pytest.mark.parametrize(
-    ("shared", "decides"),
+    ("shared", "routing"),
     [
         (SHARED, {"name": "aws/region", "value": "eu-west-1"}),
         (replace(SHARED, aws_region="eu-north-1"), {"name": "aws/region", "value": "eu-north-1"}),
@@ -41,12 +41,14 @@ def record(region: Region) -> dict[str, Any]:
         (replace(SHARED, by="place"), {"name": "aws/geolocation-country-code", "value": "*"}),
     ],
 )
-def test_clients_are_led_as_the_fleet_says(shared: SharedName, decides: dict[str, str]) -> None:
-    region = replace(NEAR, dns=Dns(provider="route53", shared=shared))
-    assert record(region)["providerSpecific"][0] == decides
+def test_shared_record_uses_the_configured_routing_policy(
+    shared: SharedName, routing: dict[str, str]
+) -> None:
+    region = replace(REGION, dns=Dns(provider="route53", shared=shared))
+    assert record(region)["providerSpecific"][0] == routing
 
 
-def test_the_dwcp_endpoint_leads_past_a_proxy_that_speaks_http_only() -> None:
-    made = dwcp.manifests(replace(NEAR, dns=Dns(provider="cloudflare")))
-    (service,) = (one for one in made if one["metadata"]["name"] == "novacron-dwcp-gateway")
+def test_dwcp_endpoint_bypasses_the_cloudflare_proxy() -> None:
+    objects = dwcp.manifests(replace(REGION, dns=Dns(provider="cloudflare")))
+    (service,) = (obj for obj in objects if obj["metadata"]["name"] == "novacron-dwcp-gateway")
     assert service["metadata"]["annotations"]["external-dns.kubernetes.io/cloudflare-proxied"] == "false"

@@ -7,9 +7,9 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from charts_py.contract import labels, names
-from charts_py.contract.access.flows import FLOWS, Flow, Outside, Workload, workloads_of
-from charts_py.contract.access.ports import Port, of_url
-from charts_py.contract.external import External
+from charts_py.contract.access.flows import FLOWS, ExternalPeer, Flow, Workload, region_workloads
+from charts_py.contract.access.ports import Port, url_port
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources import additions
@@ -28,7 +28,7 @@ _DNS_PODS: Final = {
 }
 """The cluster's DNS, and the cache on each node, where Cilium leads queries to its pod."""
 
-_BOTH: Final = ("Ingress", "Egress")
+_POLICY_TYPES: Final = ("Ingress", "Egress")
 
 Peer = dict[str, Any]
 Rule = dict[str, Any]
@@ -36,11 +36,11 @@ Rule = dict[str, Any]
 
 def manifests(region: Region) -> list[Manifest]:
     """A default deny for each of our namespaces, one policy for each workload, and one for Jaeger."""
-    flows = flows_of(region)
+    flows = region_flows(region)
     return [
         *(_default_deny(namespace) for namespace in _namespaces(region)),
-        *(_policy(region, workload, flows) for workload in workloads_of(region)),
-        *_policy_of_jaeger(region, flows),
+        *(_policy(region, workload, flows) for workload in region_workloads(region)),
+        *_jaeger_policy(region, flows),
     ]
 
 
@@ -49,29 +49,29 @@ def _namespaces(region: Region) -> list[str]:
     return [names.NAMESPACE, names.SYSTEM_NAMESPACE, *drills]
 
 
-def flows_of(region: Region) -> list[Flow]:
+def region_flows(region: Region) -> list[Flow]:
     """The flows that exist in this region: with or without a mesh, agents, peers and Prometheus."""
-    workloads = frozenset(workloads_of(region))
-    return [flow for flow in FLOWS if _exists(region, flow, workloads)]
+    workloads = frozenset(region_workloads(region))
+    return [flow for flow in FLOWS if _flow_applies(region, flow, workloads)]
 
 
-def externals(region: Region) -> tuple[External, ...]:
-    used = {end for flow in flows_of(region) for end in (flow.source, flow.target)}
-    if not traces.runs_here(region):
+def externals(region: Region) -> tuple[ExternalObject, ...]:
+    used = {end for flow in region_flows(region) for end in (flow.source, flow.target)}
+    if not traces.runs_jaeger(region):
         used.discard("traces")
-    pods = [found for end, found in sorted(_outside_pods(region).items()) if end in used]
-    kept = (names.DNS_NAMESPACE, region.monitoring.namespace)
-    namespaces = {namespace: owner for namespace, _, owner, _ in pods if namespace not in kept}
+    pods = [pod for end, pod in sorted(_third_party_pods(region).items()) if end in used]
+    not_required = (names.DNS_NAMESPACE, region.monitoring.namespace)
+    namespaces = {namespace: owner for namespace, _, owner, _ in pods if namespace not in not_required}
     return (
-        *(External.of("Namespace", namespace, owner) for namespace, owner in namespaces.items()),
+        *(ExternalObject.create("Namespace", namespace, owner) for namespace, owner in namespaces.items()),
         *(
-            External.of("Deployment.apps", name, owner, namespace=namespace, labels=pod_labels)
+            ExternalObject.create("Deployment.apps", name, owner, namespace=namespace, labels=pod_labels)
             for namespace, name, owner, pod_labels in pods
         ),
     )
 
 
-def _exists(region: Region, flow: Flow, workloads: Collection[Workload]) -> bool:
+def _flow_applies(region: Region, flow: Flow, workloads: Collection[Workload]) -> bool:
     if flow.when != "always" and (flow.when == "mesh") != region.service_mesh.enabled:
         return False
     ends = (flow.source, flow.target)
@@ -86,7 +86,7 @@ def _exists(region: Region, flow: Flow, workloads: Collection[Workload]) -> bool
     return not ("peer-regions" in ends and not region.peers)
 
 
-def _outside_pods(region: Region) -> dict[Outside, tuple[str, str, str, dict[str, str]]]:
+def _third_party_pods(region: Region) -> dict[ExternalPeer, tuple[str, str, str, dict[str, str]]]:
     """Namespace, usual name, owner and pod labels of the pods of others."""
     gateway = region.service_mesh.gateway
     return {
@@ -122,18 +122,21 @@ def _outside_pods(region: Region) -> dict[Outside, tuple[str, str, str, dict[str
 
 
 def _policy(region: Region, workload: Workload, flows: list[Flow]) -> Manifest:
-    spec: dict[str, Any] = {"podSelector": labels.pods_of(workload.app), "policyTypes": list(_BOTH)}
+    spec: dict[str, Any] = {
+        "podSelector": labels.match_labels(workload.app),
+        "policyTypes": list(_POLICY_TYPES),
+    }
     ingress = _ingress(region, workload, flows)
     egress = [
         rule for flow in flows if flow.source == workload for rule in _rules(region, flow, flow.target, "to")
     ]
     if any(flow.source == workload and _leaves_cluster(region, flow) for flow in flows):
-        egress += _to_proxies(additions.environment(region, workload.app))
+        egress += _proxy_egress_rules(additions.environment(region, workload.app))
     if ingress:
         spec["ingress"] = _merged(ingress, "from")
     if egress:
         spec["egress"] = _merged(egress, "to")
-    explanation = host_network.explanation(region) if workload.app == names.DWCP else None
+    explanation = host_network.explanation_annotation(region) if workload.app == names.DWCP else None
     return _object(workload.app, workload.app, workload.namespace, spec, annotations=explanation)
 
 
@@ -142,7 +145,7 @@ def egress_rules(region: Region, flows: Iterable[Flow]) -> list[Rule]:
     return _merged([rule for flow in flows for rule in _rules(region, flow, flow.target, "to")], "to")
 
 
-def _ingress(region: Region, target: Workload | Outside, flows: list[Flow]) -> list[Rule]:
+def _ingress(region: Region, target: Workload | ExternalPeer, flows: list[Flow]) -> list[Rule]:
     return [
         rule for flow in flows if flow.target == target for rule in _rules(region, flow, flow.source, "from")
     ]
@@ -151,36 +154,36 @@ def _ingress(region: Region, target: Workload | Outside, flows: list[Flow]) -> l
 def _leaves_cluster(region: Region, flow: Flow) -> bool:
     """Whether it is HTTP to a server elsewhere, which may be asked through a proxy that the fleet gives to
     pods by variables. Our programs ask each other, and the API server, without it."""
-    return flow.target == "object-stores" or (flow.target == "traces" and not traces.runs_here(region))
+    return flow.target == "object-stores" or (flow.target == "traces" and not traces.runs_jaeger(region))
 
 
-_PROXIES: Final = frozenset({"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"})
+_PROXY_VARIABLES: Final = frozenset({"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"})
 """In capital letters or small ones, as libraries read them."""
 
 
-def _to_proxies(environment: Mapping[str, str]) -> Iterator[Rule]:
+def _proxy_egress_rules(environment: Mapping[str, str]) -> Iterator[Rule]:
     """Lets a pod with these variables reach its proxies."""
-    named = (value for name, value in environment.items() if name.upper() in _PROXIES)
-    for host, port in sorted({proxy for value in named for proxy in _proxy(value)}):
-        found = _blocks(peers.networks_at(host))
+    proxy_urls = (value for name, value in environment.items() if name.upper() in _PROXY_VARIABLES)
+    for host, port in sorted({proxy for value in proxy_urls for proxy in _parse_proxy(value)}):
+        targets = _ip_blocks(peers.host_cidrs(host))
         if host.endswith((".svc", ".svc.cluster.local")):
             # Some networks don't find pods by their addresses.
-            found.append({"namespaceSelector": {}})
-        yield _rule(found, [port], "to")
+            targets.append({"namespaceSelector": {}})
+        yield _rule(targets, [port], "to")
 
 
-def _proxy(value: str) -> Iterator[tuple[str, int]]:
+def _parse_proxy(value: str) -> Iterator[tuple[str, int]]:
     """Host and port. What is no URL is left to the programs."""
     try:
         url = urlsplit(value if "://" in value else f"http://{value}")
-        port = of_url(url)
+        port = url_port(url)
     except ValueError:
         return
     if url.hostname:
         yield url.hostname, port
 
 
-def to_clients(workloads: Sequence[Workload], port: Port, label: str) -> Manifest:
+def client_ingress_policy(workloads: Sequence[Workload], port: Port, label: str) -> Manifest:
     """Opens `port` of `workloads`, the first of which gives the name, to pods of users with `label`, whatever
     their namespace. The flows of the contract open the rest."""
     first, apps = workloads[0], [workload.app for workload in workloads]
@@ -190,18 +193,20 @@ def to_clients(workloads: Sequence[Workload], port: Port, label: str) -> Manifes
         "policyTypes": ["Ingress"],
         "ingress": [_rule([clients], [port], "from")],
     }
-    why = {labels.SELECTS_NOTHING: "the clients are user pods, which are not in the generated manifests"}
-    return _object(f"{first.app}-clients", first.app, first.namespace, spec, annotations=why)
+    annotations = {
+        labels.SELECTS_NOTHING: "the clients are user pods, which are not in the generated manifests"
+    }
+    return _object(f"{first.app}-clients", first.app, first.namespace, spec, annotations=annotations)
 
 
-def _policy_of_jaeger(region: Region, flows: list[Flow]) -> list[Manifest]:
+def _jaeger_policy(region: Region, flows: list[Flow]) -> list[Manifest]:
     """Its page shows names of files to whoever opens it. People come by `kubectl port-forward`, which no
     policy sees; so it hears those that send it spans, and nobody else. In that namespace nothing else is
     ours."""
-    if not traces.runs_here(region):
+    if not traces.runs_jaeger(region):
         return []
     spec = {
-        "podSelector": {"matchLabels": _outside_pods(region)["traces"][3]},
+        "podSelector": {"matchLabels": _third_party_pods(region)["traces"][3]},
         "policyTypes": ["Ingress"],
         "ingress": _ingress(region, "traces", flows),
     }
@@ -209,7 +214,9 @@ def _policy_of_jaeger(region: Region, flows: list[Flow]) -> list[Manifest]:
 
 
 def _default_deny(namespace: str) -> Manifest:
-    return _object(DEFAULT_DENY, names.PRODUCT, namespace, {"podSelector": {}, "policyTypes": list(_BOTH)})
+    return _object(
+        DEFAULT_DENY, names.PRODUCT, namespace, {"podSelector": {}, "policyTypes": list(_POLICY_TYPES)}
+    )
 
 
 def _object(
@@ -227,51 +234,54 @@ def _object(
     )
 
 
-def _rules(region: Region, flow: Flow, other: Workload | Outside, side: str) -> Iterator[Rule]:
-    if other == "peer-regions" and side == "to":
-        yield from _to_peers(region)
+def _rules(region: Region, flow: Flow, other: Workload | ExternalPeer, direction: str) -> Iterator[Rule]:
+    if other == "peer-regions" and direction == "to":
+        yield from _peer_egress_rules(region)
     elif other == "peer-regions":
-        yield _rule(_blocks(peers.known_senders(region) or peers.ANYWHERE), flow.ports, side)
-    elif other == "traces" and not traces.runs_here(region):
-        yield _rule(_blocks(peers.ANYWHERE), [traces.endpoint_port(region)], side)
+        yield _rule(_ip_blocks(peers.sender_cidrs(region) or peers.ANYWHERE), flow.ports, direction)
+    elif other == "traces" and not traces.runs_jaeger(region):
+        yield _rule(_ip_blocks(peers.ANYWHERE), [traces.endpoint_port(region)], direction)
     elif other == "object-stores":
-        yield _rule(_blocks(peers.ANYWHERE), postgresql_archive.store_ports(region), side)
+        yield _rule(_ip_blocks(peers.ANYWHERE), postgresql_archive.store_ports(region), direction)
     else:
-        yield _rule(_peers(region, other), flow.ports, side)
+        yield _rule(_peers(region, other), flow.ports, direction)
 
 
-def _rule(found: list[Peer], ports: Iterable[Port | int], side: str) -> Rule:
+def _rule(rule_peers: list[Peer], ports: Iterable[Port | int], direction: str) -> Rule:
     """ports: of ours, or the numbers of others' ports, which are all TCP."""
     numbers = (("TCP", each) if isinstance(each, int) else (each.protocol, each.number) for each in ports)
-    return {side: found, "ports": [{"protocol": protocol, "port": number} for protocol, number in numbers]}
+    return {
+        direction: rule_peers,
+        "ports": [{"protocol": protocol, "port": number} for protocol, number in numbers],
+    }
 
 
-def _to_peers(region: Region) -> Iterator[Rule]:
+def _peer_egress_rules(region: Region) -> Iterator[Rule]:
     """One rule for each port that peers' gateways listen on: it is theirs to choose."""
     by_port: dict[int, set[str]] = {}
     for peer in region.peers:
-        by_port.setdefault(peers.port_of(peer), set()).update(peers.networks_of(peer))
+        by_port.setdefault(peers.gateway_port(peer), set()).update(peers.gateway_cidrs(peer))
     for number, networks in sorted(by_port.items()):
         everywhere = networks.issuperset(peers.ANYWHERE)
-        yield _rule(_blocks(peers.ANYWHERE if everywhere else sorted(networks)), [number], "to")
+        yield _rule(_ip_blocks(peers.ANYWHERE if everywhere else sorted(networks)), [number], "to")
 
 
-def _peers(region: Region, other: Workload | Outside) -> list[Peer]:
+def _peers(region: Region, other: Workload | ExternalPeer) -> list[Peer]:
     if isinstance(other, Workload):
         if other.app == names.DWCP and region.dwcp.networking.host_network:
-            return _blocks(peers.ANYWHERE)
-        return [_pods(other.namespace, labels.selector(other.app))]
+            return _ip_blocks(peers.ANYWHERE)
+        return [_pod_peer(other.namespace, labels.selector(other.app))]
     if other == "cluster":
-        return [{"namespaceSelector": {}}, *_blocks(region.network.api_cidrs)]
+        return [{"namespaceSelector": {}}, *_ip_blocks(region.network.api_cidrs)]
     if other == "kube-api":
-        return _blocks(region.network.kube_api_cidrs)
-    namespace, _, _, pod_labels = _outside_pods(region)[other]
+        return _ip_blocks(region.network.kube_api_cidrs)
+    namespace, _, _, pod_labels = _third_party_pods(region)[other]
     if other == "dns":
-        return [_DNS_PODS, *_blocks(region.network.dns_cidrs)]
-    return [_pods(namespace, pod_labels)]
+        return [_DNS_PODS, *_ip_blocks(region.network.dns_cidrs)]
+    return [_pod_peer(namespace, pod_labels)]
 
 
-def _pods(namespace: str, pod_labels: dict[str, str]) -> Peer:
+def _pod_peer(namespace: str, pod_labels: dict[str, str]) -> Peer:
     """One item: as two, they would mean these pods anywhere, or any pod of that namespace."""
     return {
         "namespaceSelector": {"matchLabels": {labels.NAMESPACE_NAME: namespace}},
@@ -279,15 +289,15 @@ def _pods(namespace: str, pod_labels: dict[str, str]) -> Peer:
     }
 
 
-def _blocks(cidrs: Iterable[str]) -> list[Peer]:
+def _ip_blocks(cidrs: Iterable[str]) -> list[Peer]:
     return [{"ipBlock": {"cidr": cidr}} for cidr in cidrs]
 
 
-def _merged(rules: list[Rule], side: str) -> list[Rule]:
+def _merged(rules: list[Rule], direction: str) -> list[Rule]:
     """Rules with the same peers as one, in the order of their first appearance."""
     merged: list[Rule] = []
     for rule in rules:
-        same = next((each for each in merged if each[side] == rule[side]), None)
+        same = next((each for each in merged if each[direction] == rule[direction]), None)
         if same is None:
             merged.append(rule)
         else:

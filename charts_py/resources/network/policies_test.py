@@ -26,21 +26,21 @@ FULL = replace(
 
 
 def policy(name: str, region: Region = FULL) -> dict[str, Any]:
-    (found,) = [m for m in network_policies.manifests(region) if m["metadata"]["name"] == name]
-    return found["spec"]
+    (manifest,) = [m for m in network_policies.manifests(region) if m["metadata"]["name"] == name]
+    return manifest["spec"]
 
 
-def ends(rules: list[dict[str, Any]], side: str) -> set[tuple[str, int]]:
+def pod_ports(rules: list[dict[str, Any]], direction: str) -> set[tuple[str, int]]:
     return {
         (next(iter(peer["podSelector"]["matchLabels"].values())), port["port"])
         for rule in rules
-        for peer in rule[side]
+        for peer in rule[direction]
         if "matchLabels" in peer.get("podSelector", ())
         for port in rule["ports"]
     }
 
 
-def networks(region: Region, port: int) -> set[str]:
+def api_egress_cidrs(region: Region, port: int) -> set[str]:
     """Where the API's pods may connect to at `port` by address."""
     return {
         peer["ipBlock"]["cidr"]
@@ -50,29 +50,31 @@ def networks(region: Region, port: int) -> set[str]:
     }
 
 
-def test_both_namespaces_start_from_nothing_in_both_directions():
+def test_both_namespaces_deny_ingress_and_egress_by_default():
     denied = [m for m in network_policies.manifests(LAB) if m["metadata"]["name"] == "default-deny"]
     assert [m["metadata"]["namespace"] for m in denied] == ["novacron", "novacron-system"]
-    for each in denied:
-        assert each["spec"] == {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}
+    for manifest in denied:
+        assert manifest["spec"] == {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}
 
 
-def test_every_flow_between_our_workloads_is_open_at_both_ends_and_no_other_is():
-    wanted = {
+def test_only_declared_flows_between_workloads_are_allowed_at_both_ends():
+    expected = {
         (flow.source.app, flow.target.app, port.number)
         for flow in FLOWS
         if isinstance(flow.source, Workload) and isinstance(flow.target, Workload)
         for port in flow.ports
     }
-    apps = {app for source, target, _ in wanted for app in (source, target)}
-    inward = {(o, a, p) for a in apps for o, p in ends(policy(a).get("ingress", []), "from") if o in apps}
-    outward = {(a, o, p) for a in apps for o, p in ends(policy(a).get("egress", []), "to") if o in apps}
-    assert inward == outward == wanted
+    apps = {app for source, target, _ in expected for app in (source, target)}
+    ingress = {
+        (o, a, p) for a in apps for o, p in pod_ports(policy(a).get("ingress", []), "from") if o in apps
+    }
+    egress = {(a, o, p) for a in apps for o, p in pod_ports(policy(a).get("egress", []), "to") if o in apps}
+    assert ingress == egress == expected
 
 
-def test_a_namespace_and_its_pods_are_one_condition():
-    for each in network_policies.manifests(FULL):
-        for rule in each["spec"].get("ingress", []) + each["spec"].get("egress", []):
+def test_pod_selector_is_always_combined_with_a_namespace_selector():
+    for manifest in network_policies.manifests(FULL):
+        for rule in manifest["spec"].get("ingress", []) + manifest["spec"].get("egress", []):
             for peer in rule.get("from", []) + rule.get("to", []):
                 if "podSelector" in peer:
                     assert "kubernetes.io/metadata.name" in peer["namespaceSelector"]["matchLabels"]
@@ -82,34 +84,34 @@ def test_a_namespace_and_its_pods_are_one_condition():
     "resolver",
     ["169.254.20.10", "169.254.169.254", "10.96.0.10", "172.20.0.10", "34.118.224.10", "fd00:10:96::a"],
 )
-def test_a_dns_cache_on_the_node_is_asked_at_its_own_address_and_at_that_of_the_service(resolver):
+def test_dns_egress_allows_node_local_cache_and_service_addresses(resolver):
     address = ip_address(resolver)
-    assert any(address in ip_network(cidr) for cidr in networks(FULL, 53))
-    assert networks(FULL, 443) == set()
+    assert any(address in ip_network(cidr) for cidr in api_egress_cidrs(FULL, 53))
+    assert api_egress_cidrs(FULL, 443) == set()
 
 
-def test_with_a_mesh_only_its_gateway_reaches_the_api_and_without_one_any_pod_does():
-    assert ("ingressgateway", 8080) in ends(policy("novacron-api")["ingress"], "from")
+def test_api_ingress_is_limited_to_the_gateway_only_with_a_mesh():
+    assert ("ingressgateway", 8080) in pod_ports(policy("novacron-api")["ingress"], "from")
     assert {"namespaceSelector": {}} not in policy("novacron-api")["ingress"][0]["from"]
     assert policy("novacron-api", LAB)["ingress"] == [
         {"from": [{"namespaceSelector": {}}], "ports": [{"protocol": "TCP", "port": 8080}]}
     ]
 
 
-def test_a_region_on_its_own_is_closed_to_other_networks():
+def test_agents_without_peers_allow_no_external_networks_except_dns():
     spec = policy("novacron-dwcp-network", LAB)
     assert [peer for rule in spec["ingress"] for peer in rule["from"] if "ipBlock" in peer] == []
-    beyond = [rule for rule in spec["egress"] if {port["port"] for port in rule["ports"]} != {53}]
-    assert [peer for rule in beyond for peer in rule["to"] if "ipBlock" in peer] == []
+    non_dns = [rule for rule in spec["egress"] if {port["port"] for port in rule["ports"]} != {53}]
+    assert [peer for rule in non_dns for peer in rule["to"] if "ipBlock" in peer] == []
 
 
-def test_agents_in_host_mode_are_reached_by_address_because_they_have_no_pod_network():
+def test_api_reaches_host_network_agents_by_ip_block():
     region = replace(LAB, dwcp=Dwcp(networking=Networking(host_network=True)))
     rules = policy("novacron-api", region)["egress"]
     assert any({"ipBlock": {"cidr": "0.0.0.0/0"}} in rule["to"] for rule in rules)
 
 
-def test_agents_in_host_mode_reach_the_store_from_the_addresses_of_their_nodes():
+def test_store_allows_host_network_agents_by_ip_block():
     region = replace(LAB, dwcp=Dwcp(networking=Networking(host_network=True)))
     anywhere = [{"ipBlock": {"cidr": "0.0.0.0/0"}}, {"ipBlock": {"cidr": "::/0"}}]
     rules = policy("novacron-dwcp-store", region)["ingress"]
@@ -124,42 +126,42 @@ ARCHIVED = replace(
 )
 
 
-def reached(region: Region, port: int) -> dict[str, list[Any]]:
+def egress_peers(region: Region, port: int) -> dict[str, list[Any]]:
     """Whom each workload may ask at `port`, by its name."""
     return {
-        each["metadata"]["name"]: rule["to"]
-        for each in network_policies.manifests(region)
-        for rule in each["spec"].get("egress", [])
-        if port in {one["port"] for one in rule["ports"]}
+        manifest["metadata"]["name"]: rule["to"]
+        for manifest in network_policies.manifests(region)
+        for rule in manifest["spec"].get("egress", [])
+        if port in {entry["port"] for entry in rule["ports"]}
     }
 
 
-def test_a_proxy_is_open_to_those_who_ask_servers_elsewhere():
-    assert reached(PROXIED, 3128) == {}
-    assert set(reached(ARCHIVED, 3128)) == {"novacron-postgresql"}
+def test_proxy_egress_is_allowed_only_for_workloads_that_call_external_servers():
+    assert egress_peers(PROXIED, 3128) == {}
+    assert set(egress_peers(ARCHIVED, 3128)) == {"novacron-postgresql"}
     traced = replace(PROXIED, traces=Traces(endpoint="https://traces.example"))
-    assert set(reached(traced, 3128)) == {
+    assert set(egress_peers(traced, 3128)) == {
         "novacron-api",
         "novacron-consensus",
         "novacron-dwcp-network",
         "novacron-dwcp-store",
     }
-    assert reached(replace(traced, traces=Traces()), 3128) == {}
+    assert egress_peers(replace(traced, traces=Traces()), 3128) == {}
 
 
-def test_a_workload_may_have_a_proxy_of_its_own():
-    own = Pods(api=PodAdditions(env={"https_proxy": "192.0.2.7:3129"}))
-    region = replace(LAB, pods=own, traces=Traces(endpoint="https://traces.example"))
-    assert reached(region, 3129) == {"novacron-api": [{"ipBlock": {"cidr": "192.0.2.7/32"}}]}
+def test_workload_specific_proxy_is_allowed_only_for_that_workload():
+    pods = Pods(api=PodAdditions(env={"https_proxy": "192.0.2.7:3129"}))
+    region = replace(LAB, pods=pods, traces=Traces(endpoint="https://traces.example"))
+    assert egress_peers(region, 3129) == {"novacron-api": [{"ipBlock": {"cidr": "192.0.2.7/32"}}]}
 
 
-def test_a_proxy_in_the_cluster_is_found_by_its_pods():
+def test_in_cluster_proxy_is_allowed_by_namespace_selector():
     env = {"HTTPS_PROXY": "http://proxy.infra.svc:3128"}
-    found = reached(replace(ARCHIVED, pods=Pods(env=env)), 3128)
-    assert {"namespaceSelector": {}} in found["novacron-postgresql"]
+    peers = egress_peers(replace(ARCHIVED, pods=Pods(env=env)), 3128)
+    assert {"namespaceSelector": {}} in peers["novacron-postgresql"]
 
 
 @pytest.mark.parametrize("value", ["", "http://", "http://proxy:port", "$(PROXY)"])
-def test_a_proxy_that_is_no_url_opens_nothing(value: str):
+def test_invalid_proxy_url_adds_no_policy(value: str):
     region = replace(ARCHIVED, pods=Pods(env={"HTTPS_PROXY": value}))
     assert len(network_policies.manifests(region)) == len(network_policies.manifests(ARCHIVED))

@@ -16,11 +16,11 @@ from charts_py.contract.settings.nodes import Nodes
 from charts_py.resources import pods, rbac
 from charts_py.resources.nodes import lost_node
 from charts_py.resources.objects import manifest
-from charts_py.resources.rbac import LOOK, rule
+from charts_py.resources.rbac import READ, rule
 
-HEALTH: Final = {"path": "/health-check", "port": 8085}
+HEALTH_ENDPOINT: Final = {"path": "/health-check", "port": 8085}
 
-_STATUS: Final = ("cluster-autoscaler-status", "cluster-autoscaler-priority-expander")
+_CONFIG_MAPS: Final = ("cluster-autoscaler-status", "cluster-autoscaler-priority-expander")
 _object: Final = partial(manifest, app=names.NODE_AUTOSCALER, component="nodes")
 
 
@@ -33,8 +33,10 @@ def manifests(region: Region) -> list[Manifest]:
     account = rbac.account(app, namespace)
     return [
         _object("v1", "ServiceAccount", app, namespace=namespace, annotations=role),
-        *rbac.granted(app, _cluster_rules(), account, app=app, component="nodes"),
-        *rbac.granted(app, _rules(), account, namespace=namespace, app=app, component="nodes"),
+        *rbac.role_and_binding(app, _cluster_rules(), account, app=app, component="nodes"),
+        *rbac.role_and_binding(
+            app, _namespace_rules(), account, namespace=namespace, app=app, component="nodes"
+        ),
         _deployment(region, nodes),
     ]
 
@@ -45,10 +47,10 @@ def _deployment(region: Region, nodes: Nodes) -> Manifest:
         region.images.of_others(third_party.CLUSTER_AUTOSCALER[region.kubernetes]),
         command=["./cluster-autoscaler"],
         args=_arguments(nodes),
-        ports=[{"name": "http", "containerPort": HEALTH["port"], "protocol": "TCP"}],
+        ports=[{"name": "http", "containerPort": HEALTH_ENDPOINT["port"], "protocol": "TCP"}],
         resources={"requests": {"cpu": "100m", "memory": "600Mi"}, "limits": {"memory": "600Mi"}},
-        livenessProbe={"httpGet": HEALTH, "periodSeconds": 10, "failureThreshold": 6},
-        readinessProbe={"httpGet": HEALTH, "periodSeconds": 10},
+        livenessProbe={"httpGet": HEALTH_ENDPOINT, "periodSeconds": 10, "failureThreshold": 6},
+        readinessProbe={"httpGet": HEALTH_ENDPOINT, "periodSeconds": 10},
     )
     pod = {
         "serviceAccountName": names.NODE_AUTOSCALER,
@@ -85,7 +87,7 @@ def _cluster_rules() -> list[dict[str, Any]]:
         rule("", ["events"], ["create", "patch"]),
         rule("", ["pods/eviction"], ["create"]),
         rule("", ["pods/status"], ["update"]),
-        rule("", ["nodes"], (*LOOK, "update")),
+        rule("", ["nodes"], (*READ, "update")),
         rule(
             "",
             [
@@ -96,25 +98,25 @@ def _cluster_rules() -> list[dict[str, Any]]:
                 "replicationcontrollers",
                 "services",
             ],
-            LOOK,
+            READ,
         ),
-        rule("apps", ["daemonsets", "replicasets", "statefulsets"], LOOK),
-        rule("batch", ["jobs"], LOOK),
-        rule("policy", ["poddisruptionbudgets"], LOOK),
-        rule("resource.k8s.io", ["deviceclasses", "resourceclaims", "resourceslices"], LOOK),
+        rule("apps", ["daemonsets", "replicasets", "statefulsets"], READ),
+        rule("batch", ["jobs"], READ),
+        rule("policy", ["poddisruptionbudgets"], READ),
+        rule("resource.k8s.io", ["deviceclasses", "resourceclaims", "resourceslices"], READ),
         rule(
             "storage.k8s.io",
             ["csidrivers", "csinodes", "csistoragecapacities", "storageclasses", "volumeattachments"],
-            LOOK,
+            READ,
         ),
     ]
 
 
-def _rules() -> list[dict[str, Any]]:
+def _namespace_rules() -> list[dict[str, Any]]:
     """The Lease by which one of them acts, and what it tells of itself."""
     return [
         rule("coordination.k8s.io", ["leases"], ["create"]),
         rule("coordination.k8s.io", ["leases"], ["get", "update"], names.NODE_AUTOSCALER),
         rule("", ["configmaps"], ["create", "list", "watch"]),
-        rule("", ["configmaps"], ["delete", "get", "update"], *_STATUS),
+        rule("", ["configmaps"], ["delete", "get", "update"], *_CONFIG_MAPS),
     ]

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-SECONDS: Final = 15
+TOLERATION_SECONDS: Final = 15
 """Longer than a node needs to restart its kubelet or its container runtime."""
 
 _EFFECT: Final = "NoExecute"
@@ -22,22 +22,24 @@ _EFFECT: Final = "NoExecute"
 
 def tolerations() -> list[dict[str, Any]]:
     return [
-        {"key": key, "operator": "Exists", "effect": _EFFECT, "tolerationSeconds": SECONDS}
+        {"key": key, "operator": "Exists", "effect": _EFFECT, "tolerationSeconds": TOLERATION_SECONDS}
         for key in ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
     ]
 
 
-def joined(own: Iterable[Mapping[str, Any]], added: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+def merge_tolerations(
+    existing: Iterable[Mapping[str, Any]], added: Iterable[Mapping[str, Any]]
+) -> list[Mapping[str, Any]]:
     """A pod's tolerations with those that the fleet adds. Of several times for one taint Kubernetes takes the
     shortest, so ours go where the fleet has one."""
     added = list(added)
-    ours = tolerations()
-    return [*(each for each in own if each not in ours or not _answered(each, added)), *added]
+    defaults = tolerations()
+    return [*(each for each in existing if each not in defaults or not _is_overridden(each, added)), *added]
 
 
-def _answered(ours: Mapping[str, Any], added: Iterable[Mapping[str, Any]]) -> bool:
+def _is_overridden(default: Mapping[str, Any], added: Iterable[Mapping[str, Any]]) -> bool:
     """Whether one of `added` fits the same taint. One without a key fits all, and without an effect each."""
     return any(
-        (each.get("key") or ours["key"]) == ours["key"] and (each.get("effect") or _EFFECT) == _EFFECT
+        (each.get("key") or default["key"]) == default["key"] and (each.get("effect") or _EFFECT) == _EFFECT
         for each in added
     )

@@ -10,7 +10,7 @@ from tests.repository import ROOT
 NOT_READY, UNREACHABLE = "node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"
 
 
-def seconds(tolerations: list[Any]) -> dict[str, int | None]:
+def toleration_seconds(tolerations: list[Any]) -> dict[str, int | None]:
     """For how long a pod stays, by the taint; None: for ever."""
     return {
         each["key"]: each.get("tolerationSeconds")
@@ -19,29 +19,29 @@ def seconds(tolerations: list[Any]) -> dict[str, int | None]:
     }
 
 
-def test_pods_that_may_run_twice_leave_a_lost_node_within_seconds_and_those_with_a_volume_wait() -> None:
-    hurried = {NOT_READY: 15, UNREACHABLE: 15}
-    expected = {"Deployment": hurried, "Pooler": hurried, "StatefulSet": {}}
+def test_stateless_pods_leave_a_lost_node_quickly_and_stateful_pods_keep_the_default() -> None:
+    fast = {NOT_READY: 15, UNREACHABLE: 15}
+    expected = {"Deployment": fast, "Pooler": fast, "StatefulSet": {}}
     (environment,) = read_fleet([ROOT / "fleet/production.yaml"])
     objects = [
         each
         for components in region_layers.manifests(environment.regions[0]).values()
-        for held in components.values()
-        for each in held
+        for manifests in components.values()
+        for each in manifests
     ]
-    found = {
-        (each["kind"], each["metadata"]["name"]): seconds(
+    actual = {
+        (each["kind"], each["metadata"]["name"]): toleration_seconds(
             each["spec"]["template"]["spec"].get("tolerations", [])
         )
         for each in objects
         if each["kind"] in expected
     }
-    assert {kind for kind, _ in found} == expected.keys()
-    assert {each: times for each, times in found.items() if times != expected[each[0]]} == {}
+    assert {kind for kind, _ in actual} == expected.keys()
+    assert {each: times for each, times in actual.items() if times != expected[each[0]]} == {}
 
 
 @pytest.mark.parametrize(
-    ("own", "left"),
+    ("user_toleration", "expected"),
     [
         ({"key": UNREACHABLE, "tolerationSeconds": 600}, {NOT_READY: 15, UNREACHABLE: 600}),
         ({"key": UNREACHABLE, "effect": "NoExecute"}, {NOT_READY: 15, UNREACHABLE: None}),
@@ -50,9 +50,9 @@ def test_pods_that_may_run_twice_leave_a_lost_node_within_seconds_and_those_with
         ({}, {}),
     ],
 )
-def test_the_fleet_s_own_toleration_of_a_lost_node_holds_in_place_of_ours(
-    own: dict[str, Any], left: dict[str, int | None]
+def test_fleet_toleration_overrides_the_default_for_the_same_taint(
+    user_toleration: dict[str, Any], expected: dict[str, int | None]
 ) -> None:
-    joined = lost_node.joined(lost_node.tolerations(), [own])
-    assert own in joined
-    assert seconds(joined) == left
+    merged = lost_node.merge_tolerations(lost_node.tolerations(), [user_toleration])
+    assert user_toleration in merged
+    assert toleration_seconds(merged) == expected

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from charts_py.contract.clouds import KARPENTER_SPOT
-from charts_py.contract.external import External
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.nodes import NodeGroup, Nodes
@@ -17,23 +17,23 @@ def manifests(region: Region) -> list[Manifest]:
     """One of the two autoscalers, never both, and pods that keep room free."""
     return [
         *cluster_autoscaler.manifests(region),
-        *pools(region),
+        *node_pools(region),
         *spare_capacity.manifests(region),
     ]
 
 
-def pools(region: Region) -> list[Manifest]:
+def node_pools(region: Region) -> list[Manifest]:
     nodes = region.nodes
     if nodes is None or nodes.autoscaler != "karpenter":
         return []
     return [_pool(nodes, group) for group in nodes.groups]
 
 
-def externals(region: Region) -> tuple[External, ...]:
-    if not pools(region) or region.nodes is None:
+def externals(region: Region) -> tuple[ExternalObject, ...]:
+    if not node_pools(region) or region.nodes is None:
         return ()
     return (
-        External.of(
+        ExternalObject.create(
             "EC2NodeClass.karpenter.k8s.aws", region.nodes.node_class, "your Karpenter administrator"
         ),
     )

@@ -12,19 +12,21 @@ from tests.lab import lab
 
 LAB = lab(provider="aws")
 GROUPS = (NodeGroup(name="steady", min_nodes=10), NodeGroup(name="cheap", max_nodes=20, spot=True))
-GROUPED = replace(LAB, nodes=Nodes(autoscaler="cluster-autoscaler", groups=GROUPS))
-POOLED = replace(
+WITH_AUTOSCALER = replace(LAB, nodes=Nodes(autoscaler="cluster-autoscaler", groups=GROUPS))
+WITH_KARPENTER = replace(
     LAB,
     nodes=Nodes(autoscaler="karpenter", groups=(NodeGroup(name="steady"), GROUPS[1])),
 )
 
 
-def made(region: Region) -> dict[tuple[str, str], Manifest]:
+def objects_by_name(region: Region) -> dict[tuple[str, str], Manifest]:
     return {(each["kind"], each["metadata"]["name"]): each for each in nodes.manifests(region)}
 
 
-def test_the_autoscaler_may_change_nothing_but_nodes_and_pods_that_leave_them() -> None:
-    rules: list[dict[str, Any]] = made(GROUPED)["ClusterRole", "cluster-autoscaler"]["rules"]
+def test_cluster_autoscaler_can_write_only_nodes_evictions_pod_status_and_events() -> None:
+    rules: list[dict[str, Any]] = objects_by_name(WITH_AUTOSCALER)["ClusterRole", "cluster-autoscaler"][
+        "rules"
+    ]
     changed = {
         resource
         for rule in rules
@@ -34,26 +36,30 @@ def test_the_autoscaler_may_change_nothing_but_nodes_and_pods_that_leave_them() 
     assert changed == {"events", "nodes", "pods/eviction", "pods/status"}
 
 
-def test_only_a_pool_of_spot_nodes_has_the_taint_that_api_pods_tolerate() -> None:
-    steady, cheap = (made(POOLED)["NodePool", name]["spec"] for name in ("steady", "cheap"))
+def test_only_spot_node_pool_has_the_taint_that_api_pods_tolerate() -> None:
+    steady, cheap = (
+        objects_by_name(WITH_KARPENTER)["NodePool", name]["spec"] for name in ("steady", "cheap")
+    )
     assert "taints" not in steady["template"]["spec"]
     (taint,) = cheap["template"]["spec"]["taints"]
     assert {**taint, "operator": "Equal"} in spot.tolerations(CLOUDS["aws"])
     assert (steady["limits"], cheap["limits"]) == ({"nodes": 100}, {"nodes": 20})
 
 
-def test_spare_room_is_as_large_as_api_pods_and_gives_way_to_everything() -> None:
-    roomy = replace(LAB, nodes=Nodes(spare_pods=5))
-    spec = made(roomy)["Deployment", "novacron-spare-room"]["spec"]
+def test_placeholder_pods_match_api_pod_size_and_have_the_lowest_priority() -> None:
+    with_spare = replace(LAB, nodes=Nodes(spare_pods=5))
+    spec = objects_by_name(with_spare)["Deployment", "novacron-spare-room"]["spec"]
     (container,) = spec["template"]["spec"]["containers"]
     assert (spec["replicas"], container["resources"]) == (5, LAB.api.resources.manifest())
-    priority = made(roomy)["PriorityClass", spec["template"]["spec"]["priorityClassName"]]["value"]
+    priority = objects_by_name(with_spare)["PriorityClass", spec["template"]["spec"]["priorityClassName"]][
+        "value"
+    ]
     assert priority < 0 < min(each["value"] for each in priority_classes.manifests(LAB))
 
 
-def test_the_quota_has_room_for_spare_room() -> None:
-    without, roomy = (
+def test_quota_includes_placeholder_pods() -> None:
+    without, with_spare = (
         parse(namespaces.quota(replace(LAB, nodes=Nodes(spare_pods=count)))["pods"]).nano // 10**9
         for count in (0, 50)
     )
-    assert roomy - without >= 50
+    assert with_spare - without >= 50

@@ -21,13 +21,13 @@ PRIORITY: Final = -10
 _object: Final = partial(manifest, app=names.SPARE_ROOM, component="nodes")
 
 
-def count(region: Region) -> int:
+def pod_count(region: Region) -> int:
     """How many API pods find room at once."""
     return 0 if region.nodes is None else region.nodes.spare_pods
 
 
 def manifests(region: Region) -> list[Manifest]:
-    if not count(region):
+    if not pod_count(region):
         return []
     return [
         _object(
@@ -52,8 +52,8 @@ def _deployment(region: Region) -> Manifest:
     )
     return pods.deployment(
         names.SPARE_ROOM,
-        {"labels": labels.selector(names.SPARE_ROOM), "annotations": pods.movable()},
-        pods.spec(container, priority=names.SPARE_ROOM, grace=0, tolerations=lost_node.tolerations()),
-        replicas=count(region),
+        {"labels": labels.selector(names.SPARE_ROOM), "annotations": pods.safe_to_evict()},
+        pods.spec(container, priority=names.SPARE_ROOM, grace_seconds=0, tolerations=lost_node.tolerations()),
+        replicas=pod_count(region),
         component="nodes",
     )

@@ -15,10 +15,10 @@ from charts_py.resources.objects import manifest
 
 
 @dataclass(frozen=True, kw_only=True)
-class Definition:
+class Crd:
     kind: str
     plural: str
-    short: str
+    short_name: str
     """The short name for kubectl."""
     spec: type[Any]
     status: dict[str, Any]
@@ -48,8 +48,8 @@ def time(description: str) -> Schema:
 
 
 def _object(description: str, properties: Schema, *, required: Sequence[str] = ()) -> Schema:
-    needed = {"required": list(required)} if required else {}
-    return {"type": "object", "description": description, **needed, "properties": properties}
+    required_field = {"required": list(required)} if required else {}
+    return {"type": "object", "description": description, **required_field, "properties": properties}
 
 
 def _list(description: str, properties: Schema, *, keys: Sequence[str] = ("name",)) -> Schema:
@@ -63,7 +63,7 @@ def _list(description: str, properties: Schema, *, keys: Sequence[str] = ("name"
     }
 
 
-_MEMBERS: Final = _object(
+_CONSENSUS_STATUS: Final = _object(
     "Last observed state of the etcd cluster.",
     {
         "members": _integer("Number of voting etcd members."),
@@ -91,8 +91,8 @@ _LINK: Final = {
     "message": string("Explanation of why the link is not connected."),
 }
 
-_OF_CLUSTER: Final = {
-    "consensus": _MEMBERS,
+_CLUSTER_STATUS: Final = {
+    "consensus": _CONSENSUS_STATUS,
     "regions": _list(
         "Last observed state of each region.",
         {
@@ -121,8 +121,8 @@ _OF_CLUSTER: Final = {
         required=("region", "at"),
     ),
 }
-_OF_REGION: Final = {
-    "consensus": _MEMBERS,
+_REGION_STATUS: Final = {
+    "consensus": _CONSENSUS_STATUS,
     "version": string("Most recent NovaCron version that ran on all pods of the region."),
     "progress": _object(
         "Rollout progress of a region that is not ready.",
@@ -158,7 +158,7 @@ _OF_REGION: Final = {
         },
     ),
 }
-_OF_FEDERATION: Final = {
+_FEDERATION_STATUS: Final = {
     "links": _list(
         "Last measured state of each link between regions. Disconnected links are listed first.",
         {
@@ -172,83 +172,83 @@ _OF_FEDERATION: Final = {
     )
 }
 
-_VERSION: Final = ("Version", "string", ".spec.version")
-_HEALTH: Final = (
+_VERSION_COLUMN: Final = ("Version", "string", ".spec.version")
+_HEALTH_COLUMNS: Final = (
     ("Ready", "string", '.status.conditions[?(@.type=="Ready")].status'),
     ("Reason", "string", '.status.conditions[?(@.type=="Ready")].reason'),
     ("Message", "string", '.status.conditions[?(@.type=="Ready")].message'),
     ("Age", "date", ".metadata.creationTimestamp"),
 )
 
-DEFINITIONS: Final = (
-    Definition(
+CRDS: Final = (
+    Crd(
         kind="NovaCronCluster",
         plural="novacronclusters",
-        short="ncc",
+        short_name="ncc",
         spec=NovaCronClusterSpec,
-        status=_OF_CLUSTER,
-        columns=(_VERSION, ("Management", "string", ".spec.management"), *_HEALTH),
+        status=_CLUSTER_STATUS,
+        columns=(_VERSION_COLUMN, ("Management", "string", ".spec.management"), *_HEALTH_COLUMNS),
         scale=True,
     ),
-    Definition(
+    Crd(
         kind="NovaCronRegion",
         plural="novacronregions",
-        short="ncr",
+        short_name="ncr",
         spec=NovaCronRegionSpec,
-        status=_OF_REGION,
+        status=_REGION_STATUS,
         columns=(
             ("Cluster", "string", ".spec.cluster"),
-            _VERSION,
+            _VERSION_COLUMN,
             ("Voters", "integer", ".status.consensus.members"),
-            *_HEALTH,
+            *_HEALTH_COLUMNS,
         ),
         scale=True,
     ),
-    Definition(
+    Crd(
         kind="DWCPFederation",
         plural="dwcpfederations",
-        short="dwcpfed",
+        short_name="dwcpfed",
         spec=DWCPFederationSpec,
-        status=_OF_FEDERATION,
-        columns=(("Topology", "string", ".spec.topology"), *_HEALTH),
+        status=_FEDERATION_STATUS,
+        columns=(("Topology", "string", ".spec.topology"), *_HEALTH_COLUMNS),
     ),
 )
 
 
 @cache
 def manifests() -> tuple[Manifest, ...]:
-    return tuple(map(manifest_of, DEFINITIONS))
+    return tuple(map(crd_manifest, CRDS))
 
 
-def manifest_of(definition: Definition) -> Manifest:
+def crd_manifest(crd: Crd) -> Manifest:
     spec = {
         "group": names.API_GROUP,
         "names": {
-            "kind": definition.kind,
-            "listKind": f"{definition.kind}List",
-            "plural": definition.plural,
-            "singular": definition.kind.lower(),
-            "shortNames": [definition.short],
+            "kind": crd.kind,
+            "listKind": f"{crd.kind}List",
+            "plural": crd.plural,
+            "singular": crd.kind.lower(),
+            "shortNames": [crd.short_name],
             "categories": [names.PRODUCT],
         },
         "scope": "Namespaced",
         "conversion": {"strategy": "None"},
-        "versions": [_version(definition)],
+        "versions": [_version(crd)],
     }
     return manifest(
         "apiextensions.k8s.io/v1",
         "CustomResourceDefinition",
-        f"{definition.plural}.{names.API_GROUP}",
+        f"{crd.plural}.{names.API_GROUP}",
         app=names.OPERATOR,
         component="operator",
         spec=spec,
     )
 
 
-def _version(definition: Definition) -> dict[str, Any]:
+def _version(crd: Crd) -> dict[str, Any]:
     _, _, version = names.API_VERSION.partition("/")
     subresources: dict[str, Any] = {"status": {}}
-    if definition.scale:
+    if crd.scale:
         subresources["scale"] = {
             "specReplicasPath": ".spec.dwcp.acp.nodes",
             "statusReplicasPath": ".status.consensus.members",
@@ -259,7 +259,7 @@ def _version(definition: Definition) -> dict[str, Any]:
         "served": True,
         "storage": True,
         "additionalPrinterColumns": [
-            {"name": name, "type": kind, "jsonPath": path} for name, kind, path in definition.columns
+            {"name": name, "type": kind, "jsonPath": path} for name, kind, path in crd.columns
         ],
         "subresources": subresources,
         "schema": {
@@ -270,8 +270,8 @@ def _version(definition: Definition) -> dict[str, Any]:
                     "apiVersion": {"type": "string"},
                     "kind": {"type": "string"},
                     "metadata": {"type": "object"},
-                    "spec": json_schema(definition.spec, strict=False, cel=True),
-                    "status": _status(definition.status),
+                    "spec": json_schema(crd.spec, strict=False, cel=True),
+                    "status": _status(crd.status),
                 },
             }
         },

@@ -1,33 +1,33 @@
 from collections.abc import Iterator
 from typing import Any
 
-from charts_py.contract.schema.json_schema_test import every_schema
+from charts_py.contract.schema.json_schema_test import iter_schemas
 from charts_py.contract.settings.cluster_region import MAX_REGIONS
 from charts_py.resources.operator import crds
 
 
-def definitions():
+def crds_by_short_name():
     return {manifest["spec"]["names"]["shortNames"][0]: manifest for manifest in crds.manifests()}
 
 
-def spec_of(short):
-    (version,) = definitions()[short]["spec"]["versions"]
+def spec_schema(short_name):
+    (version,) = crds_by_short_name()[short_name]["spec"]["versions"]
     return version["schema"]["openAPIV3Schema"]["properties"]["spec"]
 
 
 def test_schemas_are_structural():
-    for short in definitions():
-        for schema in every_schema(spec_of(short)):
+    for short_name in crds_by_short_name():
+        for schema in iter_schemas(spec_schema(short_name)):
             assert "type" in schema
             assert "$ref" not in schema
             assert not ("properties" in schema and "additionalProperties" in schema)
 
 
-def test_every_list_that_a_rule_looks_into_is_bounded():
-    for short in definitions():
-        for schema in every_schema(spec_of(short)):
+def test_every_list_with_cel_rules_has_max_items():
+    for short_name in crds_by_short_name():
+        for schema in iter_schemas(spec_schema(short_name)):
             if schema["type"] == "array" and any(
-                "x-kubernetes-validations" in below for below in every_schema(schema["items"])
+                "x-kubernetes-validations" in nested for nested in iter_schemas(schema["items"])
             ):
                 assert schema["maxItems"] <= MAX_REGIONS
 

@@ -14,42 +14,44 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.compute import compute
 from charts_py.resources import namespaces, pods, rbac
 from charts_py.resources.mesh.sidecar import INJECT
-from charts_py.resources.objects import budget, manifest
+from charts_py.resources.objects import disruption_budget, manifest
 from charts_py.resources.operator import operator
 from charts_py.resources.rbac import rule
 
 COMPONENT: Final = "delivery"
 
-RESOURCES: Final = compute("100m", "256Mi", most="1Gi")
+RESOURCES: Final = compute("100m", "256Mi", memory_limit="1Gi")
 """Each region takes almost a megabyte."""
 
 
 def manifests(region: Region) -> list[Manifest]:
     """Everything but the definitions. region: gives version and images, and the settings of namespaces."""
-    ours = (names.NAMESPACE, names.SYSTEM_NAMESPACE)
+    needed = (names.NAMESPACE, names.SYSTEM_NAMESPACE)
     return [
         *(
-            each
-            for each in namespaces.manifests(region)
-            if each["kind"] == "Namespace" and each["metadata"]["name"] in ours
+            obj
+            for obj in namespaces.manifests(region)
+            if obj["kind"] == "Namespace" and obj["metadata"]["name"] in needed
         ),
-        *rbac.with_account(
+        *rbac.service_account_with_roles(
             names.DELIVERY,
             {
                 # Regions know the hub by the UID of this namespace.
-                None: [rule("", ["namespaces"], ["get"], names.KUBE_NAMESPACE), *_rules_for_platforms()],
-                names.SYSTEM_NAMESPACE: _rules_for_itself(),
+                None: [rule("", ["namespaces"], ["get"], names.KUBE_NAMESPACE), *_cluster_rules()],
+                names.SYSTEM_NAMESPACE: _namespace_rules(),
             },
             component=COMPONENT,
-            home=names.SYSTEM_NAMESPACE,
+            account_namespace=names.SYSTEM_NAMESPACE,
         ),
         _network_policy(),
-        budget(names.DELIVERY, component=COMPONENT, namespace=names.SYSTEM_NAMESPACE, minAvailable=1),
+        disruption_budget(
+            names.DELIVERY, component=COMPONENT, namespace=names.SYSTEM_NAMESPACE, minAvailable=1
+        ),
         _deployment(region),
     ]
 
 
-def _rules_for_platforms() -> list[dict[str, Any]]:
+def _cluster_rules() -> list[dict[str, Any]]:
     """It writes their status, and a finalizer that keeps each until its regions have gone. In all namespaces:
     roles inside of one go before what a finalizer keeps there. And whoever applies one elsewhere is told."""
     return [
@@ -61,7 +63,7 @@ def _rules_for_platforms() -> list[dict[str, Any]]:
     ]
 
 
-def _rules_for_itself() -> list[dict[str, Any]]:
+def _namespace_rules() -> list[dict[str, Any]]:
     """The Lease by which one replica leads, and the Secrets that lead to clusters."""
     leases = ("coordination.k8s.io", ["leases"])
     return [
@@ -75,7 +77,7 @@ def _network_policy() -> Manifest:
     """Where the cluster is a region, too, nothing in this namespace may call out that no policy lets. The API
     servers of other clusters may be anywhere."""
     spec = {
-        "podSelector": labels.pods_of(names.DELIVERY),
+        "podSelector": labels.match_labels(names.DELIVERY),
         "policyTypes": ["Egress"],
         "egress": [{}],
     }
@@ -91,13 +93,13 @@ def _network_policy() -> Manifest:
 
 
 def _deployment(region: Region) -> Manifest:
-    own = {**labels.standard(names.DELIVERY, component=COMPONENT), INJECT: "false"}
+    pod_labels = {**labels.standard(names.DELIVERY, component=COMPONENT), INJECT: "false"}
     return pods.deployment(
         names.DELIVERY,
-        {"labels": own, "annotations": pods.movable()},
+        {"labels": pod_labels, "annotations": pods.safe_to_evict()},
         _pod(region),
         replicas=operator.REPLICAS,
-        strategy=pods.ONE_MORE,
+        strategy=pods.SURGE_STRATEGY,
         namespace=names.SYSTEM_NAMESPACE,
         component=COMPONENT,
         version=region.version,
@@ -106,12 +108,12 @@ def _deployment(region: Region) -> Manifest:
 
 def _pod(region: Region) -> dict[str, Any]:
     """Like that of a region's operator, but it stands on no priority class: there may be none here."""
-    found = operator.pod(region)
-    del found["priorityClassName"]
-    (spread,) = found["topologySpreadConstraints"]
-    spread["labelSelector"] = labels.pods_of(names.DELIVERY)
-    (container,) = found["containers"]
-    container["args"] = [*commands.arguments("operator"), "deliver"]
+    spec = operator.pod(region)
+    del spec["priorityClassName"]
+    (spread,) = spec["topologySpreadConstraints"]
+    spread["labelSelector"] = labels.match_labels(names.DELIVERY)
+    (container,) = spec["containers"]
+    container["args"] = [*commands.role_arguments("operator"), "deliver"]
     container["resources"] = RESOURCES.manifest()
-    container["env"] = pods.downward(commands.POD_NAME_VARIABLE)
-    return {**found, "serviceAccountName": names.DELIVERY}
+    container["env"] = pods.downward_api_env(commands.POD_NAME_VARIABLE)
+    return {**spec, "serviceAccountName": names.DELIVERY}

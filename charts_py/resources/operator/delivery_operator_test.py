@@ -5,7 +5,7 @@ from charts_py.resources.operator import delivery_operator
 HUB = Region(environment="hub", name="hub", cluster="hub", version="3.0.0")
 
 
-def test_it_may_change_platforms_and_its_lease_and_nothing_else():
+def test_delivery_operator_can_modify_only_clusters_statuses_and_its_lease():
     roles = {each["kind"]: each["rules"] for each in delivery_operator.manifests(HUB) if "rules" in each}
     rules = [rule for each in roles.values() for rule in each]
     writes = {
@@ -26,7 +26,7 @@ def test_it_may_change_platforms_and_its_lease_and_nothing_else():
     assert [(each["verbs"], each["resourceNames"]) for each in namespaces] == [(["get"], ["kube-system"])]
 
 
-def test_its_selector_finds_its_own_pods_alone():
+def test_delivery_operator_selector_does_not_match_the_regional_operator():
     (deployment,) = [each for each in delivery_operator.manifests(HUB) if each["kind"] == "Deployment"]
     labels = deployment["spec"]["template"]["metadata"]["labels"]
     assert deployment["spec"]["selector"]["matchLabels"] == {"app": names.DELIVERY}

@@ -24,22 +24,22 @@ def test_no_permission_is_a_wildcard():
     ] == []
 
 
-MEMBERS = {names.tls_secret(names.CONSENSUS)}
+MEMBER_SECRETS = {names.tls_secret(names.CONSENSUS)}
 
 
-def test_only_the_secrets_that_the_operator_issues_can_be_read_or_changed():
+def test_operator_can_read_or_change_only_the_secrets_that_it_issues():
     touching = [
         rule for rule in rules() if "secrets" in rule["resources"] and set(rule["verbs"]) != {"create"}
     ]
 
     assert [set(rule["resourceNames"]) for rule in touching] == [
-        {*MEMBERS, names.tls_secret(names.API), names.tls_secret(names.DWCP), names.DWCP_HOSTS},
-        MEMBERS,
+        {*MEMBER_SECRETS, names.tls_secret(names.API), names.tls_secret(names.DWCP), names.DWCP_HOSTS},
+        MEMBER_SECRETS,
         {names.OPERATOR_AUTHORITY},
     ]
 
 
-def test_where_cert_manager_issues_the_operator_makes_the_stores_token_and_reads_the_members_certificate():
+def test_with_cert_manager_operator_only_creates_the_token_and_reads_the_member_secret():
     signed = replace(REGION, security=Security(certificates="cert-manager", issuer=Issuer(name="ca")))
 
     assert [rule["verbs"] for rule in rules(signed) if "secrets" in rule["resources"]] == [
@@ -51,7 +51,7 @@ def test_where_cert_manager_issues_the_operator_makes_the_stores_token_and_reads
     assert not [rule for rule in rules(without) if "secrets" in rule["resources"]]
 
 
-def test_nothing_is_writable_in_the_whole_cluster():
+def test_cluster_role_is_read_only():
     (role,) = of_kind("ClusterRole")
 
     assert {verb for rule in role["rules"] for verb in rule["verbs"]} == {"get"}

@@ -20,16 +20,16 @@ from charts_py.contract.settings.databases import Archive
 from charts_py.resources.objects import add_on
 
 PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
-KEPT_DAYS: Final = 30
+RETENTION_DAYS: Final = 30
 
-SIDECAR: Final[Resources] = compute("100m", "512Mi")
+SIDECAR_RESOURCES: Final[Resources] = compute("100m", "512Mi")
 """Of the plugin's container beside each server."""
 
-_HOUR: Final = 1
+_BACKUP_HOUR: Final = 1
 _MINUTES_BETWEEN_REGIONS: Final = 7
 
 
-def archive(region: Region) -> Archive | None:
+def local_archive(region: Region) -> Archive | None:
     """The region's own archive, in the bucket of its backups; None without backups."""
     if region.postgresql is None or not region.backup.enabled or region.backup.bucket is None:
         return None
@@ -41,86 +41,94 @@ def archive(region: Region) -> Archive | None:
     )
 
 
-def wanted(region: Region) -> bool:
+def is_used(region: Region) -> bool:
     """Whether the database writes an archive or begins with one."""
-    return archive(region) is not None or region.postgresql_origin is not None
+    return local_archive(region) is not None or region.postgresql_origin is not None
 
 
 def manifests(region: Region) -> list[Manifest]:
-    own, origin = archive(region), region.postgresql_origin
-    made = []
-    if own is not None:
-        made += [_store(region, names.POSTGRESQL_ARCHIVE, own), _daily(region)]
+    local, origin = local_archive(region), region.postgresql_origin
+    objects = []
+    if local is not None:
+        objects += [_object_store(region, names.POSTGRESQL_ARCHIVE, local), _scheduled_backup(region)]
     if origin is not None:
-        made.append(_store(region, names.POSTGRESQL_ORIGIN, origin))
-    return made
+        objects.append(_object_store(region, names.POSTGRESQL_ORIGIN, origin))
+    return objects
 
 
 def secrets(region: Region) -> dict[str, tuple[str, ...]]:
     """The keys of the Secrets that open the stores, by name."""
-    own, origin = archive(region), region.postgresql_origin
-    used = {names.POSTGRESQL_ARCHIVE: own, names.POSTGRESQL_ORIGIN: origin}
+    local, origin = local_archive(region), region.postgresql_origin
+    used = {names.POSTGRESQL_ARCHIVE: local, names.POSTGRESQL_ORIGIN: origin}
     return {
-        name: tuple(CLOUDS[to.provider].store.secret.values()) for name, to in used.items() if to is not None
+        name: tuple(CLOUDS[archive.provider].object_store.secret_keys.values())
+        for name, archive in used.items()
+        if archive is not None
     }
 
 
 def store_ports(region: Region) -> list[int]:
     """The ports on which the stores answer that the database writes and reads; none without an archive."""
-    used = [one.bucket.endpoint for one in (archive(region), region.postgresql_origin) if one is not None]
-    return sorted({ports.of_url(urlsplit(endpoint or "https:")) for endpoint in used})
+    endpoints = [
+        archive.bucket.endpoint
+        for archive in (local_archive(region), region.postgresql_origin)
+        if archive is not None
+    ]
+    return sorted({ports.url_port(urlsplit(endpoint or "https:")) for endpoint in endpoints})
 
 
-def writer(own: Archive) -> dict[str, Any]:
+def archiver_plugin(local: Archive) -> dict[str, Any]:
     """The plugin as a Cluster names it, to archive."""
-    return {**_plugin(names.POSTGRESQL_ARCHIVE, own.rebuilds), "isWALArchiver": True}
+    return {**_plugin(names.POSTGRESQL_ARCHIVE, local.rebuilds), "isWALArchiver": True}
 
 
-def source(region: Region) -> dict[str, Any] | None:
+def bootstrap_source(region: Region) -> dict[str, Any] | None:
     """The external cluster that a database begins with: the one that it follows, or the one that it was
     before it was made anew. None for one that begins empty."""
-    own, followed = archive(region), origin(region)
+    local, followed = local_archive(region), replica_source(region)
     follows = region.postgresql is not None and region.postgresql.replica_of is not None
-    if own is not None and own.rebuilds and not follows:
+    if local is not None and local.rebuilds and not follows:
         # What was written since a promotion lies here alone.
-        before = own.rebuilds - 1
-        return {"name": _folder(before), "plugin": _plugin(names.POSTGRESQL_ARCHIVE, before)}
+        previous = local.rebuilds - 1
+        return {"name": _server_name(previous), "plugin": _plugin(names.POSTGRESQL_ARCHIVE, previous)}
     return followed
 
 
-def origin(region: Region) -> dict[str, Any] | None:
+def replica_source(region: Region) -> dict[str, Any] | None:
     """The external cluster that a database follows, or followed until it was promoted."""
-    found = region.postgresql_origin
-    if found is None:
+    origin = region.postgresql_origin
+    if origin is None:
         return None
-    return {"name": found.region, "plugin": _plugin(names.POSTGRESQL_ORIGIN, found.rebuilds)}
+    return {"name": origin.region, "plugin": _plugin(names.POSTGRESQL_ORIGIN, origin.rebuilds)}
 
 
 def _plugin(store: str, rebuilds: int) -> dict[str, Any]:
-    return {"name": PLUGIN, "parameters": {"barmanObjectName": store, "serverName": _folder(rebuilds)}}
+    return {"name": PLUGIN, "parameters": {"barmanObjectName": store, "serverName": _server_name(rebuilds)}}
 
 
-def _folder(rebuilds: int) -> str:
+def _server_name(rebuilds: int) -> str:
     """A database never writes where another one wrote: the plugin refuses an archive that is not empty."""
     return f"{names.POSTGRESQL}-{rebuilds}"
 
 
-def _store(region: Region, name: str, to: Archive) -> Manifest:
+def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
     """An ObjectStore, opened by the Secret of the same name."""
-    store = CLOUDS[to.provider].store
-    address = store.address.format(name=to.bucket.name, account=to.bucket.account)
+    store = CLOUDS[archive.provider].object_store
+    address = store.url_template.format(name=archive.bucket.name, account=archive.bucket.account)
     configuration: dict[str, Any] = {
-        "destinationPath": f"{address}/postgresql/{region.environment}/{to.region}",
-        store.credentials: {field: {"name": name, "key": key} for field, key in store.secret.items()},
+        "destinationPath": f"{address}/postgresql/{region.environment}/{archive.region}",
+        store.credentials_field: {
+            field: {"name": name, "key": key} for field, key in store.secret_keys.items()
+        },
     }
-    if to.bucket.endpoint is not None:
-        configuration["endpointURL"] = to.bucket.endpoint
+    if archive.bucket.endpoint is not None:
+        configuration["endpointURL"] = archive.bucket.endpoint
     configuration["wal"] = {"compression": "zstd", "maxParallel": 8}
     configuration["data"] = {"compression": "lz4"}
-    sidecar: dict[str, Any] = {"resources": SIDECAR.manifest()}
+    sidecar: dict[str, Any] = {"resources": SIDECAR_RESOURCES.manifest()}
     if store is S3:
-        variables = {"AWS_DEFAULT_REGION": to.bucket.region}
-        if to.bucket.endpoint is not None:
+        variables = {"AWS_DEFAULT_REGION": archive.bucket.region}
+        if archive.bucket.endpoint is not None:
             # Other stores than Amazon's don't know the checksums that its library adds.
             variables["AWS_REQUEST_CHECKSUM_CALCULATION"] = "when_required"
             variables["AWS_RESPONSE_CHECKSUM_VALIDATION"] = "when_required"
@@ -131,13 +139,13 @@ def _store(region: Region, name: str, to: Archive) -> Manifest:
         name,
         {
             "configuration": configuration,
-            "retentionPolicy": f"{KEPT_DAYS}d",
+            "retentionPolicy": f"{RETENTION_DAYS}d",
             "instanceSidecarConfiguration": sidecar,
         },
     )
 
 
-def _daily(region: Region) -> Manifest:
+def _scheduled_backup(region: Region) -> Manifest:
     """The first one at once: without a base backup an archive is worth nothing."""
     minute = _MINUTES_BETWEEN_REGIONS * region.position % 60
     return _object(
@@ -146,7 +154,7 @@ def _daily(region: Region) -> Manifest:
         names.POSTGRESQL,
         {
             # Its cron begins with seconds.
-            "schedule": f"0 {minute} {_HOUR} * * *",
+            "schedule": f"0 {minute} {_BACKUP_HOUR} * * *",
             "immediate": True,
             "cluster": {"name": names.POSTGRESQL},
             "method": "plugin",

@@ -11,7 +11,7 @@ from typing import Any, Final
 from charts_py.contract import labels, names, third_party
 from charts_py.contract.access import ports
 from charts_py.contract.access.flows import POSTGRESQL_WORKLOADS
-from charts_py.contract.external import External
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import parse
@@ -21,7 +21,7 @@ from charts_py.resources import pods
 from charts_py.resources.mesh import sidecar
 from charts_py.resources.network import policies as network_policies
 from charts_py.resources.nodes import lost_node
-from charts_py.resources.objects import add_on, budget
+from charts_py.resources.objects import add_on, disruption_budget
 from charts_py.resources.postgresql import archive as postgresql_archive
 
 DATABASE: Final = "app"
@@ -45,31 +45,37 @@ def manifests(region: Region) -> list[Manifest]:
     if settings is None:
         return []
     return [
-        network_policies.to_clients(POSTGRESQL_WORKLOADS, ports.POSTGRESQL, labels.USES_POSTGRESQL),
+        network_policies.client_ingress_policy(
+            POSTGRESQL_WORKLOADS, ports.POSTGRESQL, labels.USES_POSTGRESQL
+        ),
         *postgresql_archive.manifests(region),
         _cluster(region, settings),
         _pooler(region, settings),
         # For the poolers. The servers have budgets from CloudNativePG.
-        budget(names.POSTGRESQL_POOLER, component="database", broken=None, maxUnavailable=1),
+        disruption_budget(
+            names.POSTGRESQL_POOLER, component="database", unhealthy_eviction=None, maxUnavailable=1
+        ),
     ]
 
 
-def externals(region: Region) -> tuple[External, ...]:
+def externals(region: Region) -> tuple[ExternalObject, ...]:
     if region.postgresql is None:
         return ()
     return (
-        _made("Pod", f"{names.POSTGRESQL}-1", names.POSTGRESQL),
-        _made("Deployment.apps", names.POSTGRESQL_POOLER, names.POSTGRESQL_POOLER),
+        _managed_workload("Pod", f"{names.POSTGRESQL}-1", names.POSTGRESQL),
+        _managed_workload("Deployment.apps", names.POSTGRESQL_POOLER, names.POSTGRESQL_POOLER),
         *(
-            External.secret(name, "you, with the bucket's credentials", *keys)
+            ExternalObject.secret(name, "you, with the bucket's credentials", *keys)
             for name, keys in postgresql_archive.secrets(region).items()
         ),
     )
 
 
-def _made(kind: str, name: str, app: str) -> External:
+def _managed_workload(kind: str, name: str, app: str) -> ExternalObject:
     """app: the label of its pods."""
-    return External.of(kind, name, "CloudNativePG", namespace=names.NAMESPACE, labels=labels.selector(app))
+    return ExternalObject.create(
+        kind, name, "CloudNativePG", namespace=names.NAMESPACE, labels=labels.selector(app)
+    )
 
 
 def parameters(settings: Postgresql) -> dict[str, str]:
@@ -78,10 +84,10 @@ def parameters(settings: Postgresql) -> dict[str, str]:
     memory = parse(settings.resources.requests.memory).nano // 10**9
     derived = {
         "max_connections": str(SERVER_CONNECTIONS),
-        "shared_buffers": _size(memory // 4),
-        "effective_cache_size": _size(memory * 3 // 4),
-        "work_mem": _size(memory // 1024),
-        "maintenance_work_mem": _size(memory // 8),
+        "shared_buffers": _format_size(memory // 4),
+        "effective_cache_size": _format_size(memory * 3 // 4),
+        "work_mem": _format_size(memory // 1024),
+        "maintenance_work_mem": _format_size(memory // 8),
     }
     configured = settings.configuration or {}
     # PostgreSQL ignores the case of parameter names.
@@ -89,7 +95,7 @@ def parameters(settings: Postgresql) -> dict[str, str]:
     return {name: value for name, value in derived.items() if name not in overridden} | dict(configured)
 
 
-def synchronous(servers: int, zones: int = ZONES) -> dict[str, Any]:
+def synchronous_replication(servers: int, zones: int = ZONES) -> dict[str, Any]:
     """How many replicas have a commit before the client hears of it. zones: two or more.
 
     CloudNativePG makes no replica the primary that could lack a commit: those that it reaches and those that
@@ -97,16 +103,16 @@ def synchronous(servers: int, zones: int = ZONES) -> dict[str, Any]:
     confirm as it has servers. Where fewer are left then to confirm the next commits, these have to do.
     """
     fullest = -(-servers // zones)
-    left = servers - fullest - 1
+    remaining = servers - fullest - 1
     return {
         "method": "any",
         "number": fullest,
-        "dataDurability": "required" if left >= fullest else "preferred",
+        "dataDurability": "required" if remaining >= fullest else "preferred",
         "failoverQuorum": True,
     }
 
 
-def pool(settings: Postgresql) -> dict[str, str]:
+def pooler_parameters(settings: Postgresql) -> dict[str, str]:
     """Of `pgbouncer.ini`. Each pooler takes all clients, because the other one may be gone."""
     return {
         "max_client_conn": str(settings.max_connections),
@@ -116,7 +122,7 @@ def pool(settings: Postgresql) -> dict[str, str]:
     }
 
 
-def _size(amount: int) -> str:
+def _format_size(amount: int) -> str:
     """Bytes as PostgreSQL spells them, in the largest unit that is whole."""
     kilobytes = max(amount // 1024, 64)
     for factor, unit in ((1024**2, "GB"), (1024, "MB")):
@@ -126,8 +132,11 @@ def _size(amount: int) -> str:
 
 
 def _cluster(region: Region, settings: Postgresql) -> Manifest:
-    own, source = postgresql_archive.archive(region), postgresql_archive.source(region)
-    begins = {"database": DATABASE, "owner": DATABASE}
+    local_archive, source = (
+        postgresql_archive.local_archive(region),
+        postgresql_archive.bootstrap_source(region),
+    )
+    database = {"database": DATABASE, "owner": DATABASE}
     storage = {"size": settings.volume.size, "storageClass": settings.volume.storage_class}
     spec: dict[str, Any] = {
         "instances": 1 + settings.replicas,
@@ -148,22 +157,22 @@ def _cluster(region: Region, settings: Postgresql) -> Manifest:
         "primaryUpdateMethod": "switchover",
         "postgresql": {
             "parameters": parameters(settings),
-            "synchronous": synchronous(1 + settings.replicas),
+            "synchronous": synchronous_replication(1 + settings.replicas),
         },
         "bootstrap": (
-            {"initdb": {**begins, "dataChecksums": True}}
+            {"initdb": {**database, "dataChecksums": True}}
             if source is None
-            else {"recovery": {"source": source["name"], **begins}}
+            else {"recovery": {"source": source["name"], **database}}
         ),
     }
-    origin = postgresql_archive.origin(region)
+    origin = postgresql_archive.replica_source(region)
     if external := [each for each in (source, origin) if each is not None]:
         spec["externalClusters"] = external[:1] if source == origin else external
     if origin is not None:
         # A promoted server reads the archive of its source to the end, and without one its own.
         spec["replica"] = {"enabled": settings.replica_of is not None, "source": origin["name"]}
-    if own is not None:
-        spec["plugins"] = [postgresql_archive.writer(own)]
+    if local_archive is not None:
+        spec["plugins"] = [postgresql_archive.archiver_plugin(local_archive)]
     return _add_on("Cluster", names.POSTGRESQL, spec)
 
 
@@ -177,7 +186,7 @@ def _pooler(region: Region, settings: Postgresql) -> Manifest:
         "cluster": {"name": names.POSTGRESQL},
         "type": "rw",
         "instances": POOLER_COUNT,
-        "pgbouncer": {"poolMode": "transaction", "parameters": pool(settings)},
+        "pgbouncer": {"poolMode": "transaction", "parameters": pooler_parameters(settings)},
         "template": {
             "metadata": {
                 "labels": {

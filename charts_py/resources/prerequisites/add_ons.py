@@ -31,8 +31,8 @@ class AddOn:
     """Its name in `schemas/lock.yaml`, which says for which release the manifests are made."""
     setting: str
     """What asks for it in a fleet file, as a page says it."""
-    wanted: Callable[[Region], bool]
-    without: str
+    is_required: Callable[[Region], bool]
+    if_missing: str
     paths: Callable[[Region], tuple[str, ...]]
     """What the Kubernetes API has of it."""
     install: str = "default settings"
@@ -48,26 +48,26 @@ def _apis(*versions: str) -> Callable[[Region], tuple[str, ...]]:
     return lambda _: tuple(f"/apis/{version}" for version in versions)
 
 
-def _uses_driver(region: Region) -> bool:
+def _needs_csi_driver(region: Region) -> bool:
     """Whether a volume is of the class that is made for the provider."""
     volumes = (region.consensus.volume, *([region.store.volume] if region.dwcp.enabled else []))
-    return bool(region.cloud.disks) and any(volume.storage_class is None for volume in volumes)
+    return bool(region.cloud.csi_driver) and any(volume.storage_class is None for volume in volumes)
 
 
-def _signs_certificates(region: Region) -> bool:
+def _needs_cert_manager(region: Region) -> bool:
     """For us, or for the webhooks and plugins of other add-ons."""
     return (
         region.security.certificates == "cert-manager"
         or (region.dns is not None and region.dns.issuer is not None)
-        or traces.runs_here(region)
-        or postgresql_archive.wanted(region)
+        or traces.runs_jaeger(region)
+        or postgresql_archive.is_used(region)
     )
 
 
 _PROMETHEUS: Final = "https://prometheus-community.github.io/helm-charts"
 _CLOUD_NATIVE_PG: Final = "https://cloudnative-pg.github.io/charts"
 
-_WITH_DISKS: Final = [provider for provider, cloud in CLOUDS.items() if cloud.disks]
+_WITH_DISKS: Final = [provider for provider, cloud in CLOUDS.items() if cloud.csi_driver]
 _CERTIFICATES: Final = ("Certificate.cert-manager.io", "Issuer.cert-manager.io")
 
 
@@ -75,10 +75,10 @@ ADD_ONS: Final = (
     AddOn(
         name="metrics-server",
         setting="always",
-        wanted=lambda _: True,
+        is_required=lambda _: True,
         owner=PROVIDER,
         install="default settings; on kubeadm clusters, --kubelet-insecure-tls",
-        without="Without it, the API does not autoscale, Argo CD reports the region as Degraded, and "
+        if_missing="Without it, the API does not autoscale, Argo CD reports the region as Degraded, and "
         "later regions wait.",
         paths=_apis("metrics.k8s.io/v1beta1"),
         field="metrics_server",
@@ -89,27 +89,27 @@ ADD_ONS: Final = (
                 "3.13.1",
                 names.KUBE_NAMESPACE,
                 values=helm.metrics_server,
-                brings=("APIService.apiregistration.k8s.io",),
+                extra_kinds=("APIService.apiregistration.k8s.io",),
             ),
         ),
     ),
     AddOn(
         name="CSI driver of the cloud's disks",
         setting=f"`provider` is {', '.join(_WITH_DISKS[:-1])} or {_WITH_DISKS[-1]}",
-        wanted=_uses_driver,
+        is_required=_needs_csi_driver,
         owner=PROVIDER,
         install="on EKS, the aws-ebs-csi-driver add-on with its IAM role and "
         "defaultStorageClass.enabled=true",
-        without="Without it, etcd and the replica store get no volumes and do not start. PostgreSQL and "
+        if_missing="Without it, etcd and the replica store get no volumes and do not start. PostgreSQL and "
         "Redis also need a default StorageClass.",
-        paths=lambda region: (f"/apis/storage.k8s.io/v1/csidrivers/{region.cloud.disks}",),
+        paths=lambda region: (f"/apis/storage.k8s.io/v1/csidrivers/{region.cloud.csi_driver}",),
     ),
     AddOn(
         name="AWS Load Balancer Controller",
         setting="`provider: aws` and `network.dwcpEndpoint`",
-        wanted=lambda region: region.provider == "aws" and region.network.dwcp_endpoint is not None,
+        is_required=lambda region: region.provider == "aws" and region.network.dwcp_endpoint is not None,
         install="2.5 or later, with enableServiceMutatorWebhook left enabled",
-        without="Without it, the DWCP endpoint gets no load balancer, or one that other regions cannot "
+        if_missing="Without it, the DWCP endpoint gets no load balancer, or one that other regions cannot "
         "reach.",
         paths=lambda _: (
             "/api/v1/pods?labelSelector=app.kubernetes.io%2Fname%3Daws-load-balancer-controller",
@@ -119,18 +119,18 @@ ADD_ONS: Final = (
         name="Karpenter",
         project="karpenter",
         setting="`nodes.autoscaler: karpenter`",
-        wanted=lambda region: bool(nodes.pools(region)),
+        is_required=lambda region: bool(nodes.node_pools(region)),
         install="with its IAM roles and an EC2NodeClass",
-        without="Without it, no nodes are added to the cluster.",
+        if_missing="Without it, no nodes are added to the cluster.",
         paths=_apis("karpenter.sh/v1"),
     ),
     AddOn(
         name="cert-manager",
         project="cert-manager",
         setting="`security.certificates: cert-manager`, `dns.issuer`, `traces`, or `postgresql` with backups",
-        wanted=_signs_certificates,
+        is_required=_needs_cert_manager,
         install="default settings, and issuers that chain to the same CA in all regions",
-        without="Without it, the etcd members and DWCP agents do not start.",
+        if_missing="Without it, the etcd members and DWCP agents do not start.",
         paths=_apis("cert-manager.io/v1"),
         field="cert_manager",
         charts=(
@@ -147,9 +147,9 @@ ADD_ONS: Final = (
         name="External Secrets Operator",
         project="external-secrets",
         setting="`secrets`",
-        wanted=lambda region: region.secrets is not None,
+        is_required=lambda region: region.secrets is not None,
         install="with an identity that can read the entries in your secret store",
-        without="Without it, the Secrets are not created. If `imagePullSecrets` names one of them, no pod "
+        if_missing="Without it, the Secrets are not created. If `imagePullSecrets` names one of them, no pod "
         "starts.",
         paths=_apis("external-secrets.io/v1"),
         field="external_secrets",
@@ -161,9 +161,9 @@ ADD_ONS: Final = (
         name="Prometheus Operator",
         project="prometheus-operator",
         setting="`monitoring.prometheus`",
-        wanted=lambda region: region.monitoring.prometheus,
+        is_required=lambda region: region.monitoring.prometheus,
         install="with a Prometheus that selects the monitors and rules in `monitoring.namespace`",
-        without="Without it, the monitoring layer fails to sync and no alerts fire.",
+        if_missing="Without it, the monitoring layer fails to sync and no alerts fire.",
         paths=_apis("monitoring.coreos.com/v1"),
         field="prometheus",
         charts=(
@@ -172,9 +172,9 @@ ADD_ONS: Final = (
                 _PROMETHEUS,
                 "88.5.3",
                 names.MONITORING_NAMESPACE,
-                kept=helm.GRAFANA_PASSWORD,
+                ignore_differences=helm.GRAFANA_PASSWORD,
                 values=helm.prometheus,
-                brings=(
+                extra_kinds=(
                     "Alertmanager.monitoring.coreos.com",
                     # Grafana may want a volume.
                     "PersistentVolumeClaim",
@@ -188,10 +188,10 @@ ADD_ONS: Final = (
     AddOn(
         name="Grafana, with kube-state-metrics",
         setting="`dashboards`",
-        wanted=lambda region: region.dashboards is not None,
+        is_required=lambda region: region.dashboards is not None,
         install="with a dashboard sidecar that watches `dashboards.labels` in `monitoring.namespace`, as "
         "in kube-prometheus-stack",
-        without="Without it, the dashboards are not available.",
+        if_missing="Without it, the dashboards are not available.",
         paths=lambda _: (
             "/api/v1/pods?labelSelector=app.kubernetes.io%2Fname%3Dgrafana",
             "/api/v1/pods?labelSelector=app.kubernetes.io%2Fname%3Dkube-state-metrics",
@@ -201,10 +201,10 @@ ADD_ONS: Final = (
         name="Istio",
         project="istio",
         setting="`serviceMesh.enabled`",
-        wanted=lambda region: region.service_mesh.enabled,
+        is_required=lambda region: region.service_mesh.enabled,
         install="components.cni.enabled=true; on AWS, a gateway Service with the annotation "
         "service.beta.kubernetes.io/aws-load-balancer-scheme: internet-facing",
-        without="Without the CNI plugin, Pod Security rejects every pod that has a sidecar.",
+        if_missing="Without the CNI plugin, Pod Security rejects every pod that has a sidecar.",
         paths=lambda _: (
             "/apis/networking.istio.io/v1",
             "/apis/security.istio.io/v1",
@@ -213,21 +213,21 @@ ADD_ONS: Final = (
         ),
         field="istio",
         charts=(
-            helm.istio("base", lambda _: helm.CHECKED),
-            helm.istio("cni", helm.istio_images, needs=("base",)),
+            helm.istio("base", lambda _: helm.FAIL_CLOSED),
+            helm.istio("cni", helm.istio_images, depends_on=("base",)),
             # Both have autoscalers, which are only well with metrics.
-            helm.istio("istiod", helm.istiod, needs=("base", "cni", "metrics-server")),
-            helm.istio("gateway", helm.gateway, needs=("istiod", "metrics-server")),
+            helm.istio("istiod", helm.istiod, depends_on=("base", "cni", "metrics-server")),
+            helm.istio("gateway", helm.gateway, depends_on=("istiod", "metrics-server")),
         ),
     ),
     AddOn(
         name="external-dns",
         project="external-dns",
         setting="`dns`",
-        wanted=lambda region: region.dns is not None,
+        is_required=lambda region: region.dns is not None,
         install="--source=service --source=istio-gateway --source=crd --policy=sync, and a different "
         "--txt-owner-id in each cluster",
-        without="Without it, no DNS records are created.",
+        if_missing="Without it, no DNS records are created.",
         paths=_apis("externaldns.k8s.io/v1alpha1"),
         field="external_dns",
         charts=(
@@ -236,8 +236,8 @@ ADD_ONS: Final = (
                 "https://kubernetes-sigs.github.io/external-dns/",
                 "1.21.1",
                 "external-dns",
-                needs=("base",),
-                asked=("provider", "name"),
+                depends_on=("base",),
+                required_value=("provider", "name"),
                 values=helm.external_dns,
             ),
         ),
@@ -246,10 +246,10 @@ ADD_ONS: Final = (
         name="Karmada",
         project="karmada",
         setting="`federation`",
-        wanted=lambda region: region.federation is not None,
+        is_required=lambda region: region.federation is not None,
         install="outside the regions, with karmada-metrics-adapter and each region joined as a member "
         "cluster",
-        without="Without it, the region has no API pods.",
+        if_missing="Without it, the region has no API pods.",
         # Nothing of it is in the region's cluster but what it brings.
         paths=lambda _: (),
     ),
@@ -257,8 +257,8 @@ ADD_ONS: Final = (
         name="OpenTelemetry Operator",
         project="opentelemetry-operator",
         setting="`traces` without an `endpoint`",
-        wanted=traces.runs_here,
-        without="Without it, no traces are stored. Everything else works.",
+        is_required=traces.runs_jaeger,
+        if_missing="Without it, no traces are stored. Everything else works.",
         paths=_apis("opentelemetry.io/v1beta1"),
         field="open_telemetry",
         charts=(
@@ -267,17 +267,17 @@ ADD_ONS: Final = (
                 "https://open-telemetry.github.io/opentelemetry-helm-charts",
                 "0.122.0",
                 "opentelemetry-operator-system",
-                needs=("cert-manager",),
-                brings=_CERTIFICATES,
+                depends_on=("cert-manager",),
+                extra_kinds=_CERTIFICATES,
             ),
         ),
     ),
     AddOn(
         name="Prometheus Adapter",
         setting="`api.requestsPerSecond`",
-        wanted=api.scales_by_requests,
+        is_required=api.scales_by_requests,
         install=f"with a rule for {api.REQUESTS_METRIC}",
-        without="Without it, the API never scales down, and later regions wait.",
+        if_missing="Without it, the API never scales down, and later regions wait.",
         paths=_apis("custom.metrics.k8s.io/v1beta1"),
         field="prometheus_adapter",
         charts=(
@@ -286,9 +286,9 @@ ADD_ONS: Final = (
                 _PROMETHEUS,
                 "5.3.0",
                 names.MONITORING_NAMESPACE,
-                needs=("kube-prometheus-stack",),
+                depends_on=("kube-prometheus-stack",),
                 values=helm.prometheus_adapter,
-                brings=("APIService.apiregistration.k8s.io",),
+                extra_kinds=("APIService.apiregistration.k8s.io",),
             ),
         ),
     ),
@@ -296,8 +296,8 @@ ADD_ONS: Final = (
         name="Argo Rollouts",
         project="argo-rollouts",
         setting="`api.strategy: canary` or `blueGreen`",
-        wanted=lambda region: region.api.is_judged,
-        without="Without it, the API does not autoscale or roll out new versions.",
+        is_required=lambda region: region.api.is_judged,
+        if_missing="Without it, the API does not autoscale or roll out new versions.",
         # Argo CD has kinds of the same group.
         paths=lambda _: ("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/rollouts.argoproj.io",),
         field="argo_rollouts",
@@ -307,10 +307,10 @@ ADD_ONS: Final = (
         name="Snapshot controller",
         project="external-snapshotter",
         setting="`backup.enabled` and a `provider`, or `vms`",
-        wanted=lambda region: bool((region.backup.enabled and region.cloud.disks) or region.vms),
+        is_required=lambda region: bool((region.backup.enabled and region.cloud.csi_driver) or region.vms),
         owner=PROVIDER,
         install="with its CRDs",
-        without="Without it, backups omit your own volumes, and KubeVirt VMs are not replicated.",
+        if_missing="Without it, backups omit your own volumes, and KubeVirt VMs are not replicated.",
         paths=_apis("snapshot.storage.k8s.io/v1"),
         field="snapshot_controller",
         charts=(
@@ -320,18 +320,18 @@ ADD_ONS: Final = (
     AddOn(
         name="KubeVirt",
         setting="`vms`",
-        wanted=lambda region: bool(region.vms),
+        is_required=lambda region: bool(region.vms),
         install="1.8 or later, with a default VolumeSnapshotClass for VM disks or `vms[].snapshotClass`",
-        without="Without it, there are no VMs to replicate.",
+        if_missing="Without it, there are no VMs to replicate.",
         paths=_apis("kubevirt.io/v1"),
     ),
     AddOn(
         name="Velero",
         project="velero",
         setting="`backup.enabled`",
-        wanted=lambda region: region.backup.enabled,
+        is_required=lambda region: region.backup.enabled,
         install="--features=EnableCSI --use-node-agent",
-        without="Without it, no backups are made. Without its node agent, backups contain no etcd snapshot.",
+        if_missing="Without it, no backups are made. Without its node agent, backups contain no etcd snapshot.",
         paths=lambda _: (
             "/apis/velero.io/v1",
             f"/apis/apps/v1/namespaces/{names.VELERO_NAMESPACE}/daemonsets/{names.VELERO_NODE_AGENT}",
@@ -343,9 +343,9 @@ ADD_ONS: Final = (
                 "https://vmware-tanzu.github.io/helm-charts",
                 "12.1.0",
                 names.VELERO_NAMESPACE,
-                needs=("kube-prometheus-stack", "snapshot-controller"),
+                depends_on=("kube-prometheus-stack", "snapshot-controller"),
                 values=helm.velero,
-                brings=("PodMonitor.monitoring.coreos.com", "ServiceMonitor.monitoring.coreos.com"),
+                extra_kinds=("PodMonitor.monitoring.coreos.com", "ServiceMonitor.monitoring.coreos.com"),
             ),
         ),
     ),
@@ -353,9 +353,9 @@ ADD_ONS: Final = (
         name="Vertical Pod Autoscaler",
         project="vertical-pod-autoscaler",
         setting="`api.recommender`",
-        wanted=lambda region: region.api.recommender,
+        is_required=lambda region: region.api.recommender,
         install="only the recommender is needed",
-        without="Without it, there are no resource recommendations, and later regions wait.",
+        if_missing="Without it, there are no resource recommendations, and later regions wait.",
         paths=_apis("autoscaling.k8s.io/v1"),
         field="vertical_pod_autoscaler",
         charts=(
@@ -373,8 +373,8 @@ ADD_ONS: Final = (
         name="CloudNativePG",
         project="cloudnative-pg",
         setting="`postgresql`",
-        wanted=lambda region: region.postgresql is not None,
-        without="Without it, PostgreSQL does not run.",
+        is_required=lambda region: region.postgresql is not None,
+        if_missing="Without it, PostgreSQL does not run.",
         paths=_apis("postgresql.cnpg.io/v1"),
         field="cloud_native_pg",
         charts=(Chart("cloudnative-pg", _CLOUD_NATIVE_PG, "0.29.0", names.POSTGRESQL_OPERATOR_NAMESPACE),),
@@ -383,9 +383,9 @@ ADD_ONS: Final = (
         name="Barman Cloud plugin of CloudNativePG",
         project="plugin-barman-cloud",
         setting="`postgresql` and `backup.enabled`",
-        wanted=postgresql_archive.wanted,
+        is_required=postgresql_archive.is_used,
         install="in CloudNativePG's namespace",
-        without="Without it, PostgreSQL is not archived and cannot be restored or replicated from an "
+        if_missing="Without it, PostgreSQL is not archived and cannot be restored or replicated from an "
         "archive.",
         paths=_apis("barmancloud.cnpg.io/v1"),
         field="barman_cloud",
@@ -395,9 +395,9 @@ ADD_ONS: Final = (
                 _CLOUD_NATIVE_PG,
                 "0.7.0",
                 names.POSTGRESQL_OPERATOR_NAMESPACE,
-                needs=("cert-manager", "cloudnative-pg"),
+                depends_on=("cert-manager", "cloudnative-pg"),
                 values=helm.barman_cloud,
-                brings=_CERTIFICATES,
+                extra_kinds=_CERTIFICATES,
             ),
         ),
     ),
@@ -405,8 +405,8 @@ ADD_ONS: Final = (
         name="Redis operator",
         project="redis-operator",
         setting="`redis`",
-        wanted=lambda region: region.redis is not None,
-        without="Without it, Redis does not run.",
+        is_required=lambda region: region.redis is not None,
+        if_missing="Without it, Redis does not run.",
         paths=_apis("redis.redis.opstreelabs.in/v1beta2"),
         field="redis_operator",
         charts=(

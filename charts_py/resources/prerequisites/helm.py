@@ -13,7 +13,7 @@ from charts_py.resources.api import api
 Values = Mapping[str, Any]
 
 
-def _nothing(_: Region) -> Values:
+def _no_values(_: Region) -> Values:
     return {}
 
 
@@ -38,16 +38,16 @@ class Chart:
     namespace: str
     release: str | None = None
     """Where the chart's own name says too little."""
-    needs: tuple[str, ...] = ()
+    depends_on: tuple[str, ...] = ()
     """Names of the charts that must be well before this one can be."""
-    brings: tuple[str, ...] = ()
+    extra_kinds: tuple[str, ...] = ()
     """Kinds of its objects beside `COMMON_KINDS`, as `Kind.group`."""
-    kept: tuple[Mapping[str, Any], ...] = ()
+    ignore_differences: tuple[Mapping[str, Any], ...] = ()
     """Fields that the chart renders anew each time, as Argo CD's `ignoreDifferences` has them: what is in the
     cluster stays."""
-    asked: tuple[str, ...] = ()
+    required_value: tuple[str, ...] = ()
     """The way to a value that the fleet must give where we leave it open."""
-    values: Callable[[Region], Values] = _nothing
+    values: Callable[[Region], Values] = _no_values
 
 
 _GRAFANA: Final = "kube-prometheus-stack-grafana"
@@ -64,26 +64,26 @@ GRAFANA_PASSWORD: Final[tuple[Mapping[str, Any], ...]] = (
 time."""
 
 
-def istio(name: str, values: Callable[[Region], Values], needs: tuple[str, ...] = ()) -> Chart:
+def istio(name: str, values: Callable[[Region], Values], depends_on: tuple[str, ...] = ()) -> Chart:
     return Chart(
         name,
         "https://blob.istio.io/istio-release/charts",
         "1.30.8",
         names.ISTIO_NAMESPACE,
         # On GKE it has a quota.
-        brings=("HorizontalPodAutoscaler.autoscaling", "ResourceQuota"),
+        extra_kinds=("HorizontalPodAutoscaler.autoscaling", "ResourceQuota"),
         release=name if name.startswith("istio") else f"istio-{name}",
-        needs=needs,
+        depends_on=depends_on,
         values=values,
     )
 
 
 def platform(region: Region) -> Values:
     """Some clouds have their network plugins elsewhere."""
-    return {"global": {"platform": region.cloud.istio}} if region.cloud.istio else {}
+    return {"global": {"platform": region.cloud.istio_platform}} if region.cloud.istio_platform else {}
 
 
-CHECKED: Final[Values] = {"base": {"validationFailurePolicy": "Fail"}}
+FAIL_CLOSED: Final[Values] = {"base": {"validationFailurePolicy": "Fail"}}
 """istiod sets this in its webhooks as soon as it runs. Left out, the charts say `Ignore`, and Argo CD and
 istiod undo each other's word for ever."""
 
@@ -98,12 +98,12 @@ def istio_images(region: Region) -> Values:
 
 
 def istiod(region: Region) -> Values:
-    return {**istio_images(region), **CHECKED, "pilot": {"cni": {"enabled": True}}}
+    return {**istio_images(region), **FAIL_CLOSED, "pilot": {"cni": {"enabled": True}}}
 
 
 def gateway(region: Region) -> Values:
     """The chart derives the pods' `istio` label from `name`."""
-    public = region.cloud.balancer_from.get("public")
+    public = region.cloud.load_balancer_scope_annotations.get("public")
     exposed = public and region.api.host is not None and not _sets_load_balancer_scheme(region)
     return {
         **platform(region),
@@ -156,7 +156,7 @@ def external_dns(region: Region) -> Values:
     }
 
 
-_HIDDEN_BY_CLOUDS: Final = ("kubeControllerManager", "kubeEtcd", "kubeProxy", "kubeScheduler")
+_MANAGED_CONTROL_PLANE: Final = ("kubeControllerManager", "kubeEtcd", "kubeProxy", "kubeScheduler")
 """What the chart looks for and doesn't find: they let nobody scrape it, or run it under other labels."""
 
 
@@ -176,7 +176,11 @@ def prometheus(region: Region) -> Values:
         "prometheus": {"prometheusSpec": {f"{name}SelectorNilUsesHelmValues": False for name in selectors}},
         "extraManifests": [service],
         # Its alerts would take them for lost.
-        **({part: {"enabled": False} for part in _HIDDEN_BY_CLOUDS} if region.cloud.is_cloud else {}),
+        **(
+            {component: {"enabled": False} for component in _MANAGED_CONTROL_PLANE}
+            if region.cloud.is_cloud
+            else {}
+        ),
     }
 
 
@@ -196,7 +200,7 @@ _VELERO_PLUGIN_VERSION: Final = "v1.14.2"
 
 def velero(region: Region) -> Values:
     """As `velero install` in the deployment guide. The tree brings the locations."""
-    name = f"velero-plugin-for-{region.cloud.store.plugin}"
+    name = f"velero-plugin-for-{region.cloud.object_store.velero_plugin}"
     plugin = {
         "name": name,
         "image": f"velero/{name}:{_VELERO_PLUGIN_VERSION}",
@@ -219,7 +223,7 @@ def velero(region: Region) -> Values:
     }
 
 
-_BARMAN_CLOUD: Final = "v0.14.0"
+_BARMAN_CLOUD_VERSION: Final = "v0.14.0"
 """The first one that reads the archive of a lost region to its end. No chart has it yet; the manifests of its
 project are those of 0.13, which the chart has."""
 
@@ -227,4 +231,4 @@ project are those of 0.13, which the chart has."""
 def barman_cloud(region: Region) -> Values:
     if region.add_ons is not None and region.add_ons.barman_cloud.version is not None:
         return {}
-    return {"image": {"tag": _BARMAN_CLOUD}, "sidecarImage": {"tag": _BARMAN_CLOUD}}
+    return {"image": {"tag": _BARMAN_CLOUD_VERSION}, "sidecarImage": {"tag": _BARMAN_CLOUD_VERSION}}

@@ -22,49 +22,49 @@ from charts_py.resources.prerequisites.prerequisites import Prerequisite
 NAMESPACE: Final = f"{names.PRODUCT}-doctor"
 """Of its own, so that its end takes everything along."""
 
-HOST: Final = "host"
-GUEST: Final = "guest"
+SERVER: Final = "host"
+CLIENT: Final = "guest"
 
 OPTION: Final = "--try-policies"
 
-LIVES_SECONDS: Final = 600
+POD_DEADLINE_SECONDS: Final = 600
 """After that the pods end by themselves, should nobody be left to remove them."""
 
 _APP: Final = "app"
-_NO_IMAGE: Final = ("ImagePullBackOff", "InvalidImageName")
+_IMAGE_ERRORS: Final = ("ImagePullBackOff", "InvalidImageName")
 
 
-class TrialResult(Enum):
+class ProbeResult(Enum):
     ENFORCED = "yes"
     IGNORED = "no: a pod reached another pod despite a deny-all NetworkPolicy"
-    APART = "unclear: the test pods cannot reach each other even without a NetworkPolicy"
-    UNTRIED = "not tested"
+    NO_CONNECTIVITY = "unclear: the test pods cannot reach each other even without a NetworkPolicy"
+    NOT_TESTED = "not tested"
 
 
-def judged(
-    outcome: TrialResult, *, why: str = "", advice: str = "fix that problem and try again"
+def to_prerequisite(
+    outcome: ProbeResult, *, problem: str = "", advice: str = "fix that problem and try again"
 ) -> Prerequisite:
     """As a line of the report. why: what kept the trial from an end, and what to do about that."""
-    usual = {
-        TrialResult.ENFORCED: "",
-        TrialResult.IGNORED: (
+    default_advice = {
+        ProbeResult.ENFORCED: "",
+        ProbeResult.IGNORED: (
             "enable NetworkPolicy enforcement in the network plugin, or install a plugin that supports it. "
             "Until then, every pod in the cluster can reach every NovaCron port"
         ),
-        TrialResult.APART: (
+        ProbeResult.NO_CONNECTIVITY: (
             "check for a cluster-wide policy that blocks the traffic; if there is none, the pod network is "
             "broken"
         ),
-        TrialResult.UNTRIED: f"add {OPTION}, which runs two pods in the namespace {NAMESPACE} for about a "
+        ProbeResult.NOT_TESTED: f"add {OPTION}, which runs two pods in the namespace {NAMESPACE} for about a "
         "minute",
     }
     return Prerequisite(
         name="network policies",
-        found=why or outcome.value,
-        ok=outcome is TrialResult.ENFORCED,
-        known=outcome in (TrialResult.ENFORCED, TrialResult.IGNORED),
+        found=problem or outcome.value,
+        ok=outcome is ProbeResult.ENFORCED,
+        known=outcome in (ProbeResult.ENFORCED, ProbeResult.IGNORED),
         owner=PROVIDER,
-        advice=advice if why else usual[outcome],
+        advice=advice if problem else default_advice[outcome],
     )
 
 
@@ -72,33 +72,33 @@ def namespace() -> Manifest:
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
 
 
-def host(region: Region) -> Manifest:
+def server_pod(region: Region) -> Manifest:
     port, _, ready = ports.HEALTH_PATHS[names.API]
     probe = {"httpGet": {"path": ready, "port": port.number}, "periodSeconds": 1}
-    return _pod(region, HOST, probe, [])
+    return _pod(region, SERVER, probe, [])
 
 
-def guest(region: Region, address: str) -> Manifest:
+def client_pod(region: Region, address: str) -> Manifest:
     """The pod that asks. address: that of the host."""
     port, _, ready = ports.HEALTH_PATHS[names.API]
-    there = f"[{address}]" if ":" in address else address
-    asks = {"name": commands.HEALTH_VARIABLE, "value": f"http://{there}:{port.number}{ready}"}
+    host = f"[{address}]" if ":" in address else address
+    target_url = {"name": commands.HEALTH_VARIABLE, "value": f"http://{host}:{port.number}{ready}"}
     probe = {
         "exec": {"command": [commands.HEALTH_SCRIPT]},
         "periodSeconds": 1,
         "timeoutSeconds": 3,
         "failureThreshold": 2,
     }
-    return _pod(region, GUEST, probe, [asks])
+    return _pod(region, CLIENT, probe, [target_url])
 
 
-def policy() -> Manifest:
+def deny_policy() -> Manifest:
     """Nobody may reach the host."""
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",
-        "metadata": {"name": HOST, "namespace": NAMESPACE},
-        "spec": {"podSelector": {"matchLabels": {_APP: HOST}}, "policyTypes": ["Ingress"]},
+        "metadata": {"name": SERVER, "namespace": NAMESPACE},
+        "spec": {"podSelector": {"matchLabels": {_APP: SERVER}}, "policyTypes": ["Ingress"]},
     }
 
 
@@ -106,7 +106,7 @@ def _pod(region: Region, name: str, probe: Mapping[str, Any], environment: list[
     container = pods.container(
         name,
         region.image("api"),
-        args=[*commands.arguments("api"), "--agents", commands.NO_AGENTS],
+        args=[*commands.role_arguments("api"), "--agents", commands.NO_AGENTS],
         env=environment,
         resources={"requests": {"cpu": "50m", "memory": "128Mi"}, "limits": {"memory": "256Mi"}},
         readinessProbe=probe,
@@ -119,8 +119,8 @@ def _pod(region: Region, name: str, probe: Mapping[str, Any], environment: list[
         "spec": pods.spec(
             container,
             restart="Never",
-            grace=1,
-            activeDeadlineSeconds=LIVES_SECONDS,
+            grace_seconds=1,
+            activeDeadlineSeconds=POD_DEADLINE_SECONDS,
             volumes=[pods.tmp_volume()],
         ),
     }
@@ -133,10 +133,10 @@ def is_ready(pod: Mapping[str, Any]) -> bool:
 
 def has_settled(pod: Mapping[str, Any]) -> bool:
     """Whether it is Ready, or won't be: the kubelet tried to get the image, and failed."""
-    return is_ready(pod) or waits_for(pod).startswith(_NO_IMAGE)
+    return is_ready(pod) or waiting_reason(pod).startswith(_IMAGE_ERRORS)
 
 
-def waits_for(pod: Mapping[str, Any]) -> str:
+def waiting_reason(pod: Mapping[str, Any]) -> str:
     """Why a pod doesn't run, in the cluster's words; empty if it runs or says nothing."""
     status = pod.get("status", {})
     states = (each["state"] for each in status.get("containerStatuses") or ())

@@ -9,20 +9,20 @@ from urllib.parse import quote, unquote
 
 from charts_py.contract import names
 from charts_py.contract.access.certificates import OPERATOR
-from charts_py.contract.external import External
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.region import Region
 from charts_py.resources.prerequisites.add_ons import ADD_ONS, PROVIDER, YOU
 from charts_py.resources.prerequisites.externals import externals
 
-VERSION: Final = "/version"
-CILIUM: Final = f"/api/v1/namespaces/{names.DNS_NAMESPACE}/configmaps/cilium-config"
-API_SERVERS: Final = (
+VERSION_PATH: Final = "/version"
+CILIUM_PATH: Final = f"/api/v1/namespaces/{names.DNS_NAMESPACE}/configmaps/cilium-config"
+API_SERVERS_PATH: Final = (
     "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
     "?labelSelector=kubernetes.io%2Fservice-name%3Dkubernetes"
 )
-NODES: Final = "/api/v1/nodes"
+NODES_PATH: Final = "/api/v1/nodes"
 
-REGIONS: Final = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions"
+REGIONS_PATH: Final = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions"
 
 TRACKING_ID: Final = "argocd.argoproj.io/tracking-id"
 """By which Argo CD knows whose an object is: the name of its Application, a colon, and the object."""
@@ -32,13 +32,13 @@ CILIUM_MODE: Final = "policyCIDRMatchMode: nodes"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Refused:
+class AccessDenied:
     """The API server doesn't tell whoever asks."""
 
     reason: str
 
 
-_IN_V1: Final = frozenset(
+_V1_GROUPS: Final = frozenset(
     [
         "apps",
         "batch",
@@ -54,10 +54,10 @@ _IN_V1: Final = frozenset(
 )
 """API groups whose objects are found in version v1."""
 
-SILENT: Final = {"status": {"conditions": [{"type": "Available", "status": "False"}]}}
+UNAVAILABLE_API: Final = {"status": {"conditions": [{"type": "Available", "status": "False"}]}}
 """What an API is taken for that is registered and whose server doesn't answer."""
 
-Answer = Mapping[str, Any] | Refused | None
+LookupResult = Mapping[str, Any] | AccessDenied | None
 """None if there is no such thing."""
 
 
@@ -73,34 +73,42 @@ class Prerequisite:
     advice: str
 
 
-def paths(region: Region) -> tuple[str, ...]:
+def required_paths(region: Region) -> tuple[str, ...]:
     """All that `judged` wants to have the answers of."""
-    wanted = [path for each in ADD_ONS if each.wanted(region) for path in each.paths(region)]
-    objects = [path_of(each) for each in brought_by_others(region)]
-    return tuple(dict.fromkeys((VERSION, CILIUM, API_SERVERS, NODES, REGIONS, *wanted, *objects)))
+    add_on_paths = [path for each in ADD_ONS if each.is_required(region) for path in each.paths(region)]
+    objects = [api_path(each) for each in required_externals(region)]
+    return tuple(
+        dict.fromkeys(
+            (VERSION_PATH, CILIUM_PATH, API_SERVERS_PATH, NODES_PATH, REGIONS_PATH, *add_on_paths, *objects)
+        )
+    )
 
 
-def judged(region: Region, answers: Mapping[str, Answer]) -> Iterator[Prerequisite]:
+def check_prerequisites(region: Region, responses: Mapping[str, LookupResult]) -> Iterator[Prerequisite]:
     """Every prerequisite of the region. answers: what the API server says to each of `paths`."""
-    yield _kubernetes(region, answers[VERSION])
-    if isinstance(config := answers[CILIUM], Mapping):
-        yield _cilium(config, answers[API_SERVERS], answers[NODES])
-    if isinstance(there := answers[REGIONS], Mapping):
-        yield from _other_regions(region, there.get("items") or ())
-    for each in ADD_ONS:
-        if each.wanted(region):
-            advice = f"install it ({each.install}). {each.without}"
-            yield _judge(each.name, {path: answers[path] for path in each.paths(region)}, each.owner, advice)
-    for item in brought_by_others(region):
-        where = f"{item.namespace}/{item.name}" if item.namespace else item.name
+    yield _check_version(region, responses[VERSION_PATH])
+    if isinstance(config := responses[CILIUM_PATH], Mapping):
+        yield _check_cilium(config, responses[API_SERVERS_PATH], responses[NODES_PATH])
+    if isinstance(regions := responses[REGIONS_PATH], Mapping):
+        yield from _check_other_regions(region, regions.get("items") or ())
+    for add_on in ADD_ONS:
+        if add_on.is_required(region):
+            advice = f"install it ({add_on.install}). {add_on.if_missing}"
+            yield _check_responses(
+                add_on.name, {path: responses[path] for path in add_on.paths(region)}, add_on.owner, advice
+            )
+    for item in required_externals(region):
+        display_name = f"{item.namespace}/{item.name}" if item.namespace else item.name
         advice = "create it before you deploy the region"
         if item.labels:
             pods = ",".join(f"{key}={value}" for key, value in item.labels)
             advice += f". Its pods must have the labels {pods}"
-        yield _judge(f"{item.kind} {where}", {path_of(item): answers[path_of(item)]}, item.owner, advice)
+        yield _check_responses(
+            f"{item.kind} {display_name}", {api_path(item): responses[api_path(item)]}, item.owner, advice
+        )
 
 
-def path_of(item: External) -> str:
+def api_path(item: ExternalObject) -> str:
     """Where the API has an object of others. A workload is found by its pods, because its name is only the
     usual one."""
     group = f"/apis/{item.group}/v1" if item.group else "/api/v1"
@@ -113,49 +121,49 @@ def path_of(item: External) -> str:
     return f"{group}{namespace}/{plural}/{item.name}"
 
 
-def brought_by_others(region: Region) -> list[External]:
+def required_externals(region: Region) -> list[ExternalObject]:
     """What must be there before the region is delivered: not what our operator makes once it runs, nor
     objects of which nobody here knows the API's version."""
     return [
         each
         for each in externals(region)
-        if each.owner != OPERATOR and (each.needed or each.group == "" or each.group in _IN_V1)
+        if each.owner != OPERATOR and (each.needed or each.group == "" or each.group in _V1_GROUPS)
     ]
 
 
-def _judge(name: str, answers: Mapping[str, Answer], owner: str, advice: str) -> Prerequisite:
-    refused = next((each for each in answers.values() if isinstance(each, Refused)), None)
+def _check_responses(
+    name: str, responses: Mapping[str, LookupResult], owner: str, advice: str
+) -> Prerequisite:
+    denied = next((each for each in responses.values() if isinstance(each, AccessDenied)), None)
     problems = (
         f"{problem}: {unquote(path)}"
-        for path, each in answers.items()
-        if not isinstance(each, Refused) and (problem := _problem(each))
+        for path, each in responses.items()
+        if not isinstance(each, AccessDenied) and (problem := _problem(each))
     )
     problem = next(problems, "")
-    if refused is not None and not problem:
+    if denied is not None and not problem:
         advice = "check it manually, or use an account that has permission to read it"
-        return Prerequisite(
-            name=name, found=refused.reason, ok=False, known=False, owner=owner, advice=advice
-        )
+        return Prerequisite(name=name, found=denied.reason, ok=False, known=False, owner=owner, advice=advice)
     return Prerequisite(name=name, found=problem or "yes", ok=not problem, owner=owner, advice=advice)
 
 
-def _problem(answer: Mapping[str, Any] | None) -> str:
-    if answer is None:
+def _problem(response: Mapping[str, Any] | None) -> str:
+    if response is None:
         return "missing"
-    if "items" in answer:
-        pods = answer["items"] or ()
-        return "" if any(_holds(pod) for pod in pods) else ("not ready" if pods else "missing")
-    return "" if _holds(answer) else "not ready"
+    if "items" in response:
+        pods = response["items"] or ()
+        return "" if any(_is_healthy(pod) for pod in pods) else ("not ready" if pods else "missing")
+    return "" if _is_healthy(response) else "not ready"
 
 
-def _holds(found: Mapping[str, Any]) -> bool:
+def _is_healthy(obj: Mapping[str, Any]) -> bool:
     """Whether an object says that it works, if its kind says such things."""
-    conditions = found.get("status", {}).get("conditions") or ()
+    conditions = obj.get("status", {}).get("conditions") or ()
     return all(each["status"] == "True" for each in conditions if each["type"] in ("Ready", "Available"))
 
 
-def _kubernetes(region: Region, answer: Answer) -> Prerequisite:
-    version_info = answer if isinstance(answer, Mapping) else {}
+def _check_version(region: Region, response: LookupResult) -> Prerequisite:
+    version_info = response if isinstance(response, Mapping) else {}
     # Clouds write a + behind the minor version.
     version = f"{version_info.get('major', '?')}.{str(version_info.get('minor', '?')).rstrip('+')}"
     return Prerequisite(
@@ -168,20 +176,20 @@ def _kubernetes(region: Region, answer: Answer) -> Prerequisite:
     )
 
 
-def _other_regions(region: Region, there: Sequence[Mapping[str, Any]]) -> Iterator[Prerequisite]:
+def _check_other_regions(region: Region, live_regions: Sequence[Mapping[str, Any]]) -> Iterator[Prerequisite]:
     """What the cluster runs as another region. The objects of both have the same names."""
-    own = names.region_application(region.environment, region.name, "core")
-    for each in there:
-        metadata = each.get("metadata", {})
+    expected = names.region_application(region.environment, region.name, "core")
+    for live_region in live_regions:
+        metadata = live_region.get("metadata", {})
         name = metadata.get("name", region.name)
         tracked = (metadata.get("annotations") or {}).get(TRACKING_ID, "")
         application = tracked.partition(":")[0]
-        if name == region.name and application in ("", own):
+        if name == region.name and application in ("", expected):
             continue
-        delivered = f", synced by Application {application}" if application else ""
+        synced_by = f", synced by Application {application}" if application else ""
         yield Prerequisite(
             name="a cluster of its own",
-            found=f"the cluster runs region {name}{delivered}",
+            found=f"the cluster runs region {name}{synced_by}",
             ok=False,
             owner=YOU,
             advice=f"{region.path} would take over that region's objects. This is expected if you renamed "
@@ -189,7 +197,7 @@ def _other_regions(region: Region, there: Sequence[Mapping[str, Any]]) -> Iterat
         )
 
 
-def _cilium(config: Mapping[str, Any], slices: Answer, nodes: Answer) -> Prerequisite:
+def _check_cilium(config: Mapping[str, Any], slices: LookupResult, nodes: LookupResult) -> Prerequisite:
     """Whether Cilium lets our pods reach API servers that run on nodes of the cluster."""
     servers = {
         address
@@ -197,10 +205,12 @@ def _cilium(config: Mapping[str, Any], slices: Answer, nodes: Answer) -> Prerequ
         for endpoint in each.get("endpoints") or ()
         for address in endpoint["addresses"]
     }
-    own = {each["address"] for node in _items(nodes) for each in node["status"].get("addresses") or ()}
+    node_addresses = {
+        each["address"] for node in _items(nodes) for each in node["status"].get("addresses") or ()
+    }
     matches = "nodes" in str((config.get("data") or {}).get("policy-cidr-match-mode", ""))
-    known = matches or not any(isinstance(each, Refused) for each in (slices, nodes))
-    ok = matches or (known and servers.isdisjoint(own))
+    known = matches or not any(isinstance(each, AccessDenied) for each in (slices, nodes))
+    ok = matches or (known and servers.isdisjoint(node_addresses))
     return Prerequisite(
         name="Cilium",
         found="yes" if ok else f"without {CILIUM_MODE}",
@@ -213,5 +223,5 @@ def _cilium(config: Mapping[str, Any], slices: Answer, nodes: Answer) -> Prerequ
     )
 
 
-def _items(answer: Answer) -> Sequence[Mapping[str, Any]]:
-    return (answer.get("items") or ()) if isinstance(answer, Mapping) else ()
+def _items(response: LookupResult) -> Sequence[Mapping[str, Any]]:
+    return (response.get("items") or ()) if isinstance(response, Mapping) else ()

@@ -19,16 +19,16 @@ from charts_py.contract.settings.platform import (
 )
 from charts_py.contract.settings.workloads import Api
 from charts_py.resources.prerequisites.prerequisites import (
-    API_SERVERS,
-    CILIUM,
-    NODES,
+    API_SERVERS_PATH,
+    CILIUM_PATH,
+    NODES_PATH,
     TRACKING_ID,
-    VERSION,
-    Answer,
+    VERSION_PATH,
+    AccessDenied,
+    LookupResult,
     Prerequisite,
-    Refused,
-    judged,
-    paths,
+    check_prerequisites,
+    required_paths,
 )
 from tests.lab import lab
 
@@ -51,31 +51,32 @@ READY = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
 PENDING = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
 
 
-def whole(region: Region) -> dict[str, Answer]:
+def healthy_responses(region: Region) -> dict[str, LookupResult]:
     """A cluster that has everything."""
-    found: dict[str, Answer] = {
-        path: {"items": [READY]} if "labelSelector" in path else {"kind": "Any"} for path in paths(region)
+    responses: dict[str, LookupResult] = {
+        path: {"items": [READY]} if "labelSelector" in path else {"kind": "Any"}
+        for path in required_paths(region)
     }
-    return {**found, VERSION: {"major": "1", "minor": "37+"}, CILIUM: None}
+    return {**responses, VERSION_PATH: {"major": "1", "minor": "37+"}, CILIUM_PATH: None}
 
 
-def wrong(region: Region, **answers: Answer) -> dict[str, Prerequisite]:
+def failures(region: Region, **overrides: LookupResult) -> dict[str, Prerequisite]:
     """What is not as it should be once paths with these words in them have these answers."""
-    found = whole(region)
-    for word, answer in answers.items():
-        matching = [path for path in found if word.replace("_", "-") in path]
-        assert matching, word
-        found.update(dict.fromkeys(matching, answer))
-    return {each.name: each for each in judged(region, found) if not each.ok}
+    responses = healthy_responses(region)
+    for keyword, response in overrides.items():
+        matching = [path for path in responses if keyword.replace("_", "-") in path]
+        assert matching, keyword
+        responses.update(dict.fromkeys(matching, response))
+    return {each.name: each for each in check_prerequisites(region, responses) if not each.ok}
 
 
 @pytest.mark.parametrize("region", [BARE, FULL], ids=["bare", "full"])
-def test_a_cluster_with_everything_has_nothing_to_complain_of(region: Region) -> None:
-    assert wrong(region) == {}
+def test_cluster_with_all_prerequisites_passes(region: Region) -> None:
+    assert failures(region) == {}
 
 
 @pytest.mark.parametrize(
-    ("word", "names"),
+    ("keyword", "names"),
     [
         ("istio_cni_node", {"Istio"}),
         ("node_agent", {"Velero"}),
@@ -85,67 +86,69 @@ def test_a_cluster_with_everything_has_nothing_to_complain_of(region: Region) ->
         ("kube_dns", {"Deployment kube-system/coredns"}),
     ],
 )
-def test_what_is_missing_is_named_with_its_owner_and_what_to_do(word: str, names: set[str]) -> None:
-    found = wrong(FULL, **{word: None})
-    assert found.keys() == names
-    for each in found.values():
-        assert each.found.startswith("missing: /api")
-        assert word.replace("_", "-") in each.found
-        assert each.known
-        assert each.owner
-        assert each.advice
+def test_missing_prerequisite_is_reported_with_owner_and_advice(keyword: str, names: set[str]) -> None:
+    failed = failures(FULL, **{keyword: None})
+    assert failed.keys() == names
+    for result in failed.values():
+        assert result.found.startswith("missing: /api")
+        assert keyword.replace("_", "-") in result.found
+        assert result.known
+        assert result.owner
+        assert result.advice
 
 
-def test_pods_and_issuers_that_are_not_ready_count_as_broken() -> None:
-    (pods,) = wrong(FULL, istiod={"items": [PENDING]}).values()
-    (issuer,) = wrong(FULL, lab_ca=PENDING).values()
+def test_pods_and_issuers_that_are_not_ready_fail_the_check() -> None:
+    (pods,) = failures(FULL, istiod={"items": [PENDING]}).values()
+    (issuer,) = failures(FULL, lab_ca=PENDING).values()
     assert pods.found.startswith("not ready: ")
     assert issuer.found.startswith("not ready: ")
-    assert wrong(FULL, istiod={"items": [PENDING, READY]}) == {}
-    (gone,) = wrong(FULL, istiod={"items": []}).values()
-    assert gone.found.startswith("missing: ")
+    assert failures(FULL, istiod={"items": [PENDING, READY]}) == {}
+    (missing,) = failures(FULL, istiod={"items": []}).values()
+    assert missing.found.startswith("missing: ")
 
 
-def test_what_may_not_be_read_is_unknown_and_not_missing() -> None:
-    (secret,) = wrong(FULL, novacron_api_public_tls=Refused(reason="not yours")).values()
+def test_access_denied_is_reported_as_unknown_instead_of_missing() -> None:
+    (secret,) = failures(FULL, novacron_api_public_tls=AccessDenied(reason="not yours")).values()
     assert (secret.found, secret.known) == ("not yours", False)
 
 
-def region_there(name: str, application: str = "") -> Answer:
+def region_response(name: str, application: str = "") -> LookupResult:
     """A cluster that runs a region."""
-    mark = {TRACKING_ID: f"{application}:novacron.io/NovaCronRegion:novacron/{name}"} if application else {}
-    return {"items": [{"metadata": {"name": name, "annotations": mark}}]}
+    annotations = (
+        {TRACKING_ID: f"{application}:novacron.io/NovaCronRegion:novacron/{name}"} if application else {}
+    )
+    return {"items": [{"metadata": {"name": name, "annotations": annotations}}]}
 
 
-def test_a_cluster_that_runs_another_region_is_told_before_it_is_taken_over() -> None:
-    own = f"novacron-{BARE.environment}-{BARE.name}-core"
-    assert wrong(BARE, novacronregions=region_there(BARE.name)) == {}
-    assert wrong(BARE, novacronregions=region_there(BARE.name, own)) == {}
-    (other,) = wrong(BARE, novacronregions=region_there("elsewhere")).values()
+def test_cluster_that_runs_another_region_is_reported() -> None:
+    application = f"novacron-{BARE.environment}-{BARE.name}-core"
+    assert failures(BARE, novacronregions=region_response(BARE.name)) == {}
+    assert failures(BARE, novacronregions=region_response(BARE.name, application)) == {}
+    (other,) = failures(BARE, novacronregions=region_response("elsewhere")).values()
     assert other.found == "the cluster runs region elsewhere"
     assert f"{BARE.path} would take over that region's objects" in other.advice
-    (other,) = wrong(BARE, novacronregions=region_there(BARE.name, "novacron-theirs-x-core")).values()
+    (other,) = failures(BARE, novacronregions=region_response(BARE.name, "novacron-theirs-x-core")).values()
     assert other.found.endswith("synced by Application novacron-theirs-x-core")
 
 
-def test_another_version_of_kubernetes_than_the_fleets_is_told() -> None:
-    (version,) = wrong(BARE, version={"major": "1", "minor": "35"}).values()
+def test_kubernetes_version_mismatch_is_reported() -> None:
+    (version,) = failures(BARE, version={"major": "1", "minor": "35"}).values()
     assert version.found == "1.35"
     assert "1.37" in version.advice
 
 
-def cilium(mode: str, server: str) -> dict[str, Prerequisite]:
+def cilium_failures(mode: str, server: str) -> dict[str, Prerequisite]:
     addresses: dict[str, Any] = {"status": {"addresses": [{"type": "InternalIP", "address": "192.0.2.1"}]}}
-    answers = {
-        **whole(BARE),
-        CILIUM: {"data": {"policy-cidr-match-mode": mode}},
-        API_SERVERS: {"items": [{"endpoints": [{"addresses": [server]}]}]},
-        NODES: {"items": [addresses]},
+    responses = {
+        **healthy_responses(BARE),
+        CILIUM_PATH: {"data": {"policy-cidr-match-mode": mode}},
+        API_SERVERS_PATH: {"items": [{"endpoints": [{"addresses": [server]}]}]},
+        NODES_PATH: {"items": [addresses]},
     }
-    return {each.name: each for each in judged(BARE, answers) if not each.ok}
+    return {each.name: each for each in check_prerequisites(BARE, responses) if not each.ok}
 
 
-def test_cilium_must_find_nodes_by_address_where_api_servers_run_on_them() -> None:
-    assert cilium("", "192.0.2.1").keys() == {"Cilium"}
-    assert cilium("nodes", "192.0.2.1") == {}
-    assert cilium("", "198.51.100.1") == {}
+def test_cilium_needs_node_cidr_matching_if_api_servers_run_on_nodes() -> None:
+    assert cilium_failures("", "192.0.2.1").keys() == {"Cilium"}
+    assert cilium_failures("nodes", "192.0.2.1") == {}
+    assert cilium_failures("", "198.51.100.1") == {}

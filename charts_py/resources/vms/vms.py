@@ -10,8 +10,8 @@ from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.access.certificates import agent_name, of_vms
-from charts_py.contract.external import External
+from charts_py.contract.access.certificates import agent_name, vm_sender_certificate
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
@@ -19,22 +19,22 @@ from charts_py.contract.settings.compute import compute
 from charts_py.contract.settings.dwcp import Peer
 from charts_py.contract.settings.vms import ProtectedVMSpec
 from charts_py.resources import certificates, pods, rbac
-from charts_py.resources.admission import denying, writes
+from charts_py.resources.admission import match_writes, validating_policy
 from charts_py.resources.objects import manifest
 from charts_py.resources.operator import crds
 from charts_py.resources.rbac import rule
 
 COMPONENT: Final = "vms"
 
-RESOURCES: Final = compute("100m", "256Mi", most="1Gi")
+RESOURCES: Final = compute("100m", "256Mi", memory_limit="1Gi")
 
 QEMU_USER: Final = 107
 """As whom KubeVirt's machines run: nobody else can read their disks."""
 
-_DEFINITION: Final = crds.Definition(
+_CRD: Final = crds.Crd(
     kind="ProtectedVM",
     plural="protectedvms",
-    short="pvm",
+    short_name="pvm",
     spec=ProtectedVMSpec,
     status={
         "newestCopy": crds.time("Timestamp of the most recent complete recovery point."),
@@ -61,19 +61,23 @@ def manifests(region: Region) -> list[Manifest]:
     receivers: dict[str, list[Peer]] = {}
     for each in region.vms:
         (peer,) = (peer for peer in region.peers if peer.region == each.to)
-        known = receivers.setdefault(each.select.namespace, [])
-        if peer not in known:
-            known.append(peer)
+        namespace_peers = receivers.setdefault(each.select.namespace, [])
+        if peer not in namespace_peers:
+            namespace_peers.append(peer)
     return [
-        crds.manifest_of(_DEFINITION),
-        *_only_copies(sorted(receivers)),
-        *(each for namespace, peers in receivers.items() for each in _beside(region, namespace, peers)),
+        crds.crd_manifest(_CRD),
+        *_replication_policy(sorted(receivers)),
+        *(
+            each
+            for namespace, peers in receivers.items()
+            for each in _namespace_objects(region, namespace, peers)
+        ),
     ]
 
 
 _OPERATOR: Final = names.service_account_user(names.SYSTEM_NAMESPACE, names.OPERATOR)
 _OWN_SECRET: Final = f"object.metadata.name.startsWith('{names.VMS}-')"
-_READS: Final = " && ".join(
+_POD_IS_SAFE: Final = " && ".join(
     (
         f"object.spec.serviceAccountName == '{names.VMS}'",
         "![object.spec.?hostPID, object.spec.?hostIPC, object.spec.?hostNetwork].exists(each, "
@@ -92,20 +96,20 @@ _READS: Final = " && ".join(
 )
 
 
-def _only_copies(namespaces: list[str]) -> list[Manifest]:
+def _replication_policy(namespaces: list[str]) -> list[Manifest]:
     """Whoever may make pods could read every Secret beside them, those of the whole node by a privileged one,
     and act as others by a Secret of another type."""
-    return denying(
+    return validating_policy(
         names.VMS,
         app=names.VMS,
         component=COMPONENT,
         namespaces=namespaces,
-        requests=writes("v1", "pods", "secrets", by=["CREATE"]),
+        requests=match_writes("v1", "pods", "secrets", operations=["CREATE"]),
         conditions={"by-the-operator": f"request.userInfo.username == '{_OPERATOR}'"},
         validations=[
             {
                 "expression": "request.resource.resource == 'secrets' "
-                f"? object.type == 'Opaque' && {_OWN_SECRET} : {_READS}",
+                f"? object.type == 'Opaque' && {_OWN_SECRET} : {_POD_IS_SAFE}",
                 "message": "in a VM namespace, the operator may only create replication pods",
                 "reason": "Forbidden",
             }
@@ -113,16 +117,19 @@ def _only_copies(namespaces: list[str]) -> list[Manifest]:
     )
 
 
-def externals(region: Region) -> list[External]:
-    found = {each.select.namespace for each in region.vms or ()}
-    return [External.of("Namespace", each, "the team that runs the VMs in it") for each in sorted(found)]
+def externals(region: Region) -> list[ExternalObject]:
+    namespaces = {each.select.namespace for each in region.vms or ()}
+    return [
+        ExternalObject.create("Namespace", each, "the team that runs the VMs in it")
+        for each in sorted(namespaces)
+    ]
 
 
-def _beside(region: Region, namespace: str, peers: list[Peer]) -> list[Manifest]:
+def _namespace_objects(region: Region, namespace: str, peers: list[Peer]) -> list[Manifest]:
     """The objects in a namespace whose machines are copied to these regions."""
     return [
         _object("v1", "ServiceAccount", names.VMS, namespace=namespace, automountServiceAccountToken=False),
-        *rbac.granted(
+        *rbac.role_and_binding(
             names.VMS,
             rules([peer.region for peer in peers]),
             rbac.account(names.OPERATOR, names.SYSTEM_NAMESPACE),
@@ -130,7 +137,7 @@ def _beside(region: Region, namespace: str, peers: list[Peer]) -> list[Manifest]
             app=names.VMS,
             component=COMPONENT,
         ),
-        *certificates.requested(region, of_vms(region, namespace), component=COMPONENT),
+        *certificates.for_requests(region, vm_sender_certificate(region, namespace), component=COMPONENT),
         *(_pod_template(region, namespace, peer) for peer in peers),
     ]
 

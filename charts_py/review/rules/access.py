@@ -8,8 +8,8 @@ from typing import Any, Final
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.fields import at, items, mapping, texts
-from charts_py.review.model import POSTGRESQL, REDIS, Reviewed, Risk
+from charts_py.review.fields import list_at, mapping_at, strings_at, value_at
+from charts_py.review.model import POSTGRESQL, REDIS, ObjectReview, Risk
 from charts_py.review.redact import is_encrypted
 
 _RBAC: Final = "rbac.authorization.k8s.io"
@@ -23,111 +23,120 @@ _EVERYONE: Final = (
 )
 _MAX_LISTED: Final = 5
 
-_BUILT_IN: Final = Risk(
+_BUILT_IN_RBAC_NOTICE: Final = Risk(
     RiskRule.MORE_RIGHTS,
     "NovaCron's built-in roles and bindings are created",
     "no action is needed if you meant to add this region or component",
-    milder=Severity.NOTICE,
+    reduced_severity=Severity.NOTICE,
 )
 
 _Permission = tuple[str, str, str, str]
 """API group, resource or URL, verb, and object name."""
 
 
-def roles(review: Reviewed) -> Iterator[Risk]:
+def roles(review: ObjectReview) -> Iterator[Risk]:
     if not review.is_a(f"ClusterRole.{_RBAC}", f"Role.{_RBAC}"):
         return
-    had = _permissions(review.old)
+    old_permissions = _permissions(review.old)
     gained = sorted(
-        each for each in _permissions(review.new) - had if not any(_covers(one, each) for one in had)
+        each
+        for each in _permissions(review.new) - old_permissions
+        if not any(_covers(held, each) for held in old_permissions)
     )
     if gained:
-        wide = [each for each in gained if _is_wide(each)]
-        listed = list(dict.fromkeys(f"{verb} {resource}" for _, resource, verb, _ in (*wide, *gained)))
+        broad = [each for each in gained if _is_broad(each)]
+        listed = list(dict.fromkeys(f"{verb} {resource}" for _, resource, verb, _ in (*broad, *gained)))
         more = f" and {len(listed) - _MAX_LISTED} more" if len(listed) > _MAX_LISTED else ""
         risk = Risk(
             RiskRule.MORE_RIGHTS,
             f"the role gains these permissions: {', '.join(listed[:_MAX_LISTED])}{more}",
             "make sure that its subjects need them",
-            milder=None if wide and review.object.kind == "ClusterRole" else Severity.WARNING,
+            reduced_severity=None if broad and review.object.kind == "ClusterRole" else Severity.WARNING,
         )
-        yield _unless_built_in(review, risk, is_routine=not wide)
-    old, new = review.both("aggregationRule")
+        yield _unless_built_in(review, risk, is_routine=not broad)
+    old, new = review.old_and_new("aggregationRule")
     if new and old != new:
         consequence = "the role gains the permissions of every ClusterRole that its aggregation rule selects"
-        yield Risk(RiskRule.MORE_RIGHTS, consequence, "check those roles", milder=Severity.WARNING)
+        yield Risk(RiskRule.MORE_RIGHTS, consequence, "check those roles", reduced_severity=Severity.WARNING)
 
 
 def _permissions(role: Manifest | None) -> set[_Permission]:
     return {
         (group, resource, verb, name)
-        for rule in items(role, "rules")
-        for group in texts(rule, "apiGroups") or ("",)
-        for resource in texts(rule, "resources") | texts(rule, "nonResourceURLs")
-        for verb in texts(rule, "verbs")
-        for name in texts(rule, "resourceNames") or ("*",)
+        for rule in list_at(role, "rules")
+        for group in strings_at(rule, "apiGroups") or ("",)
+        for resource in strings_at(rule, "resources") | strings_at(rule, "nonResourceURLs")
+        for verb in strings_at(rule, "verbs")
+        for name in strings_at(rule, "resourceNames") or ("*",)
     }
 
 
-def _covers(held: _Permission, wanted: _Permission) -> bool:
-    return all(one in ("*", other) for one, other in zip(held, wanted, strict=True))
+def _covers(granted: _Permission, requested: _Permission) -> bool:
+    return all(pattern in ("*", value) for pattern, value in zip(granted, requested, strict=True))
 
 
-def _is_wide(permission: _Permission) -> bool:
+def _is_broad(permission: _Permission) -> bool:
     group, resource, verb, _ = permission
     return "*" in (group, resource, verb) or resource in _SENSITIVE or verb in _ESCALATING
 
 
-def bindings(review: Reviewed) -> Iterator[Risk]:
+def bindings(review: ObjectReview) -> Iterator[Risk]:
     if not review.is_a(f"ClusterRoleBinding.{_RBAC}", f"RoleBinding.{_RBAC}"):
         return
     before, after = (
-        {_subject(each) for each in items(side, "subjects")} for side in (review.old, review.new)
+        {_subject(each) for each in list_at(side, "subjects")} for side in (review.old, review.new)
     )
-    old, role = review.both("roleRef.name")
+    old, role = review.old_and_new("roleRef.name")
     if gained := sorted(after - before if old == role else after):
-        is_wide = role == "cluster-admin" or any(name in _EVERYONE for _, name in gained)
+        is_broad = role == "cluster-admin" or any(name in _EVERYONE for _, name in gained)
         risk = Risk(
             RiskRule.MORE_SUBJECTS,
             f"the role {role} is granted to {', '.join(' '.join(each) for each in gained)}",
             "make sure that they need it",
-            milder=None if is_wide else Severity.WARNING,
+            reduced_severity=None if is_broad else Severity.WARNING,
         )
-        is_routine = not is_wide and all(kind == "ServiceAccount" for kind, _ in gained)
+        is_routine = not is_broad and all(kind == "ServiceAccount" for kind, _ in gained)
         yield _unless_built_in(review, risk, is_routine=is_routine)
 
 
 def _subject(subject: Any) -> tuple[str, str]:
-    namespace = at(subject, "namespace")
-    return str(at(subject, "kind")), f"{f'{namespace}/' if namespace else ''}{at(subject, 'name')}"
+    namespace = value_at(subject, "namespace")
+    return str(
+        value_at(subject, "kind")
+    ), f"{f'{namespace}/' if namespace else ''}{value_at(subject, 'name')}"
 
 
-def _unless_built_in(review: Reviewed, risk: Risk, *, is_routine: bool) -> Risk:
+def _unless_built_in(review: ObjectReview, risk: Risk, *, is_routine: bool) -> Risk:
     """New built-in RBAC is one notice. Wide permissions and access for people still stand out the first time
     that an environment gets them, because a patch or a fleet setting can be their source."""
-    is_stock = review.old is None and review.built_in and (is_routine or review.established())
-    return _BUILT_IN if is_stock else risk
+    is_stock = review.old is None and review.built_in and (is_routine or review.exists_in_other_region())
+    return _BUILT_IN_RBAC_NOTICE if is_stock else risk
 
 
-def projects(review: Reviewed) -> Iterator[Risk]:
+def projects(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a("AppProject.argoproj.io") and (review.updated or not review.built_in):
         for field in ("sourceRepos", "destinations", "clusterResourceWhitelist"):
             before, after = (
-                {json.dumps(each) for each in items(side, f"spec.{field}")}
+                {json.dumps(each) for each in list_at(side, f"spec.{field}")}
                 for side in (review.old, review.new)
             )
             if any('"*"' in each for each in after - before) and not (
                 review.built_in and '"*"' in "".join(before)
             ):
                 consequence = f"its Applications gain a wildcard in {field}"
-                yield Risk(RiskRule.MORE_RIGHTS, consequence, "list what they need", milder=Severity.WARNING)
-    old, new = review.both("spec.conditions")
+                yield Risk(
+                    RiskRule.MORE_RIGHTS,
+                    consequence,
+                    "list what they need",
+                    reduced_severity=Severity.WARNING,
+                )
+    old, new = review.old_and_new("spec.conditions")
     if review.is_a("ClusterSecretStore.external-secrets.io") and old and not new:
         consequence = "every namespace can read secrets through it"
         yield Risk(RiskRule.MORE_SUBJECTS, consequence, "keep its conditions")
 
 
-def admission(review: Reviewed) -> Iterator[Risk]:
+def admission(review: ObjectReview) -> Iterator[Risk]:
     if review.object.group != "admissionregistration.k8s.io" or not review.updated:
         return
     fix = "keep the old setting unless another policy replaces it"
@@ -135,33 +144,42 @@ def admission(review: Reviewed) -> Iterator[Risk]:
     for path, fields in before.items():
         if fields.get("failurePolicy") != "Ignore" == after.get(path, {}).get("failurePolicy"):
             yield Risk(RiskRule.ADMISSION_WEAKENED, "requests are accepted when the check fails to run", fix)
-    if "Deny" in texts(review.old, "spec.validationActions") - texts(review.new, "spec.validationActions"):
+    if "Deny" in strings_at(review.old, "spec.validationActions") - strings_at(
+        review.new, "spec.validationActions"
+    ):
         yield Risk(RiskRule.ADMISSION_WEAKENED, "requests that violate the policy are no longer denied", fix)
     for path in ("spec.validations", "webhooks"):
-        if len(items(review.new, path)) < len(items(review.old, path)):
-            yield Risk(RiskRule.ADMISSION_WEAKENED, f"{path} has fewer entries", fix, milder=Severity.WARNING)
+        if len(list_at(review.new, path)) < len(list_at(review.old, path)):
+            yield Risk(
+                RiskRule.ADMISSION_WEAKENED,
+                f"{path} has fewer entries",
+                fix,
+                reduced_severity=Severity.WARNING,
+            )
 
 
-def databases(review: Reviewed) -> Iterator[Risk]:
+def databases(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a(POSTGRESQL, "Pooler.postgresql.cnpg.io"):
         path = "spec.postgresql.pg_hba" if review.is_a(POSTGRESQL) else "spec.pgbouncer.pg_hba"
-        if any("trust" in rule.split() for rule in texts(review.new, path) - texts(review.old, path)):
+        if any(
+            "trust" in rule.split() for rule in strings_at(review.new, path) - strings_at(review.old, path)
+        ):
             consequence = "a pg_hba rule lets clients connect without a password"
             yield Risk(RiskRule.AUTHENTICATION_WEAKENED, consequence, "use scram-sha-256 or cert")
-        old, new = review.both("spec.enableSuperuserAccess")
+        old, new = review.old_and_new("spec.enableSuperuserAccess")
         if new and not old:
             consequence = "the postgres superuser can log in over the network"
             fix = "use a role with fewer privileges"
-            yield Risk(RiskRule.AUTHENTICATION_WEAKENED, consequence, fix, milder=Severity.WARNING)
-    old, new = review.both("spec.kubernetesConfig.redisSecret")
+            yield Risk(RiskRule.AUTHENTICATION_WEAKENED, consequence, fix, reduced_severity=Severity.WARNING)
+    old, new = review.old_and_new("spec.kubernetesConfig.redisSecret")
     if review.is_a(REDIS) and old and not new:
         yield Risk(
             RiskRule.AUTHENTICATION_WEAKENED, "Redis accepts clients without a password", "keep redisSecret"
         )
 
 
-def secrets(review: Reviewed) -> Iterator[Risk]:
-    values = (value for key in ("data", "stringData") for value in mapping(review.new, key).values())
+def secrets(review: ObjectReview) -> Iterator[Risk]:
+    values = (value for key in ("data", "stringData") for value in mapping_at(review.new, key).values())
     if review.is_a("Secret") and any(value and not is_encrypted(value) for value in values):
         consequence = "everyone who can read the repository or its history can read its values"
         fix = "rotate the values, and provide them with External Secrets or Sealed Secrets"

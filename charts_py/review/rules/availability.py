@@ -8,9 +8,9 @@ from typing import Any, Final
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.fields import amount, at, is_smaller, mapping, number
-from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, Reviewed, Risk, kind_of
-from charts_py.review.restart import pods
+from charts_py.review.fields import int_at, is_smaller, mapping_at, parse_quantity, value_at
+from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk, kind_of
+from charts_py.review.restart import format_pod_count
 
 _AUTOSCALERS: Final = ("HorizontalPodAutoscaler.autoscaling", "FederatedHPA.autoscaling.karmada.io")
 _REPLICAS: Final = {
@@ -34,19 +34,19 @@ _PROBES: Final = {
     "startupProbe": "the liveness probe can restart a container that starts slowly",
     "lifecycle.preStop": "requests reach pods that are shutting down",
 }
-_GRACE_SECONDS: Final = 30
+_DEFAULT_GRACE_SECONDS: Final = 30
 """The default of terminationGracePeriodSeconds."""
-_MUCH_MORE: Final = 2
+_LARGE_GROWTH_FACTOR: Final = 2
 
 
-def replicas(review: Reviewed) -> Iterator[Risk]:
+def replicas(review: ObjectReview) -> Iterator[Risk]:
     if not review.updated:
         return
     kind = kind_of(review.object)
     if path := _REPLICAS.get(kind):
         # A workload without `replicas` leaves the number to an autoscaler or an operator.
         unset = 1 if kind in _AUTOSCALERS else -1
-        old, new = (number(side, path, unset) for side in (review.old, review.new))
+        old, new = (int_at(side, path, unset) for side in (review.old, review.new))
         if new == 0 != old and not _has_rollout(review):
             yield Risk(
                 RiskRule.SCALED_TO_ZERO, "all of its pods stop", "make sure that nothing depends on them"
@@ -54,39 +54,41 @@ def replicas(review: Reviewed) -> Iterator[Risk]:
         elif 0 < new < old:
             consequence = f"{path} drops from {old} to {new}"
             yield Risk(
-                RiskRule.FEWER_PODS_AT_LEAST, consequence, f"make sure that {pods(new)} can carry the load"
+                RiskRule.FEWER_PODS_AT_LEAST,
+                consequence,
+                f"make sure that {format_pod_count(new)} can carry the load",
             )
     if kind in _PAUSED:
         field, value = _PAUSED[kind]
-        before, after = review.both(field)
+        before, after = review.old_and_new(field)
         if after == value != before:
             yield Risk(
                 RiskRule.SCALED_TO_ZERO,
                 f"setting {field[-1]} to {json.dumps(value)} stops it",
                 "make sure that nothing depends on it",
-                milder=Severity.WARNING if review.is_a("CronJob.batch") else None,
+                reduced_severity=Severity.WARNING if review.is_a("CronJob.batch") else None,
             )
 
 
-def _has_rollout(review: Reviewed) -> bool:
+def _has_rollout(review: ObjectReview) -> bool:
     """Whether a Rollout runs the pods of this Deployment, which then has none of its own."""
     return review.is_a("Deployment.apps") and any(
-        (at(each, "metadata.namespace"), at(each, "spec.workloadRef.name"))
+        (value_at(each, "metadata.namespace"), value_at(each, "spec.workloadRef.name"))
         == (review.object.namespace, review.object.name)
-        for each in review.beside("Rollout")
+        for each in review.region_objects("Rollout")
     )
 
 
-def capacity(review: Reviewed) -> Iterator[Risk]:
+def capacity(review: ObjectReview) -> Iterator[Risk]:
     fix = "make sure that the new limit covers the peak load"
-    old, new = review.both("spec.maxReplicas")
+    old, new = review.old_and_new("spec.maxReplicas")
     if review.is_a(*_AUTOSCALERS) and is_smaller(new, old):
         yield Risk(RiskRule.CAPACITY_REDUCED, f"spec.maxReplicas drops from {old} to {new}", fix)
     if path := _LIMITS.get(kind_of(review.object)):
         # NovaCron derives its quotas from the workloads, so they shrink only when the workloads do.
         is_derived = review.built_in and review.is_a("ResourceQuota")
-        for name, old in mapping(review.old, path).items():
-            if is_smaller(new := mapping(review.new, path).get(name), old) and not is_derived:
+        for name, old in mapping_at(review.old, path).items():
+            if is_smaller(new := mapping_at(review.new, path).get(name), old) and not is_derived:
                 yield Risk(RiskRule.CAPACITY_REDUCED, f"the limit for {name} drops from {old} to {new}", fix)
     if review.is_a("PrometheusRule.monitoring.coreos.com"):
         before, after = (
@@ -98,10 +100,10 @@ def capacity(review: Reviewed) -> Iterator[Risk]:
             yield Risk(RiskRule.MONITORING_REMOVED, consequence, "make sure that you do not need them")
 
 
-def updates(review: Reviewed) -> Iterator[Risk]:
+def updates(review: ObjectReview) -> Iterator[Risk]:
     if not review.updated:
         return
-    old, new = review.both("spec.strategy.type")
+    old, new = review.old_and_new("spec.strategy.type")
     # NovaCron uses Recreate only for pods that serve no requests.
     is_restarted = not review.built_in and any(review.changed("spec.template"))
     if review.is_a("Deployment.apps") and new == "Recreate" and (old != new or is_restarted):
@@ -111,43 +113,53 @@ def updates(review: Reviewed) -> Iterator[Risk]:
             consequence,
             "use RollingUpdate, or merge during a maintenance window",
         )
-    if review.is_a("PodDisruptionBudget.policy") and _is_void(review.new) and not _is_void(review.old):
+    if (
+        review.is_a("PodDisruptionBudget.policy")
+        and _allows_full_eviction(review.new)
+        and not _allows_full_eviction(review.old)
+    ):
         yield Risk(
             RiskRule.BUDGET_REMOVED, "a node drain can evict all of its pods at once", "keep the old budget"
         )
 
 
-def _is_void(budget: Manifest | None) -> bool:
-    return at(budget, "spec.minAvailable") in (0, "0%") or at(budget, "spec.maxUnavailable") == "100%"
+def _allows_full_eviction(budget: Manifest | None) -> bool:
+    return (
+        value_at(budget, "spec.minAvailable") in (0, "0%")
+        or value_at(budget, "spec.maxUnavailable") == "100%"
+    )
 
 
-def containers(review: Reviewed) -> Iterator[Risk]:
+def containers(review: ObjectReview) -> Iterator[Risk]:
     before, after = review.configurations
     for path in (path for path in before if path in after):
         old, new = before[path], after[path]
         for probe, consequence in _PROBES.items():
-            if at(old, probe) and not at(new, probe):
+            if value_at(old, probe) and not value_at(new, probe):
                 yield Risk(RiskRule.PROBE_REMOVED, consequence, f"keep {probe}")
-        had, has = (number(side, "terminationGracePeriodSeconds", _GRACE_SECONDS) for side in (old, new))
-        if has < had:
-            consequence = f"a terminating pod is killed after {has} s instead of {had} s"
+        old_grace, new_grace = (
+            int_at(side, "terminationGracePeriodSeconds", _DEFAULT_GRACE_SECONDS) for side in (old, new)
+        )
+        if new_grace < old_grace:
+            consequence = f"a terminating pod is killed after {new_grace} s instead of {old_grace} s"
             yield Risk(
                 RiskRule.LESS_TIME_TO_END, consequence, "make sure that the containers shut down in time"
             )
-        yield from _resources(mapping(old, "resources"), mapping(new, "resources"))
+        yield from _resources(mapping_at(old, "resources"), mapping_at(new, "resources"))
 
 
 def _resources(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[Risk]:
-    had, has = at(old, "limits.memory"), at(new, "limits.memory")
-    if is_smaller(has, had):
-        consequence = f"the memory limit drops from {had} to {has}, and a container that uses more is killed"
+    old_value, new_value = value_at(old, "limits.memory"), value_at(new, "limits.memory")
+    if is_smaller(new_value, old_value):
+        consequence = f"the memory limit drops from {old_value} to {new_value}, and a container that uses more is killed"
         yield Risk(RiskRule.LESS_MEMORY, consequence, "check the peak memory usage")
-    for name, had in mapping(old, "requests").items():
-        before, after = amount(had), amount(has := mapping(new, "requests").get(name))
-        if name != "storage" and before and after and after >= _MUCH_MORE * before:
-            consequence = (
-                f"the {name} request grows from {had} to {has}, and pods stay Pending if no node has room"
-            )
+    for name, old_value in mapping_at(old, "requests").items():
+        before, after = (
+            parse_quantity(old_value),
+            parse_quantity(new_value := mapping_at(new, "requests").get(name)),
+        )
+        if name != "storage" and before and after and after >= _LARGE_GROWTH_FACTOR * before:
+            consequence = f"the {name} request grows from {old_value} to {new_value}, and pods stay Pending if no node has room"
             yield Risk(
                 RiskRule.LARGER_PODS, consequence, "make sure that old and new pods fit during the rollout"
             )

@@ -8,8 +8,8 @@ from typing import Final
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.fields import at, items, texts
-from charts_py.review.model import POSTGRESQL, Reviewed, Risk, kind_of
+from charts_py.review.fields import list_at, strings_at, value_at
+from charts_py.review.model import POSTGRESQL, ObjectReview, Risk, kind_of
 
 _SCHEDULE: Final = "Schedule.velero.io"
 _LOCATION: Final = "BackupStorageLocation.velero.io"
@@ -27,7 +27,7 @@ _RETENTION: Final = {
     _OBJECT_STORE: "spec.retentionPolicy",
     POSTGRESQL: "spec.backup.retentionPolicy",
 }
-_STOPPED: Final = {
+_STOPPING_VALUES: Final = {
     _SCHEDULE: (("spec.paused", True), ("spec.template.snapshotVolumes", False)),
     _LOCATION: (("spec.accessMode", "ReadOnly"),),
     "ScheduledBackup.postgresql.cnpg.io": (("spec.suspend", True),),
@@ -35,54 +35,56 @@ _STOPPED: Final = {
 """The values that stop backups."""
 
 
-def locations(review: Reviewed) -> Iterator[Risk]:
+def locations(review: ObjectReview) -> Iterator[Risk]:
     kind = kind_of(review.object)
-    if review.updated and any(old and old != new for old, new in map(review.both, _ADDRESSES.get(kind, ()))):
+    if review.updated and any(
+        old and old != new for old, new in map(review.old_and_new, _ADDRESSES.get(kind, ()))
+    ):
         yield Risk(
             RiskRule.BACKUPS_OUT_OF_SIGHT,
             "the backups at the old location can no longer be restored from here, and no longer expire",
             "copy them to the new location, or keep the old location until they have expired",
         )
     if review.updated and kind in _RETENTION:
-        old, new = review.both(_RETENTION[kind])
+        old, new = review.old_and_new(_RETENTION[kind])
         if old != new:
             consequence = f"backup retention changes from {old or 'the default'} to {new or 'the default'}"
             fix = "check it against how far back you must be able to restore"
             yield Risk(RiskRule.BACKUPS_KEPT_DIFFERENTLY, consequence, fix)
 
 
-def schedules(review: Reviewed) -> Iterator[Risk]:
+def schedules(review: ObjectReview) -> Iterator[Risk]:
     if not review.updated:
         return
     fix = "make sure that another backup covers the same data"
-    for path, value in _STOPPED.get(kind_of(review.object), ()):
-        old, new = review.both(path)
+    for path, value in _STOPPING_VALUES.get(kind_of(review.object), ()):
+        old, new = review.old_and_new(path)
         if new == value != old:
             yield Risk(RiskRule.BACKUPS_END, f"setting {path} to {json.dumps(value)} stops backups", fix)
-    if review.is_a(POSTGRESQL) and _archives(review.old) and not _archives(review.new):
+    if review.is_a(POSTGRESQL) and _archives_wal(review.old) and not _archives_wal(review.new):
         yield Risk(RiskRule.BACKUPS_END, "WAL archiving stops, and with it point-in-time recovery", fix)
     if not review.is_a(_SCHEDULE):
         return
-    for what in ("Namespaces", "Resources"):
-        if lost := _no_longer_included(review, what):
-            consequence = f"backups no longer include these {what.lower()}: {', '.join(sorted(lost))}"
+    for suffix in ("Namespaces", "Resources"):
+        if lost := _no_longer_included(review, suffix):
+            consequence = f"backups no longer include these {suffix.lower()}: {', '.join(sorted(lost))}"
             yield Risk(RiskRule.BACKUPS_END, consequence, fix)
-    old, new = review.both("spec.template.hooks")
+    old, new = review.old_and_new("spec.template.hooks")
     if old and not new:
         yield Risk(RiskRule.SNAPSHOT_WITHOUT_HOOK, "snapshots are only crash-consistent", "keep the hooks")
 
 
-def _archives(cluster: Manifest | None) -> bool:
-    plugins = items(cluster, "spec.plugins")
-    return bool(at(cluster, "spec.backup.barmanObjectStore")) or any(
-        at(each, "isWALArchiver") and at(each, "enabled") is not False for each in plugins
+def _archives_wal(cluster: Manifest | None) -> bool:
+    plugins = list_at(cluster, "spec.plugins")
+    return bool(value_at(cluster, "spec.backup.barmanObjectStore")) or any(
+        value_at(each, "isWALArchiver") and value_at(each, "enabled") is not False for each in plugins
     )
 
 
-def _no_longer_included(review: Reviewed, what: str) -> set[str]:
+def _no_longer_included(review: ObjectReview, suffix: str) -> set[str]:
     sides = review.old, review.new
-    before, after = (texts(side, f"spec.template.included{what}") or {"*"} for side in sides)
-    was_excluded, is_excluded = (texts(side, f"spec.template.excluded{what}") for side in sides)
+    before, after = (strings_at(side, f"spec.template.included{suffix}") or {"*"} for side in sides)
+    was_excluded, is_excluded = (strings_at(side, f"spec.template.excluded{suffix}") for side in sides)
     dropped = (
         set()
         if "*" in after
@@ -91,13 +93,13 @@ def _no_longer_included(review: Reviewed, what: str) -> set[str]:
     return dropped | (is_excluded - was_excluded)
 
 
-def restores(review: Reviewed) -> Iterator[Risk]:
+def restores(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a("Restore.velero.io") and review.old is None:
-        overwrites = at(review.new, "spec.existingResourcePolicy") == "update"
+        overwrites = value_at(review.new, "spec.existingResourcePolicy") == "update"
         yield Risk(
             RiskRule.BACKUP_RESTORED,
             "Velero restores the backup when this is synced"
             + (" and overwrites existing objects" * overwrites),
             "run restores manually instead of committing them",
-            milder=None if overwrites else Severity.WARNING,
+            reduced_severity=None if overwrites else Severity.WARNING,
         )

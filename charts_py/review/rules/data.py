@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review import argo
-from charts_py.review.fields import at, is_smaller, items, labelled, mapping
-from charts_py.review.model import REDIS, Reviewed, Risk, kind_of
+from charts_py.review.fields import is_smaller, list_at, mapping_at, named_entries, value_at
+from charts_py.review.model import REDIS, ObjectReview, Risk, kind_of
 
 _RECLAIM: Final = {
     "StorageClass.storage.k8s.io": (("reclaimPolicy",), "Delete"),
@@ -22,31 +22,31 @@ _RECLAIM: Final = {
 """The fields that decide whether volumes are retained, and their default."""
 
 
-def sizes(review: Reviewed) -> Iterator[Risk]:
-    before, after = map(_sizes, review.configurations)
+def sizes(review: ObjectReview) -> Iterator[Risk]:
+    before, after = map(_volume_sizes, review.configurations)
     for path, old in before.items():
         if is_smaller(new := after.get(path), old):
             consequence = f"existing volumes cannot shrink from {old} to {new}, and new ones may be too small"
             yield Risk(RiskRule.VOLUME_SMALLER, consequence, f"keep {old}")
 
 
-def _sizes(configuration: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
+def _volume_sizes(configuration: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
     """The sizes of PVCs, of PVC templates, and of CloudNativePG's `storage` and `walStorage`."""
-    found = {}
+    size_by_path = {}
     for path, fields in configuration.items():
         if path.endswith("resources.requests"):
-            found[path] = fields.get("storage")
+            size_by_path[path] = fields.get("storage")
         elif path.lower().endswith(("storage", "persistence")):
-            found[path] = fields.get("size")
-    return found
+            size_by_path[path] = fields.get("size")
+    return size_by_path
 
 
-def retention(review: Reviewed) -> Iterator[Risk]:
+def retention(review: ObjectReview) -> Iterator[Risk]:
     if not review.updated:
         return
     paths, default = _RECLAIM.get(kind_of(review.object), ((), ""))
     for path in paths:
-        old, new = (value or default for value in review.both(path))
+        old, new = (value or default for value in review.old_and_new(path))
         if new == "Delete" != old:
             consequence = f"{path} becomes Delete, so the data is deleted as soon as it is released"
             yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "keep Retain")
@@ -57,39 +57,45 @@ def retention(review: Reviewed) -> Iterator[Risk]:
         consequence = "Redis stops writing to disk, so a restart loses its keys"
         yield Risk(RiskRule.VOLUME_REPLACED, consequence, "keep persistenceEnabled")
     is_unprotected = argo.is_never_pruned(review.old) and not argo.is_never_pruned(review.new)
-    if is_unprotected and (review.holds_data or review.is_a("Namespace")):
+    if is_unprotected and (review.has_volumes or review.is_a("Namespace")):
         consequence = "without Prune=false, Argo CD deletes it as soon as it is removed from Git"
-        yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "keep Prune=false", milder=Severity.WARNING)
+        yield Risk(
+            RiskRule.VOLUMES_DELETED_LATER, consequence, "keep Prune=false", reduced_severity=Severity.WARNING
+        )
 
 
-def _turned_off(review: Reviewed, path: str) -> bool:
-    old, new = review.both(path)
+def _turned_off(review: ObjectReview, path: str) -> bool:
+    old, new = review.old_and_new(path)
     return bool(old) and not new
 
 
-def volumes(review: Reviewed) -> Iterator[Risk]:
+def volumes(review: ObjectReview) -> Iterator[Risk]:
     before, after = (
-        {str(claim) for fields in side.values() if (claim := at(fields, "persistentVolumeClaim.claimName"))}
+        {str(pvc) for fields in side.values() if (pvc := value_at(fields, "persistentVolumeClaim.claimName"))}
         for side in review.configurations
     )
-    for claim in sorted(before - after):
-        consequence = f"its pods no longer mount the PVC {claim}, so they start without that data"
+    for pvc in sorted(before - after):
+        consequence = f"its pods no longer mount the PVC {pvc}, so they start without that data"
         yield Risk(RiskRule.VOLUME_REPLACED, consequence, "copy the data first, or keep the volume")
 
 
-def definitions(review: Reviewed) -> Iterator[Risk]:
+def crds(review: ObjectReview) -> Iterator[Risk]:
     if not (review.is_a("CustomResourceDefinition.apiextensions.k8s.io") and review.updated):
         return
     before, after = (
-        {name: each for name, each in labelled(items(side, "spec.versions")) if at(each, "served")}
+        {
+            name: each
+            for name, each in named_entries(list_at(side, "spec.versions"))
+            if value_at(each, "served")
+        }
         for side in (review.old, review.new)
     )
     for name, version in before.items():
         if name not in after:
             consequence = f"clients can no longer use version {name}"
             yield Risk(RiskRule.FIELDS_REMOVED, consequence, "migrate the clients and stored objects first")
-        elif gone := _fields(version) - _fields(after[name]):
-            outermost = sorted(each for each in gone if each.rpartition(".")[0] not in gone)
+        elif removed := _schema_fields(version) - _schema_fields(after[name]):
+            outermost = sorted(each for each in removed if each.rpartition(".")[0] not in removed)
             consequence = (
                 f"the API server drops {', '.join(outermost)} from objects when they are next written"
             )
@@ -98,15 +104,15 @@ def definitions(review: Reviewed) -> Iterator[Risk]:
             )
 
 
-def _fields(version: Any) -> set[str]:
+def _schema_fields(version: Any) -> set[str]:
     """The paths of all fields that a version of a CRD declares."""
-    found, pending = set(), [("", at(version, "schema.openAPIV3Schema"))]
+    paths, pending = set(), [("", value_at(version, "schema.openAPIV3Schema"))]
     while pending:
         path, schema = pending.pop()
-        for name, inner in mapping(schema, "properties").items():
-            found.add(below := f"{path}.{name}" if path else name)
-            pending.append((below, inner))
+        for name, child in mapping_at(schema, "properties").items():
+            paths.add(child_path := f"{path}.{name}" if path else name)
+            pending.append((child_path, child))
         pending += (
-            (path, inner) for key in ("items", "additionalProperties") if (inner := mapping(schema, key))
+            (path, child) for key in ("items", "additionalProperties") if (child := mapping_at(schema, key))
         )
-    return found
+    return paths

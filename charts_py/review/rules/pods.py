@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.fields import at, items, labelled, mapping, texts
-from charts_py.review.model import Reviewed, Risk
+from charts_py.review.fields import list_at, mapping_at, named_entries, strings_at, value_at
+from charts_py.review.model import ObjectReview, Risk
 
-_SWITCHES: Final = (
+_PRIVILEGE_FLAGS: Final = (
     "privileged",
     "allowPrivilegeEscalation",
     "hostNetwork",
@@ -24,11 +24,11 @@ _HARMLESS_CAPABILITIES: Final = frozenset(
     }
 )
 """The capabilities that the baseline Pod Security Standard allows."""
-_ENFORCE: Final = ("metadata", "labels", "pod-security.kubernetes.io/enforce")
+_ENFORCE_LABEL: Final = ("metadata", "labels", "pod-security.kubernetes.io/enforce")
 _LEVELS: Final = ("restricted", "baseline", "privileged")
 
 
-def node_access(review: Reviewed) -> Iterator[Risk]:
+def node_access(review: ObjectReview) -> Iterator[Risk]:
     before, after = (set(_privileges(side)) for side in review.configurations)
     if gained := sorted({privilege for _, privilege in after - before}):
         consequence = f"its pods gain access to their node through {', '.join(gained)}"
@@ -41,21 +41,21 @@ def node_access(review: Reviewed) -> Iterator[Risk]:
 
 def _privileges(configuration: Mapping[str, Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
     for path, fields in configuration.items():
-        yield from ((path, f"{key}=true") for key in _SWITCHES if fields.get(key) is True)
-        if (directory := at(fields, "hostPath.path")) is not None:
+        yield from ((path, f"{key}=true") for key in _PRIVILEGE_FLAGS if fields.get(key) is True)
+        if (directory := value_at(fields, "hostPath.path")) is not None:
             yield "", f"hostPath {directory}"
         if fields.get("hostPort"):
             yield "", f"hostPort {fields['hostPort']}"
         if fields.get("procMount") == "Unmasked":
             yield path, "procMount Unmasked"
         for key in ("seccompProfile", "appArmorProfile"):
-            if at(fields, f"{key}.type") == "Unconfined":
+            if value_at(fields, f"{key}.type") == "Unconfined":
                 yield path, f"{key} Unconfined"
-        for capability in texts(fields, "capabilities.add") - _HARMLESS_CAPABILITIES:
+        for capability in strings_at(fields, "capabilities.add") - _HARMLESS_CAPABILITIES:
             yield path, f"capability {capability}"
 
 
-def root(review: Reviewed) -> Iterator[Risk]:
+def root(review: ObjectReview) -> Iterator[Risk]:
     before, after = map(_users, review.configurations)
     for path, user in after.items():
         if (user == "root" != before.get(path)) or (user == "any" and before.get(path) == "non-root"):
@@ -68,17 +68,17 @@ def root(review: Reviewed) -> Iterator[Risk]:
 
 def _users(configuration: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
     """Whether each container runs as "root", "non-root" or "any" user, given its pod's settings too."""
-    found = {}
+    users = {}
     for path, fields in configuration.items():
-        pod = mapping(fields, "podSecurityContext") or mapping(fields, "securityContext")
+        pod = mapping_at(fields, "podSecurityContext") or mapping_at(fields, "securityContext")
         containers = [
-            pair for key in ("initContainers", "containers") for pair in labelled(items(fields, key))
+            pair for key in ("initContainers", "containers") for pair in named_entries(list_at(fields, key))
         ]
         for name, container in containers:
-            found[f"{path}/{name}"] = _user({**pod, **mapping(container, "securityContext")})
+            users[f"{path}/{name}"] = _user({**pod, **mapping_at(container, "securityContext")})
         if not containers and "ontainers[" not in path:
-            found[path] = _user(pod)
-    return found
+            users[path] = _user(pod)
+    return users
 
 
 def _user(context: Mapping[str, Any]) -> str:
@@ -87,19 +87,19 @@ def _user(context: Mapping[str, Any]) -> str:
     return "non-root" if context.get("runAsNonRoot") or context.get("runAsUser") else "any"
 
 
-def namespaces(review: Reviewed) -> Iterator[Risk]:
+def namespaces(review: ObjectReview) -> Iterator[Risk]:
     if not review.is_a("Namespace"):
         return
-    old, new = review.both(_ENFORCE)
+    old, new = review.old_and_new(_ENFORCE_LABEL)
     fix = "keep the stricter level, and move workloads that need more privileges to a separate namespace"
-    if review.updated and _weakness(new) > _weakness(old):
+    if review.updated and _permissiveness(new) > _permissiveness(old):
         consequence = f"the enforced Pod Security level drops from {old} to {new or 'none'}"
         yield Risk(RiskRule.WEAKER_POD_SECURITY, consequence, fix)
     if review.old is None and new == "privileged" and not review.built_in:
         consequence = "the new namespace admits privileged pods"
         fix = "use baseline or restricted unless its pods must manage the node"
-        yield Risk(RiskRule.WEAKER_POD_SECURITY, consequence, fix, milder=Severity.WARNING)
+        yield Risk(RiskRule.WEAKER_POD_SECURITY, consequence, fix, reduced_severity=Severity.WARNING)
 
 
-def _weakness(level: Any) -> int:
+def _permissiveness(level: Any) -> int:
     return _LEVELS.index(level if level in _LEVELS else "privileged")

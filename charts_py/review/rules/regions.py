@@ -7,68 +7,71 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.risks import RiskRule
-from charts_py.review.fields import at, items, mapping, number
-from charts_py.review.model import Reviewed, Risk
+from charts_py.review.fields import int_at, list_at, mapping_at, value_at
+from charts_py.review.model import ObjectReview, Risk
 
 _REGION: Final = "NovaCronRegion.novacron.io"
-_HALF: Final = 50
+_HALF_PERCENT: Final = 50
 
 
-def left(review: Reviewed) -> Iterator[Risk]:
+def left_behind(review: ObjectReview) -> Iterator[Risk]:
     """For an object that stays in a cluster although Argo CD no longer syncs it."""
-    if review.other_place and review.holds_data:
+    if review.other_cluster and review.has_volumes:
         yield Risk(
             RiskRule.DATA_LEFT_BEHIND,
-            f"its volumes stay in cluster {review.place}, and the region starts without them in "
-            f"{review.other_place}",
-            f"keep the region's cluster set to {review.place}, or restore a backup in the new cluster",
+            f"its volumes stay in cluster {review.argocd_cluster}, and the region starts without them in "
+            f"{review.other_cluster}",
+            f"keep the region's cluster set to {review.argocd_cluster}, or restore a backup in the new cluster",
         )
     if review.is_a("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps"):
-        moved = f" while the region runs in {review.other_place}" if review.other_place else ""
+        moved = f" while the region runs in {review.other_cluster}" if review.other_cluster else ""
         fix = "delete it manually when you no longer need it"
         yield Risk(RiskRule.LEFT_RUNNING, f"it keeps running{moved}, and receives no updates", fix)
 
 
-def arriving(review: Reviewed) -> Iterator[Risk]:
+def moved_volumes(review: ObjectReview) -> Iterator[Risk]:
     """For the volumes that a region finds, or does not find, in its new cluster."""
-    if not review.holds_data:
+    if not review.has_volumes:
         return
-    if review.old is None and review.other_place:
+    if review.old is None and review.other_cluster:
         yield Risk(
             RiskRule.REGION_BEGINS_EMPTY,
-            f"its volumes are new and empty, and the data stays in cluster {review.other_place}",
+            f"its volumes are new and empty, and the data stays in cluster {review.other_cluster}",
             "restore a backup in the new cluster; see novacron restore plan",
         )
-    if review.taken_from:
+    if review.previous_region:
         yield Risk(
             RiskRule.DATA_OF_ANOTHER_REGION,
-            f"its volumes in cluster {review.place} hold the data of {review.taken_from}, "
+            f"its volumes in cluster {review.argocd_cluster} hold the data of {review.previous_region}, "
             f"and {review.cluster} would use them",
             "set each region's cluster back to its previous value",
         )
 
 
-def vms(review: Reviewed) -> Iterator[Risk]:
+def vms(review: ObjectReview) -> Iterator[Risk]:
     if not review.is_a(_REGION):
         return
-    kept = [_selection(each) for each in items(review.new, "spec.vms")]
-    for namespace, labels in map(_selection, items(review.old, "spec.vms")):
-        if not any(other == namespace and fewer <= labels for other, fewer in kept):
-            which = f" with {' and '.join(sorted(labels))}" if labels else ""
+    new_selections = [_selection(each) for each in list_at(review.new, "spec.vms")]
+    for namespace, labels in map(_selection, list_at(review.old, "spec.vms")):
+        if not any(
+            new_namespace == namespace and new_labels <= labels
+            for new_namespace, new_labels in new_selections
+        ):
+            label_text = f" with {' and '.join(sorted(labels))}" if labels else ""
             yield Risk(
                 RiskRule.VMS_UNPROTECTED,
-                f"the VMs in namespace {namespace}{which} are no longer replicated to another region",
+                f"the VMs in namespace {namespace}{label_text} are no longer replicated to another region",
                 "keep their entry in vms, or replicate them in another way",
             )
 
 
 def _selection(entry: Any) -> tuple[Any, set[str]]:
-    labels = mapping(entry, "select.labels")
-    return at(entry, "select.namespace"), {f"{key}={value}" for key, value in labels.items()}
+    labels = mapping_at(entry, "select.labels")
+    return value_at(entry, "select.namespace"), {f"{key}={value}" for key, value in labels.items()}
 
 
-def consensus(review: Reviewed) -> Iterator[Risk]:
-    old, new = (number(side, "spec.dwcp.acp.nodes", 0) for side in (review.old, review.new))
+def consensus(review: ObjectReview) -> Iterator[Risk]:
+    old, new = (int_at(side, "spec.dwcp.acp.nodes", 0) for side in (review.old, review.new))
     if review.is_a(_REGION) and 0 < new < old:
         # Imported here because the import takes longer than the review of a small change.
         from charts_py.contract.settings.dwcp import quorum
@@ -83,7 +86,7 @@ def consensus(review: Reviewed) -> Iterator[Risk]:
         yield from _quorum(review)
 
 
-def consensus_removed(review: Reviewed) -> Iterator[Risk]:
+def consensus_removed(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a("StatefulSet.apps") and review.object.name == names.CONSENSUS:
         consequence = "every lock, lease and key of the region becomes unavailable"
         yield Risk(RiskRule.CONSENSUS_REMOVED, consequence, "take an etcd snapshot first")
@@ -91,12 +94,12 @@ def consensus_removed(review: Reviewed) -> Iterator[Risk]:
         yield from _quorum(review)
 
 
-def _quorum(review: Reviewed) -> Iterator[Risk]:
-    minimum = str(at(review.new, "spec.minAvailable"))
-    is_majority = minimum.endswith("%") and minimum[:-1].isdecimal() and int(minimum[:-1]) > _HALF
+def _quorum(review: ObjectReview) -> Iterator[Risk]:
+    minimum = str(value_at(review.new, "spec.minAvailable"))
+    is_majority = minimum.endswith("%") and minimum[:-1].isdecimal() and int(minimum[:-1]) > _HALF_PERCENT
     if review.object.name == names.CONSENSUS and not is_majority:
         yield Risk(
             RiskRule.QUORUM_UNPROTECTED,
             "a node drain can evict enough etcd members to lose quorum",
-            f"keep minAvailable above {_HALF}%, which is a quorum for any number of members",
+            f"keep minAvailable above {_HALF_PERCENT}%, which is a quorum for any number of members",
         )

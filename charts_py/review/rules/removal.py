@@ -8,13 +8,13 @@ from typing import Final
 
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review import argo
-from charts_py.review.fields import at, mapping, texts
-from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, Reviewed, Risk, kind_of
+from charts_py.review.fields import mapping_at, strings_at, value_at
+from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk, kind_of
 
-_KEEP: Final = (
+_KEEP_DATA_ADVICE: Final = (
     "back up the data first, or keep the object by merging the sync option Prune=false before you remove it"
 )
-_DATA: Final = Risk(RiskRule.DATA_DELETED, "its volumes are deleted with it", _KEEP)
+_DATA: Final = Risk(RiskRule.DATA_DELETED, "its volumes are deleted with it", _KEEP_DATA_ADVICE)
 _BACKUPS: Final = Risk(
     RiskRule.BACKUPS_END,
     "it no longer creates or stores backups",
@@ -46,7 +46,7 @@ _MONITORING: Final = Risk(
     "make sure that you do not need them",
 )
 
-_BY_KIND: Final[Mapping[str, Risk]] = {
+_RISK_BY_KIND: Final[Mapping[str, Risk]] = {
     "Namespace": _DATA,
     "PersistentVolumeClaim": _DATA,
     POSTGRESQL: _DATA,
@@ -127,28 +127,31 @@ _BY_KIND: Final[Mapping[str, Risk]] = {
 }
 
 
-def removed(review: Reviewed) -> Iterator[Risk]:
-    if risk := _BY_KIND.get(kind_of(review.object)):
+def removed(review: ObjectReview) -> Iterator[Risk]:
+    if risk := _RISK_BY_KIND.get(kind_of(review.object)):
         yield risk
-    yield from _data(review)
-    if _cascades(review):
+    yield from _conditional_data_loss(review)
+    if _deletion_cascades(review):
         yield Risk(
             RiskRule.DATA_DELETED,
             "Argo CD deletes everything that it deployed, including PVCs",
             "to keep them, first remove the resources finalizer or set preserveResourcesOnDeletion",
         )
-    if review.is_a("PeerAuthentication.security.istio.io") and at(review.old, "spec.mtls.mode") == "STRICT":
+    if (
+        review.is_a("PeerAuthentication.security.istio.io")
+        and value_at(review.old, "spec.mtls.mode") == "STRICT"
+    ):
         consequence = "its workloads accept plaintext connections unless a wider policy is STRICT"
         yield Risk(RiskRule.MTLS_OPTIONAL, consequence, "keep the PeerAuthentication")
 
 
-def recreated(review: Reviewed) -> Iterator[Risk]:
+def recreated(review: ObjectReview) -> Iterator[Risk]:
     if review.updated and argo.is_recreated(review.new) and _loses_data(review):
         consequence = "Argo CD deletes and recreates it, so its volumes are deleted"
         yield Risk(RiskRule.DATA_DELETED, consequence, "remove the hook annotation or Force=true")
 
 
-def other_application(review: Reviewed) -> Iterator[Risk]:
+def application_changed(review: ObjectReview) -> Iterator[Risk]:
     if review.layers and not argo.is_never_pruned(review.old):
         old, new = review.layers
         yield Risk(
@@ -156,37 +159,37 @@ def other_application(review: Reviewed) -> Iterator[Risk]:
             f"it moves from the {old} Application to the {new} Application, "
             f"and {old} prunes it if it syncs first",
             "merge the sync option Prune=false before you move the object",
-            milder=None if _loses_data(review) else Severity.WARNING,
+            reduced_severity=None if _loses_data(review) else Severity.WARNING,
         )
 
 
-def _loses_data(review: Reviewed) -> bool:
-    risk = _BY_KIND.get(kind_of(review.object))
+def _loses_data(review: ObjectReview) -> bool:
+    risk = _RISK_BY_KIND.get(kind_of(review.object))
     return (risk is not None and risk.rule in (RiskRule.DATA_DELETED, RiskRule.KIND_REMOVED)) or any(
-        _data(review)
+        _conditional_data_loss(review)
     )
 
 
-def _data(review: Reviewed) -> Iterator[Risk]:
+def _conditional_data_loss(review: ObjectReview) -> Iterator[Risk]:
     """Kinds whose data is deleted only with certain settings."""
-    spec = mapping(review.old, "spec")
+    spec = mapping_at(review.old, "spec")
     if (
-        at(spec, "persistentVolumeClaimRetentionPolicy.whenDeleted") == "Delete"
+        value_at(spec, "persistentVolumeClaimRetentionPolicy.whenDeleted") == "Delete"
         or (review.is_a("PersistentVolume") and spec.get("persistentVolumeReclaimPolicy") == "Delete")
         or (review.is_a("VirtualMachine.kubevirt.io") and spec.get("dataVolumeTemplates"))
     ):
         yield _DATA
     if review.is_a(REDIS) and not (
-        at(spec, "storage.keepAfterDelete") and at(spec, "storage.volumeClaimTemplate")
+        value_at(spec, "storage.keepAfterDelete") and value_at(spec, "storage.volumeClaimTemplate")
     ):
         yield replace(_DATA, consequence="all of its keys are deleted with it")
 
 
-def _cascades(review: Reviewed) -> bool:
+def _deletion_cascades(review: ObjectReview) -> bool:
     if review.is_a("Application.argoproj.io"):
         return any(
-            each.startswith("resources-finalizer.") for each in texts(review.old, "metadata.finalizers")
+            each.startswith("resources-finalizer.") for each in strings_at(review.old, "metadata.finalizers")
         )
     if review.is_a("ApplicationSet.argoproj.io"):
-        return not at(review.old, "spec.syncPolicy.preserveResourcesOnDeletion")
+        return not value_at(review.old, "spec.syncPolicy.preserveResourcesOnDeletion")
     return False

@@ -6,17 +6,17 @@ from collections.abc import Iterator
 
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.images import Image, image_changes
-from charts_py.review.model import POSTGRESQL, Reviewed, Risk
+from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
 
 
-def images(review: Reviewed) -> Iterator[Risk]:
+def images(review: ObjectReview) -> Iterator[Risk]:
     for old, new in image_changes(*review.configurations):
         if old is not None and new is not None:
-            yield from _origin(old, new)
-            yield from _version(review, old, new)
+            yield from _origin_risks(old, new)
+            yield from _version_risks(review, old, new)
 
 
-def _origin(old: Image, new: Image) -> Iterator[Risk]:
+def _origin_risks(old: Image, new: Image) -> Iterator[Risk]:
     if old.name != new.name:
         consequence = f"{new.name} replaces {old.name}"
         yield Risk(RiskRule.IMAGE_FROM_ELSEWHERE, consequence, "make sure that you trust it and can pull it")
@@ -34,7 +34,7 @@ def _origin(old: Image, new: Image) -> Iterator[Risk]:
         yield Risk(RiskRule.SAME_BUILD, consequence, f"pin the digest of {new.tag}")
 
 
-def _version(review: Reviewed, old: Image, new: Image) -> Iterator[Risk]:
+def _version_risks(review: ObjectReview, old: Image, new: Image) -> Iterator[Risk]:
     # A floating tag such as 17 is neither older nor newer than 17.2.
     length = min(len(old.version), len(new.version))
     before, after = old.version[:length], new.version[:length]
@@ -50,5 +50,5 @@ def _version(review: Reviewed, old: Image, new: Image) -> Iterator[Risk]:
             f"{old.tag} to {new.tag} is a major upgrade"
             + (", during which the database is offline" * is_database),
             "read the upgrade notes",
-            milder=None if is_database else Severity.NOTICE,
+            reduced_severity=None if is_database else Severity.NOTICE,
         )

@@ -6,7 +6,7 @@ POD = {"a": [{"name": "x"}, {}, "no mapping"], "b": [{"name": "y"}], "keys": {"o
 
 
 @pytest.mark.parametrize(
-    ("path", "found"),
+    ("path", "expected"),
     [
         ("b", {"spec.b": [{"name": "y"}]}),
         ("a[].name", {"spec.a[0].name": "x", "spec.a[1].name": None}),
@@ -18,5 +18,5 @@ POD = {"a": [{"name": "x"}, {}, "no mapping"], "b": [{"name": "y"}], "keys": {"o
         ("a*", {}),
     ],
 )
-def test_a_path_leads_to_every_value_and_names_its_field(path, found):
-    assert dict(walk(POD, path, "spec")) == found
+def test_walk_yields_every_matching_value_with_its_field_path(path, expected):
+    assert dict(walk(POD, path, "spec")) == expected

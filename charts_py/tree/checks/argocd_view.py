@@ -9,14 +9,23 @@ from typing import Any, Final
 
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
-from charts_py.tree.checks.accessors import at, entries, identify, mapping, mappings, string_map, text, texts
+from charts_py.tree.checks.accessors import (
+    entries,
+    identify,
+    mapping,
+    mappings,
+    string_map,
+    text,
+    texts,
+    value_at,
+)
 
-ARGO: Final = "argoproj.io"
+ARGO_GROUP: Final = "argoproj.io"
 
 Files = Mapping[str, Sequence[Manifest]]
 """The objects of each file by its path in the repository."""
 
-Delivered = Sequence[tuple[str, ObjectId, Manifest]]
+SyncedObjects = Sequence[tuple[str, ObjectId, Manifest]]
 """Objects with the path of their file."""
 
 
@@ -60,58 +69,65 @@ class ArgoView:
 
     def __init__(
         self,
-        control: Files,
+        argocd_files: Files,
         files: Files,
         region: str = "",
-        folders: Collection[str] = (),
+        path_prefixes: Collection[str] = (),
         foreign_projects: Collection[str] = (),
     ) -> None:
-        self._folders: Final = folders
+        self._path_prefixes: Final = path_prefixes
         self.foreign_projects: Final = foreign_projects
         self.region: Final = region
         self.directories: Final[dict[str, list[tuple[str, ObjectId, Manifest]]]] = {}
         for path, manifests in sorted(files.items()):
-            entries = [(path, found, m) for m in manifests if (found := identify(m)) is not None]
+            entries = [
+                (path, identity, manifest)
+                for manifest in manifests
+                if (identity := identify(manifest)) is not None
+            ]
             parents = path.split("/")[:-1]
             for depth in range(1, len(parents) + 1):
                 self.directories.setdefault("/".join(parents[:depth]), []).extend(entries)
         self.objects: Final = [
-            (found, m)
-            for _, manifests in sorted(control.items())
-            for m in manifests
-            if (found := identify(m))
+            (identity, manifest)
+            for _, manifests in sorted(argocd_files.items())
+            for manifest in manifests
+            if (identity := identify(manifest))
         ]
         self.projects: Final = {
-            found.name: (found, m)
-            for found, m in self.objects
-            if (found.group, found.kind) == (ARGO, "AppProject")
+            identity.name: (identity, manifest)
+            for identity, manifest in self.objects
+            if (identity.group, identity.kind) == (ARGO_GROUP, "AppProject")
         }
-        self._delivered: Final[dict[int, list[tuple[str, ObjectId, Manifest]]]] = {}
+        self._synced_cache: Final[dict[int, list[tuple[str, ObjectId, Manifest]]]] = {}
         self.unreadable: Final[list[tuple[ObjectId, str]]] = []
-        self.sets: Final[list[tuple[ObjectId, Manifest, list[Application]]]] = []
+        self.application_sets: Final[list[tuple[ObjectId, Manifest, list[Application]]]] = []
         self.applications: Final[list[Application]] = []
-        for found, m in self.objects:
-            if (found.group, found.kind) == (ARGO, "Application"):
-                self.applications.append(self._application(found, "spec", m))
-            elif (found.group, found.kind) == (ARGO, "ApplicationSet"):
-                self._expand(found, m)
-        self.of_project: Final[dict[str, list[Application]]] = {}
+        for identity, manifest in self.objects:
+            if (identity.group, identity.kind) == (ARGO_GROUP, "Application"):
+                self.applications.append(self._parse_application(identity, "spec", manifest))
+            elif (identity.group, identity.kind) == (ARGO_GROUP, "ApplicationSet"):
+                self._expand(identity, manifest)
+        self.by_project: Final[dict[str, list[Application]]] = {}
         for application in self.applications:
-            self.of_project.setdefault(application.project, []).append(application)
+            self.by_project.setdefault(application.project, []).append(application)
 
     def _expand(self, owner: ObjectId, manifest: Manifest) -> None:
         try:
-            made = [self._application(owner, "spec.template.spec", item) for item in applications(manifest)]
-        except UnreadableError as error:
+            generated = [
+                self._parse_application(owner, "spec.template.spec", item)
+                for item in expand_application_set(manifest)
+            ]
+        except UnsupportedApplicationSetError as error:
             self.unreadable.append((owner, str(error)))
             return
-        self.sets.append((owner, manifest, made))
-        self.applications.extend(made)
+        self.application_sets.append((owner, manifest, generated))
+        self.applications.extend(generated)
 
-    def _application(self, owner: ObjectId, field: str, manifest: Mapping[str, Any]) -> Application:
+    def _parse_application(self, owner: ObjectId, field: str, manifest: Mapping[str, Any]) -> Application:
         spec = mapping(manifest, "spec")
         if "source" in spec:
-            spec = {**spec, "source": self._below(mapping(spec, "source"))}
+            spec = {**spec, "source": self._with_relative_path(mapping(spec, "source"))}
         return Application(
             owner=owner,
             field=field,
@@ -120,34 +136,36 @@ class ArgoView:
             spec=spec,
         )
 
-    def _below(self, source: Mapping[str, Any]) -> Mapping[str, Any]:
+    def _with_relative_path(self, source: Mapping[str, Any]) -> Mapping[str, Any]:
         """The source with its path from the fleet's folder on."""
         path = text(source, "path")
-        inside = next((path[len(top) + 1 :] for top in self._folders if path.startswith(f"{top}/")), None)
-        return source if inside is None else {**source, "path": inside}
+        relative = next(
+            (path[len(prefix) + 1 :] for prefix in self._path_prefixes if path.startswith(f"{prefix}/")), None
+        )
+        return source if relative is None else {**source, "path": relative}
 
-    def delivered(self, application: Application) -> Delivered:
-        known = self._delivered.get(id(application))
-        if known is None:
-            known = [entry for _, source in application.sources() for entry in self.held(source)]
-            self._delivered[id(application)] = known
-        return known
+    def synced_objects(self, application: Application) -> SyncedObjects:
+        objects = self._synced_cache.get(id(application))
+        if objects is None:
+            objects = [entry for _, source in application.sources() for entry in self.source_objects(source)]
+            self._synced_cache[id(application)] = objects
+        return objects
 
-    def written(self, application: Application) -> Iterator[ObjectId]:
+    def written_objects(self, application: Application) -> Iterator[ObjectId]:
         """Every object that `application` writes: those that it delivers, and a namespace for them."""
-        for _, item, _ in self.delivered(application):
+        for _, item, _ in self.synced_objects(application):
             yield item
         if CREATE_NAMESPACE in (option for option in texts(application.spec, "syncPolicy", "syncOptions")):
             yield ObjectId(group="", kind="Namespace", namespace="", name=application.namespace)
 
     def namespaces(self, application: Application) -> set[str]:
-        named = {item.namespace for _, item, _ in self.delivered(application)} - {""}
+        named = {item.namespace for _, item, _ in self.synced_objects(application)} - {""}
         return named | {application.namespace}
 
-    def held(self, source: Mapping[str, Any]) -> Iterator[tuple[str, ObjectId, Manifest]]:
+    def source_objects(self, source: Mapping[str, Any]) -> Iterator[tuple[str, ObjectId, Manifest]]:
         """Every object in a source's path, and with `directory.recurse` in the folders below it."""
         root = text(source, "path")
-        recurse = at(source, "directory", "recurse") is True
+        recurse = value_at(source, "directory", "recurse") is True
         for path, identity, manifest in self.directories.get(root, ()):
             if recurse or "/" not in path.removeprefix(f"{root}/"):
                 yield path, identity, manifest
@@ -157,20 +175,22 @@ EXPRESSION: Final = re.compile(r"\{\{-?\s*(.*?)\s*-?\}\}")
 FIELD: Final = re.compile(r"\.?([A-Za-z_][\w-]*(?:\.[A-Za-z_][\w-]*)*)")
 
 
-class UnreadableError(ValueError):
+class UnsupportedApplicationSetError(ValueError):
     """An ApplicationSet uses something that can't be evaluated without Argo CD; the message says what."""
 
 
-def applications(manifest: Manifest) -> Iterator[Mapping[str, Any]]:
+def expand_application_set(manifest: Manifest) -> Iterator[Mapping[str, Any]]:
     """The Applications of an ApplicationSet.
 
     Evaluates list generators and plain fields of Go templates; raises UnreadableError for anything else.
     """
-    if at(manifest, "spec", "templatePatch"):
-        raise UnreadableError("templatePatch cannot be evaluated")
+    if value_at(manifest, "spec", "templatePatch"):
+        raise UnsupportedApplicationSetError("templatePatch cannot be evaluated")
     for generator in mappings(manifest, "spec", "generators"):
         if "list" not in generator:
-            raise UnreadableError(f"generator {', '.join(generator) or '{}'} cannot be evaluated")
+            raise UnsupportedApplicationSetError(
+                f"generator {', '.join(generator) or '{}'} cannot be evaluated"
+            )
         for element in mappings(generator, "list", "elements"):
             yield _render(mapping(manifest, "spec", "template"), element)
 
@@ -181,13 +201,13 @@ def _render(template: Any, parameters: Mapping[str, Any]) -> Any:
     if isinstance(template, list):
         return [_render(item, parameters) for item in template]
     if isinstance(template, str):
-        return EXPRESSION.sub(lambda found: _value(found[1], parameters), template)
+        return EXPRESSION.sub(lambda match: _evaluate(match[1], parameters), template)
     return template
 
 
-def _value(expression: str, parameters: Mapping[str, Any]) -> str:
+def _evaluate(expression: str, parameters: Mapping[str, Any]) -> str:
     field = FIELD.fullmatch(expression)
-    value = at(parameters, *field[1].split(".")) if field else None
+    value = value_at(parameters, *field[1].split(".")) if field else None
     if not isinstance(value, (str, int)):
-        raise UnreadableError(f"template expression {expression!r} has no value")
+        raise UnsupportedApplicationSetError(f"template expression {expression!r} has no value")
     return str(value)

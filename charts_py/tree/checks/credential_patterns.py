@@ -9,18 +9,18 @@ from typing import Any, Final
 
 from charts_py.tree.checks.accessors import text, walk
 
-WORDS: Final = (
+CREDENTIAL_WORDS: Final = (
     r"(?:password|passwd|passphrase|secret|token|credentials?|api[_-]?key|access[_-]?key(?:[_-]?id)?|"
     r"secret[_-]?key|private[_-]?key|client[_-]?secret|dsn)"
 )
-NAME: Final = re.compile(rf"(?:.*[_.-])?{WORDS}", re.IGNORECASE)
+CREDENTIAL_NAME: Final = re.compile(rf"(?:.*[_.-])?{CREDENTIAL_WORDS}", re.IGNORECASE)
 """A name that ends in one of the words, as a whole word: DB_PASSWORD, not TOKEN_TTL or PASSWORD_FILE."""
 
 ASSIGNMENT: Final = re.compile(
-    rf"""^[ \t]*(?:-[ \t]+)?(?:--)?["']?(?:[\w.-]*[_.-])?{WORDS}["']?[ \t]*[:=][ \t]*(\S.*?)[ \t]*,?$""",
+    rf"""^[ \t]*(?:-[ \t]+)?(?:--)?["']?(?:[\w.-]*[_.-])?{CREDENTIAL_WORDS}["']?[ \t]*[:=][ \t]*(\S.*?)[ \t]*,?$""",
     re.IGNORECASE | re.MULTILINE,
 )
-VALUE: Final = re.compile(
+CREDENTIAL_VALUE: Final = re.compile(
     r"-----BEGIN (?:[A-Z]+ )*PRIVATE KEY-----"
     r"|\b(?:AKIA|ASIA)[0-9A-Z]{16}\b"
     r"|\bgh[pousr]_[A-Za-z0-9]{36,}\b|\bgithub_pat_[A-Za-z0-9_]{40,}"
@@ -33,7 +33,7 @@ VALUE: Final = re.compile(
 )
 """Values that are credentials under any name: key blocks, provider tokens, JWTs, user:password in a URL."""
 
-HARMLESS: Final = re.compile(
+HARMLESS_VALUE: Final = re.compile(
     r"""["']?(?:|ENC\[.*|\$.*|\{\{.*|<.*|/.*|\.{1,2}/.*|null|~|none|true|false|yes|no|enabled|disabled"""
     r"""|required|optional|file|env|vault|\d{1,3}|[|>][+-]?)["']?""",
     re.IGNORECASE,
@@ -41,16 +41,16 @@ HARMLESS: Final = re.compile(
 """Not secret: SOPS ciphertext, references, templates, paths, switches, small numbers and block markers."""
 
 
-def reveals(value: str) -> bool:
-    return any(map(_line_reveals, value.split("\n")))
+def reveals_credential(value: str) -> bool:
+    return any(map(_line_reveals_credential, value.split("\n")))
 
 
 @functools.lru_cache(maxsize=1 << 15)
-def _line_reveals(line: str) -> bool:
+def _line_reveals_credential(line: str) -> bool:
     """Regions name each other in their configuration: most of their lines are those of others."""
-    if VALUE.search(line):
+    if CREDENTIAL_VALUE.search(line):
         return True
-    return any(not HARMLESS.fullmatch(found[1]) for found in ASSIGNMENT.finditer(line))
+    return any(not HARMLESS_VALUE.fullmatch(match[1]) for match in ASSIGNMENT.finditer(line))
 
 
 _URL_CREDENTIAL: Final = re.compile(
@@ -73,13 +73,13 @@ _SECRET_REFERENCE: Final = frozenset(["existingSecret", "name", "remoteRef", "se
 
 def has_credential(value: str) -> bool:
     """Whether the text contains a credential, whatever key it is stored under."""
-    return VALUE.search(value) is not None or _URL_CREDENTIAL.search(value) is not None
+    return CREDENTIAL_VALUE.search(value) is not None or _URL_CREDENTIAL.search(value) is not None
 
 
 def credential_fields(manifest: Mapping[str, Any]) -> Iterator[str]:
     """The fields with a credential among the repository URLs and Helm values of an Argo CD or Flux object."""
     for field, value in walk(manifest, _SOURCE_FIELDS):
-        yield from _fields(value, field, "", {})
+        yield from _find_credentials(value, field, "", {})
 
 
 _SOURCE_FIELDS: Final = " ".join(
@@ -95,21 +95,21 @@ _SOURCE_FIELDS: Final = " ".join(
 )
 
 
-def _fields(value: object, field: str, key: str, siblings: Mapping[str, Any]) -> Iterator[str]:
+def _find_credentials(value: object, field: str, key: str, siblings: Mapping[str, Any]) -> Iterator[str]:
     if isinstance(value, dict):
         for name, entry in value.items():
             # In `{name: DB_PASSWORD, value: ...}` and in the body of a Secret, the key itself says nothing.
-            meaning = key if key in _SECRET_BODIES else text(value, "name") if name == "value" else name
-            yield from _fields(entry, f"{field}.{name}", meaning, value)
+            effective_key = key if key in _SECRET_BODIES else text(value, "name") if name == "value" else name
+            yield from _find_credentials(entry, f"{field}.{name}", effective_key, value)
     elif isinstance(value, list):
         for index, entry in enumerate(value):
-            yield from _fields(entry, f"{field}[{index}]", "", {})
+            yield from _find_credentials(entry, f"{field}[{index}]", "", {})
     elif isinstance(value, str | int):
         literal = str(value)
         if (
             has_credential(literal)
             or _has_assignment(literal)
-            or (_names_credential(key, siblings) and not HARMLESS.fullmatch(literal))
+            or (_names_credential(key, siblings) and not HARMLESS_VALUE.fullmatch(literal))
         ):
             yield field
 
@@ -117,8 +117,10 @@ def _fields(value: object, field: str, key: str, siblings: Mapping[str, Any]) ->
 def _names_credential(key: str, siblings: Mapping[str, Any]) -> bool:
     if key == "secretKey" and not _SECRET_REFERENCE.isdisjoint(siblings):
         return False
-    words = _WORD_START.sub("_", key)
-    return key in _SECRET_BODIES or bool(NAME.fullmatch(words) and not _SECRET_NAME.fullmatch(words))
+    snake_case = _WORD_START.sub("_", key)
+    return key in _SECRET_BODIES or bool(
+        CREDENTIAL_NAME.fullmatch(snake_case) and not _SECRET_NAME.fullmatch(snake_case)
+    )
 
 
 _LINE: Final = re.compile(r"""^[ \t-]*["']?([\w.-]+)["']?[ \t]*[:=][ \t]*(\S.*?)[ \t,]*$""", re.MULTILINE)
@@ -128,6 +130,6 @@ def _has_assignment(value: str) -> bool:
     """Whether a file or a block of Helm values that is embedded as text sets a credential."""
     lines = dict(_LINE.findall(value))
     return any(
-        _names_credential(key, lines) and not HARMLESS.fullmatch(entry) and entry not in ("{}", "[]")
+        _names_credential(key, lines) and not HARMLESS_VALUE.fullmatch(entry) and entry not in ("{}", "[]")
         for key, entry in _LINE.findall(value)
     )

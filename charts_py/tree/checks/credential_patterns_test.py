@@ -35,7 +35,7 @@ def test_credential_in_helm_values_is_found_but_a_reference_is_not(values: str, 
 
 
 @pytest.mark.parametrize(
-    ("url", "found"),
+    ("url", "is_credential"),
     [
         ("https://bot:hunter2@git.example.com/x.git", True),
         (f"https://{'a1' * 20}@git.example.com/x.git", True),
@@ -46,5 +46,8 @@ def test_credential_in_helm_values_is_found_but_a_reference_is_not(values: str, 
         ("git@git.example.com:team/x.git", False),
     ],
 )
-def test_credential_in_repository_url_is_found_but_a_user_name_is_not(url: str, found: bool) -> None:
-    assert list(credential_fields({"spec": {"source": {"repoURL": url}}})) == ["spec.source.repoURL"] * found
+def test_credential_in_repository_url_is_found_but_a_user_name_is_not(url: str, is_credential: bool) -> None:
+    assert (
+        list(credential_fields({"spec": {"source": {"repoURL": url}}}))
+        == ["spec.source.repoURL"] * is_credential
+    )

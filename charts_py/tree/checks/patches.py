@@ -7,7 +7,7 @@ from typing import Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.additions import ANY_NAMESPACE, PATCHES, patch_keys
-from charts_py.tree.checks.cluster_view import spelt_kind
+from charts_py.tree.checks.cluster_view import qualified_kind
 from charts_py.tree.checks.severity import PATCH_AMBIGUOUS
 from charts_py.tree.finding import Finding
 
@@ -30,29 +30,33 @@ def patch_findings(
         kind, _, name = key.partition("/")
         item = ObjectId(group="", kind=kind, namespace="", name=name)
         if not targets:
-            yield Finding(UNMATCHED, cluster, item, PATCHES, _unmatched(kind, objects))
+            yield Finding(UNMATCHED, cluster, item, PATCHES, _unmatched_message(kind, objects))
         elif len(targets) > 1 and not name.startswith(f"{ANY_NAMESPACE}/"):
-            yield Finding(PATCH_AMBIGUOUS, cluster, item, PATCHES, _ambiguous(targets))
+            yield Finding(PATCH_AMBIGUOUS, cluster, item, PATCHES, _ambiguous_message(targets))
 
 
-def _unmatched(kind: str, objects: Collection[ObjectId]) -> str:
-    same = sorted({_key(each, each.kind) for each in objects if each.kind == kind.partition(".")[0]})
-    known = f"Objects of that kind: {', '.join(same)}" if same else "It has no object of that kind"
+def _unmatched_message(kind: str, objects: Collection[ObjectId]) -> str:
+    same_kind = sorted(
+        {_patch_key(each, each.kind) for each in objects if each.kind == kind.partition(".")[0]}
+    )
+    hint = f"Objects of that kind: {', '.join(same_kind)}" if same_kind else "It has no object of that kind"
     return (
-        f"the region has no object that matches this patch. {known}. A patch key has the form Kind/name or "
+        f"the region has no object that matches this patch. {hint}. A patch key has the form Kind/name or "
         "Kind/namespace/name."
     )
 
 
-def _ambiguous(targets: list[ObjectId]) -> str:
+def _ambiguous_message(targets: list[ObjectId]) -> str:
     first = targets[0]
-    kind = first.kind if len({each.group for each in targets}) == 1 else spelt_kind(first.group, first.kind)
+    kind = (
+        first.kind if len({each.group for each in targets}) == 1 else qualified_kind(first.group, first.kind)
+    )
     return (
         f"the patch changes {len(targets)} objects: {', '.join(map(str, targets))}. To patch one of them, "
-        f"use a key such as {_key(first, kind)}. To patch all of them, use "
+        f"use a key such as {_patch_key(first, kind)}. To patch all of them, use "
         f"{first.kind}/{ANY_NAMESPACE}/{first.name}."
     )
 
 
-def _key(target: ObjectId, kind: str) -> str:
+def _patch_key(target: ObjectId, kind: str) -> str:
     return "/".join(filter(None, (kind, target.namespace, target.name)))

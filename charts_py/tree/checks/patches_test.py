@@ -1,10 +1,10 @@
 import pytest
 
 from charts_py.tree.checks.patches import patch_findings
-from charts_py.tree.checks.waivers import parse
+from charts_py.tree.checks.waivers import parse_object_id
 
 OBJECTS = [
-    parse(each)
+    parse_object_id(each)
     for each in (
         "ConfigMap blog/conf",
         "ConfigMap shop/conf",

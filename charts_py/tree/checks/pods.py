@@ -9,7 +9,7 @@ from typing import Any, Final, Literal
 
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.tree.checks.accessors import entries, mapping, mappings, number, string_map, text
-from charts_py.tree.checks.rule import nearest
+from charts_py.tree.checks.rule import suggest
 
 TEMPLATE_FIELDS: Final[dict[tuple[str, str], tuple[str, ...]]] = {
     ("", "Pod"): (),
@@ -91,22 +91,22 @@ class PodTemplate:
     def has_port(self, port: str | int, protocol: str | None = None) -> bool:
         """Whether a container declares `port`, by name or by number."""
         return any(
-            port == (name if isinstance(port, str) else number_) and protocol in (None, spoken)
-            for name, number_, spoken in self.ports
+            port == (name if isinstance(port, str) else number_) and protocol in (None, port_protocol)
+            for name, number_, port_protocol in self.ports
         )
 
-    def lacks_container(self, name: str) -> str:
+    def container_problem(self, name: str) -> str:
         """What is wrong with a reference to the container `name`; "" if nothing."""
-        there = [container.name for container in self.containers]
-        if name in there:
+        available = [container.name for container in self.containers]
+        if name in available:
             return ""
-        return f"{self.owner} has no container {name!r}{nearest(name, there)}. Correct the name."
+        return f"{self.owner} has no container {name!r}{suggest(name, available)}. Correct the name."
 
-    def spell_ports(self) -> str:
+    def port_list(self) -> str:
         return ", ".join(f"{n} ({name})" if name else str(n) for name, n, _ in self.ports) or "none"
 
 
-def template_of(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
+def pod_template(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
     """The pods that `manifest` makes, None for a kind that makes none."""
     path = TEMPLATE_FIELDS.get((owner.group, owner.kind))
     template = {} if path is None else mapping(manifest, *path)
@@ -125,11 +125,11 @@ def template_of(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
 
 def _containers(spec: Mapping[str, Any], field: str) -> Iterator[Container]:
     for key, role in _ROLES.items():
-        for place, container in entries(spec, f"{key}[]", field):
-            stays = role == "init" and container.get("restartPolicy") == "Always"
+        for container_field, container in entries(spec, f"{key}[]", field):
+            is_sidecar = role == "init" and container.get("restartPolicy") == "Always"
             yield Container(
-                field=place,
+                field=container_field,
                 name=text(container, "name"),
                 spec=container,
-                role="sidecar" if stays else role,
+                role="sidecar" if is_sidecar else role,
             )

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from types import ModuleType
 from typing import Any, Final
 
-from charts_py.contract.external import External
+from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD
@@ -43,7 +43,7 @@ from charts_py.tree.finding import Finding
 from charts_py.tree.schemas.check import RULE, RULE_MISSING
 
 
-def _rules(*modules: ModuleType) -> Iterator[Rule]:
+def _rules_in(*modules: ModuleType) -> Iterator[Rule]:
     for module in modules:
         yield from (each for each in vars(module).values() if isinstance(each, Rule))
 
@@ -54,21 +54,29 @@ def external_unused(view: ClusterView) -> Iterator[Problem]:
     itself. An entry under `existing` may be unreferenced."""
     for identity, item in view.external.items():
         if identity in view.by_id:
-            why = "the generated manifests also contain it. Remove the declaration or the object."
-            yield identity, "metadata.name", f"the object is declared as provided by {item.owner}, but {why}"
-        elif item.needed and identity not in view.used:
-            why = "nothing refers to it. Remove the declaration."
-            yield identity, "metadata.name", f"the object is declared as provided by {item.owner}, but {why}"
+            reason = "the generated manifests also contain it. Remove the declaration or the object."
+            yield (
+                identity,
+                "metadata.name",
+                f"the object is declared as provided by {item.owner}, but {reason}",
+            )
+        elif item.needed and identity not in view.used_externals:
+            reason = "nothing refers to it. Remove the declaration."
+            yield (
+                identity,
+                "metadata.name",
+                f"the object is declared as provided by {item.owner}, but {reason}",
+            )
 
 
 RULES: Final = (
-    *_rules(uniqueness, config, workloads, scaling, network, mesh, monitoring, rbac, api_server, backup),
+    *_rules_in(uniqueness, config, workloads, scaling, network, mesh, monitoring, rbac, api_server, backup),
     *references.RULES,
-    *_rules(rollouts, consensus, nodes, health, pod_security, credentials, images),
+    *_rules_in(rollouts, consensus, nodes, health, pod_security, credentials, images),
     # Only now is it known which externals were needed.
     external_unused,
 )
-ARGOCD_RULES: Final = tuple(_rules(argocd))
+ARGOCD_RULES: Final = tuple(_rules_in(argocd))
 
 _UNIDENTIFIED: Final = "object-unidentified"
 _COUNT_MISMATCH: Final = "object-count-mismatch"
@@ -88,7 +96,7 @@ RULE_DOCS: Final = {
 """What must hold, by the ids of all findings that can be waived or come from waivers."""
 
 
-def run(cluster: str, objects: Sequence[Manifest], external: Sequence[External] = ()) -> list[Finding]:
+def run(cluster: str, objects: Sequence[Manifest], external: Sequence[ExternalObject] = ()) -> list[Finding]:
     """Check all objects of one cluster, named `<environment>/<region>`; the findings are sorted.
 
     Wrong shapes never raise: the schema check reports them, the rules skip what they can't read.
@@ -96,8 +104,8 @@ def run(cluster: str, objects: Sequence[Manifest], external: Sequence[External] 
     identified: list[tuple[ObjectId, Manifest]] = []
     findings: list[Finding] = []
     for index, manifest in enumerate(objects):
-        if found := identify(manifest):
-            identified.append((found, manifest))
+        if identity := identify(manifest):
+            identified.append((identity, manifest))
         else:
             name = text(manifest, "metadata", "name") or f"object {index}"
             item = ObjectId(group="", kind=text(manifest, "kind") or "?", namespace="", name=name)
@@ -107,7 +115,7 @@ def run(cluster: str, objects: Sequence[Manifest], external: Sequence[External] 
             )
             findings.append(Finding(_UNIDENTIFIED, cluster, item, "metadata.name", message))
     view = ClusterView(identified, external)
-    return sorted([*findings, *_found(cluster, RULES, view)])
+    return sorted([*findings, *_apply_rules(cluster, RULES, view)])
 
 
 def run_region(region: Region, objects: Sequence[Manifest], omitted: Collection[ObjectId]) -> list[Finding]:
@@ -123,12 +131,12 @@ def run_region(region: Region, objects: Sequence[Manifest], omitted: Collection[
     ]
 
 
-def _found(cluster: str, rules: Sequence[Rule], view: Any) -> Iterator[Finding]:
+def _apply_rules(cluster: str, rules: Sequence[Rule], view: Any) -> Iterator[Finding]:
     return (Finding(rule.id, cluster, *problem) for rule in rules for problem in rule.check(view))
 
 
 def run_argocd(
-    files: Files, folders: Collection[str] = (), foreign_projects: Collection[str] = ()
+    files: Files, path_prefixes: Collection[str] = (), foreign_projects: Collection[str] = ()
 ) -> list[Finding]:
     """Check every Argo CD's objects (under `argocd/`) against all `files` of the fleet's folder by path.
 
@@ -136,35 +144,35 @@ def run_argocd(
     foreign_projects: AppProjects that people keep.
     """
     findings: list[Finding] = []
-    for name, control in instances(files).items():
-        view = ArgoView(control, files, "" if name == ARGOCD else name, folders, foreign_projects)
-        findings += _found(name, ARGOCD_RULES, view)
+    for name, argocd_files in argocd_instances(files).items():
+        view = ArgoView(argocd_files, files, "" if name == ARGOCD else name, path_prefixes, foreign_projects)
+        findings += _apply_rules(name, ARGOCD_RULES, view)
     return sorted(findings)
 
 
-def instances(files: Files) -> Mapping[str, Files]:
+def argocd_instances(files: Files) -> Mapping[str, Files]:
     """The files of each Argo CD by the name that findings use: `argocd` for the hub, else the region."""
-    found: dict[str, dict[str, Sequence[Manifest]]] = {}
+    by_instance: dict[str, dict[str, Sequence[Manifest]]] = {}
     for path, manifests in files.items():
         parts = path.split("/")
         if parts[0] == ARGOCD and len(parts) > 1:
-            own = len(parts) > 3 and parts[1] not in ("applicationsets", rollout.FOLDER)
-            found.setdefault("/".join(parts[1:3]) if own else ARGOCD, {})[path] = manifests
-    return found
+            is_regional = len(parts) > 3 and parts[1] not in ("applicationsets", rollout.DIRECTORY)
+            by_instance.setdefault("/".join(parts[1:3]) if is_regional else ARGOCD, {})[path] = manifests
+    return by_instance
 
 
-def miscounted(cluster: str, objects: int, files: Sequence[str]) -> list[Finding]:
+def check_file_count(cluster: str, objects: int, files: Sequence[str]) -> list[Finding]:
     """Compare the objects that went in with the files that came out, as one finding or none.
 
     Names that differ only in case are one file on some file systems, and count as one.
     """
-    times = Counter(name.casefold() for name in files)
-    if objects == len(files) == len(times):
+    counts = Counter(name.casefold() for name in files)
+    if objects == len(files) == len(counts):
         return []
-    twice = sorted(name for name, count in times.items() if count > 1)
-    detail = f"; duplicate file names: {', '.join(twice)}" if twice else ""
+    duplicates = sorted(name for name, count in counts.items() if count > 1)
+    detail = f"; duplicate file names: {', '.join(duplicates)}" if duplicates else ""
     message = (
-        f"{objects} objects produced {len(times)} distinct files{detail}. Nothing was written. Give every "
+        f"{objects} objects produced {len(counts)} distinct files{detail}. Nothing was written. Give every "
         "object a unique name."
     )
     item = ObjectId(group="", kind="Cluster", namespace="", name=cluster)

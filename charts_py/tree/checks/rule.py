@@ -24,16 +24,16 @@ class Rule:
     check: Check
 
 
-def rule(identity: str) -> Callable[[Check], Rule]:
+def rule(rule_id: str) -> Callable[[Check], Rule]:
     """Makes a rule of a function, whose docstring's first paragraph says what must hold."""
 
-    def make(check: Check) -> Rule:
-        return Rule(identity, " ".join((check.__doc__ or "").split("\n\n")[0].split()), check)
+    def decorate(check: Check) -> Rule:
+        return Rule(rule_id, " ".join((check.__doc__ or "").split("\n\n")[0].split()), check)
 
-    return make
+    return decorate
 
 
-def nearest(name: str, there: Sequence[str]) -> str:
+def suggest(name: str, available: Sequence[str]) -> str:
     """` (there is ...)` with the closest names first, "" when there is nothing to offer."""
-    close = difflib.get_close_matches(name, there, n=3, cutoff=0.5) or list(there[:5])
-    return f" (available: {', '.join(close)})" if close else ""
+    closest = difflib.get_close_matches(name, available, n=3, cutoff=0.5) or list(available[:5])
+    return f" (available: {', '.join(closest)})" if closest else ""

@@ -4,14 +4,14 @@ import json
 
 import pytest
 
-from charts_py.tree.checks.conftest import GONE
+from charts_py.tree.checks.conftest import DELETE
 from charts_py.tree.checks.rules.health import image_tag
 
 API = "Deployment.apps novacron/novacron-api"
 POD = "spec.template.spec"
-BOX = f"{POD}.containers[0]"
+CONTAINER = f"{POD}.containers[0]"
 VOTERS = "StatefulSet.apps novacron/novacron-consensus"
-CLAIM = "spec.volumeClaimTemplates[0]"
+PVC_TEMPLATE = "spec.volumeClaimTemplates[0]"
 JOB, JOB_POD = "CronJob.batch legacy/tidy", "spec.jobTemplate.spec.template"
 SERVICE = "Service novacron/novacron-api"
 MEMBERS = "Service novacron/novacron-consensus-headless"
@@ -21,18 +21,18 @@ HPA = "HorizontalPodAutoscaler.autoscaling novacron/novacron-api-hpa"
 VPA = "VerticalPodAutoscaler.autoscaling.k8s.io novacron/novacron-api-vpa"
 BUDGET = "PodDisruptionBudget.policy novacron/novacron-consensus"
 REGION = "NovaCronRegion.novacron.io novacron/us-east-1"
-DEFINITION = "CustomResourceDefinition.apiextensions.k8s.io novacronregions.novacron.io"
+CRD = "CustomResourceDefinition.apiextensions.k8s.io novacronregions.novacron.io"
 WEBHOOK = "spec.conversion.webhook.clientConfig.service"
 BINDING = "RoleBinding.rbac.authorization.k8s.io novacron/reader"
 CERTIFICATE = "Certificate.cert-manager.io novacron/novacron-api"
 INJECTED = "metadata.annotations[cert-manager.io/inject-ca-from]"
 SECRET = "ExternalSecret.external-secrets.io novacron/database"
 POLICY = "NetworkPolicy.networking.k8s.io novacron/novacron-api"
-LATER = "NetworkPolicy.networking.k8s.io novacron/later"
+UNMATCHED_POLICY = "NetworkPolicy.networking.k8s.io novacron/later"
 PEER = "spec.ingress[0].from[0]"
 INGRESS = "Ingress.networking.k8s.io novacron/public"
 BACKEND = "spec.rules[0].http.paths[0].backend.service"
-PEERS = "PeerAuthentication.security.istio.io novacron/novacron-consensus"
+PEER_AUTHENTICATION = "PeerAuthentication.security.istio.io novacron/novacron-consensus"
 ACCESS, SOURCE = "AuthorizationPolicy.security.istio.io novacron/novacron-api", "spec.rules[0].from[0].source"
 TELEMETRY = "Telemetry.telemetry.istio.io novacron/novacron"
 GATEWAY = "Gateway.networking.istio.io novacron/public"
@@ -41,9 +41,9 @@ ROUTES, TARGET = (
     "spec.http[0].route[0].destination",
 )
 TRAFFIC = "DestinationRule.networking.istio.io novacron/novacron-api"
-PODS = "PodMonitor.monitoring.coreos.com novacron/novacron-api"
-SERVICES = "ServiceMonitor.monitoring.coreos.com novacron/novacron-api"
-BOARD, PANELS = "ConfigMap monitoring/novacron-dashboard-api", "data[novacron-api.json]"
+POD_MONITOR = "PodMonitor.monitoring.coreos.com novacron/novacron-api"
+SERVICE_MONITOR = "ServiceMonitor.monitoring.coreos.com novacron/novacron-api"
+DASHBOARD, PANELS = "ConfigMap monitoring/novacron-dashboard-api", "data[novacron-api.json]"
 HOURLY = "Schedule.velero.io velero/novacron-hourly-backup"
 DAILY = "Schedule.velero.io velero/novacron-daily-full-backup"
 HOOK = "spec.template.hooks.resources[0]"
@@ -51,7 +51,7 @@ DATABASE = "Cluster.postgresql.cnpg.io novacron/database"
 ARCHIVE = "ObjectStore.barmancloud.cnpg.io novacron/archive"
 CACHE = "RedisCluster.redis.redis.opstreelabs.in novacron/cache"
 ENFORCE = "metadata.labels[pod-security.kubernetes.io/enforce]"
-ARMOR = "container.apparmor.security.beta.kubernetes.io/tidy"
+APPARMOR = "container.apparmor.security.beta.kubernetes.io/tidy"
 TERM = "preferredDuringSchedulingIgnoredDuringExecution[0].podAffinityTerm"
 AFFINITY = f"{POD}.affinity.podAntiAffinity.{TERM}.labelSelector"
 CONSENSUS = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "novacron-consensus"}
@@ -64,97 +64,120 @@ MEMBER, MEMBER_NAME = (
 )
 POOLER = "Pooler.postgresql.cnpg.io novacron/database-pooler"
 SCHEDULED = "ScheduledBackup.postgresql.cnpg.io novacron/database-scheduledbackup"
-BEFORE = {"name": "before", "plugin": {"parameters": {"barmanObjectName": "other"}}}
+EXTERNAL_CLUSTER = {"name": "before", "plugin": {"parameters": {"barmanObjectName": "other"}}}
 FAILOVER = "spec.trafficPolicy.loadBalancer.localityLbSetting"
 LOCATION = "BackupStorageLocation.velero.io velero/default"
 PROJECTED = f"{POD}.volumes[1].projected.sources[0].secret"
 SPREAD = f"{POD}.topologySpreadConstraints[0].labelSelector"
 ISSUER = "ClusterIssuer.cert-manager.io house"
 API_BUDGET = "PodDisruptionBudget.policy novacron/novacron-api"
-ESCALATION = f"{BOX}.securityContext.allowPrivilegeEscalation"
+ESCALATION = f"{CONTAINER}.securityContext.allowPrivilegeEscalation"
 SHA = "0" * 64
 
 
-def labels(**wanted):
-    return {"matchLabels": wanted}
+def labels(**match_labels):
+    return {"matchLabels": match_labels}
 
 
-def budget(**side):
-    return {"selector": labels(app="novacron-consensus"), **side}
+def budget(**limits):
+    return {"selector": labels(app="novacron-consensus"), **limits}
 
 
-def backup(**more):
-    return {"storageLocation": "default", **more}
+def backup(**fields):
+    return {"storageLocation": "default", **fields}
 
 
-def board(expression):
+def dashboard(expression):
     return json.dumps({"panels": [{"title": "Is anybody there?", "targets": [{"expr": expression}]}]})
 
 
-BROKEN = [
+VIOLATIONS = [
     # What identifies objects and entries of lists
-    ("list-entry-repeated", API, f"{BOX}.env[3]", {"name": "LOG_LEVEL", "value": "debug"}),
-    ("list-entry-repeated", API, f"{BOX}.ports[2]", {"name": "x", "containerPort": 8080, "protocol": "TCP"}),
-    ("list-entry-repeated", API, f"{BOX}.volumeMounts[2]", {"name": "tls", "mountPath": "/tls"}),
-    ("name-repeated", API, f"{BOX}.ports[1].name", "http"),
-    ("name-repeated", API, f"{POD}.initContainers", [{"name": "api"}], f"{BOX}.name"),
-    ("name-repeated", SERVICE, "spec.ports[0].name", GONE),
-    ("custom-resource-undefined", DEFINITION, "", GONE, "kind", REGION),
+    ("list-entry-repeated", API, f"{CONTAINER}.env[3]", {"name": "LOG_LEVEL", "value": "debug"}),
+    (
+        "list-entry-repeated",
+        API,
+        f"{CONTAINER}.ports[2]",
+        {"name": "x", "containerPort": 8080, "protocol": "TCP"},
+    ),
+    ("list-entry-repeated", API, f"{CONTAINER}.volumeMounts[2]", {"name": "tls", "mountPath": "/tls"}),
+    ("name-repeated", API, f"{CONTAINER}.ports[1].name", "http"),
+    ("name-repeated", API, f"{POD}.initContainers", [{"name": "api"}], f"{CONTAINER}.name"),
+    ("name-repeated", SERVICE, "spec.ports[0].name", DELETE),
+    ("custom-resource-undefined", CRD, "", DELETE, "kind", REGION),
     ("custom-resource-undefined", REGION, "apiVersion", "novacron.io/v2"),
-    ("custom-resource-undefined", DEFINITION, "spec.scope", "Cluster", "metadata.namespace", REGION),
-    ("webhook-service-missing", DEFINITION, f"{WEBHOOK}.port", GONE, WEBHOOK),
+    ("custom-resource-undefined", CRD, "spec.scope", "Cluster", "metadata.namespace", REGION),
+    ("webhook-service-missing", CRD, f"{WEBHOOK}.port", DELETE, WEBHOOK),
     # ConfigMaps and Secrets
     ("config-map-missing", API, f"{CONFIG}.name", "setings", CONFIG),
     ("config-map-missing", SETTINGS, "metadata.namespace", "legacy", CONFIG, API),
-    ("config-map-missing", API, f"{BOX}.envFrom[0].configMapRef.optional", GONE, f"{BOX}.envFrom[0]"),
+    (
+        "config-map-missing",
+        API,
+        f"{CONTAINER}.envFrom[0].configMapRef.optional",
+        DELETE,
+        f"{CONTAINER}.envFrom[0]",
+    ),
     ("config-map-key-missing", API, f"{CONFIG}.items[0].key", "x", CONFIG),
     ("secret-missing", CERTIFICATE, "spec.secretName", "x", PROJECTED, API),
     ("secret-missing", API, f"{POD}.imagePullSecrets[0].name", "registri", f"{POD}.imagePullSecrets[0]"),
-    ("secret-missing", SECRET, "metadata.namespace", "legacy", f"{BOX}.env[2].valueFrom", API),
-    ("secret-key-missing", API, f"{BOX}.env[2].valueFrom.secretKeyRef.key", "x", f"{BOX}.env[2].valueFrom"),
+    ("secret-missing", SECRET, "metadata.namespace", "legacy", f"{CONTAINER}.env[2].valueFrom", API),
+    (
+        "secret-key-missing",
+        API,
+        f"{CONTAINER}.env[2].valueFrom.secretKeyRef.key",
+        "x",
+        f"{CONTAINER}.env[2].valueFrom",
+    ),
     ("issuer-missing", CERTIFICATE, "spec.issuerRef", {"name": "house"}),
     ("issuer-missing", CERTIFICATE, "spec.issuerRef.name", "", "spec.issuerRef"),
     ("issuer-secret-missing", ISSUER, "spec.ca.secretName", "novacron-api-tls"),
     ("secret-made-twice", SECRET, "spec.target.name", "novacron-api-tls"),
     ("secret-store-missing", SECRET, "spec.secretStoreRef.kind", "SecretStore", "spec.secretStoreRef"),
-    ("injected-certificate-missing", DEFINITION, INJECTED, "novacron/gone"),
-    ("injected-certificate-missing", DEFINITION, INJECTED, "novacron-api"),
+    ("injected-certificate-missing", CRD, INJECTED, "novacron/gone"),
+    ("injected-certificate-missing", CRD, INJECTED, "novacron-api"),
     # What a workload needs to start
     ("service-account-missing", API, f"{POD}.serviceAccountName", "nobody"),
-    ("priority-class-missing", IMPORTANT, "", GONE, f"{POD}.priorityClassName", API),
+    ("priority-class-missing", IMPORTANT, "", DELETE, f"{POD}.priorityClassName", API),
     ("runtime-class-missing", JOB, f"{JOB_POD}.spec.runtimeClassName", "other"),
-    ("volume-missing", API, f"{BOX}.volumeMounts[1].name", "tsl"),
-    ("volume-missing", VOTERS, f"{CLAIM}.metadata.name", "x", f"{BOX}.volumeMounts[0].name"),
-    ("probe-port-missing", API, f"{BOX}.livenessProbe.httpGet.port", "htpp"),
-    ("probe-port-missing", API, f"{BOX}.lifecycle.preStop.httpGet.port", 8082),
+    ("volume-missing", API, f"{CONTAINER}.volumeMounts[1].name", "tsl"),
+    ("volume-missing", VOTERS, f"{PVC_TEMPLATE}.metadata.name", "x", f"{CONTAINER}.volumeMounts[0].name"),
+    ("probe-port-missing", API, f"{CONTAINER}.livenessProbe.httpGet.port", "htpp"),
+    ("probe-port-missing", API, f"{CONTAINER}.lifecycle.preStop.httpGet.port", 8082),
     ("workload-selector-mismatch", API, "spec.selector.matchLabels.app", "api", "spec.selector"),
     ("affinity-selects-nothing", API, AFFINITY, labels(app="api")),
     ("topology-spread-selects-nothing", API, SPREAD, labels(app="x")),
-    ("stateful-set-service-missing", MEMBERS, "spec.clusterIP", GONE, "spec.serviceName", VOTERS),
+    ("stateful-set-service-missing", MEMBERS, "spec.clusterIP", DELETE, "spec.serviceName", VOTERS),
     ("stateful-set-service-missing", MEMBERS, "metadata.namespace", "legacy", "spec.serviceName", VOTERS),
     ("stateful-set-service-missing", MEMBERS, "spec.selector", {"app": "x"}, "spec.serviceName", VOTERS),
-    ("storage-class-missing", FAST, "", GONE, f"{CLAIM}.spec.storageClassName", VOTERS),
-    ("volume-attributes-class-missing", VOTERS, f"{CLAIM}.spec.volumeAttributesClassName", "silver"),
+    ("storage-class-missing", FAST, "", DELETE, f"{PVC_TEMPLATE}.spec.storageClassName", VOTERS),
+    ("volume-attributes-class-missing", VOTERS, f"{PVC_TEMPLATE}.spec.volumeAttributesClassName", "silver"),
     ("persistent-volume-claim-missing", VOTERS, f"{POD}.volumes[0].persistentVolumeClaim.claimName", "x"),
     ("volume-snapshot-class-missing", SNAPSHOT, "spec.volumeSnapshotClassName", "other"),
-    ("port-not-of-house", API, f"{BOX}.ports[2]", {"name": "debug", "containerPort": 6060}),
-    ("port-of-house-missing", API, f"{BOX}.ports[1].protocol", "UDP", f"{POD}.containers"),
+    ("port-not-of-house", API, f"{CONTAINER}.ports[2]", {"name": "debug", "containerPort": 6060}),
+    ("port-of-house-missing", API, f"{CONTAINER}.ports[1].protocol", "UDP", f"{POD}.containers"),
     # What keeps it well
-    ("liveness-probe-missing", API, f"{BOX}.livenessProbe", GONE),
-    ("readiness-probe-missing", API, f"{BOX}.readinessProbe", GONE),
-    ("image-untagged", API, f"{BOX}.image", "registry.example:5000/novacron/api"),
-    ("image-latest", API, f"{BOX}.image", f"novacron/api:latest@sha256:{SHA}"),
+    ("liveness-probe-missing", API, f"{CONTAINER}.livenessProbe", DELETE),
+    ("readiness-probe-missing", API, f"{CONTAINER}.readinessProbe", DELETE),
+    ("image-untagged", API, f"{CONTAINER}.image", "registry.example:5000/novacron/api"),
+    ("image-latest", API, f"{CONTAINER}.image", f"novacron/api:latest@sha256:{SHA}"),
     ("update-loses-capacity", API, "spec.strategy.rollingUpdate.maxUnavailable", 1),
     ("update-loses-capacity", API, "spec.strategy.rollingUpdate.maxUnavailable", "25%"),
     ("update-loses-capacity", API, "spec.strategy.rollingUpdate.maxSurge", 0),
-    ("update-loses-capacity", API, "spec.strategy", GONE, "spec.strategy.rollingUpdate.maxUnavailable"),
+    ("update-loses-capacity", API, "spec.strategy", DELETE, "spec.strategy.rollingUpdate.maxUnavailable"),
     ("update-loses-capacity", API, "spec.strategy.type", "Recreate"),
-    ("pre-stop-missing", API, f"{BOX}.lifecycle", GONE, f"{BOX}.lifecycle.preStop"),
+    ("pre-stop-missing", API, f"{CONTAINER}.lifecycle", DELETE, f"{CONTAINER}.lifecycle.preStop"),
     ("grace-shorter-than-pre-stop", API, f"{POD}.terminationGracePeriodSeconds", 10),
-    ("requests-missing", API, f"{BOX}.resources.requests.cpu", GONE),
-    ("requests-missing", API, f"{BOX}.resources.requests.memory", GONE),
-    ("memory-limit-missing", API, f"{BOX}.resources.limits", GONE, f"{BOX}.resources.limits.memory"),
-    ("limit-below-request", API, f"{BOX}.resources.limits.memory", "127Mi"),
+    ("requests-missing", API, f"{CONTAINER}.resources.requests.cpu", DELETE),
+    ("requests-missing", API, f"{CONTAINER}.resources.requests.memory", DELETE),
+    (
+        "memory-limit-missing",
+        API,
+        f"{CONTAINER}.resources.limits",
+        DELETE,
+        f"{CONTAINER}.resources.limits.memory",
+    ),
+    ("limit-below-request", API, f"{CONTAINER}.resources.limits.memory", "127Mi"),
     ("quota-too-small", QUOTA, "spec.hard[requests.cpu]", "10.5"),
     ("quota-too-small", QUOTA, "spec.hard[requests.memory]", "13Gi"),
     ("quota-too-small", QUOTA, "spec.hard[limits.memory]", "26Gi"),
@@ -169,7 +192,7 @@ BROKEN = [
     ("replicas-owned-elsewhere", VOTERS, "spec.replicas", 0),
     ("vpa-beside-hpa", VPA, "spec.updatePolicy.updateMode", "Auto"),
     ("vpa-beside-hpa", VPA, "spec.updatePolicy.updateMode", "Initial"),
-    ("vpa-beside-hpa", VPA, "spec.updatePolicy.updateMode", GONE),
+    ("vpa-beside-hpa", VPA, "spec.updatePolicy.updateMode", DELETE),
     ("hpa-bounds-invalid", HPA, "spec.minReplicas", 101),
     ("hpa-bounds-of-house", HPA, "spec.minReplicas", 2),
     ("hpa-bounds-of-house", HPA, "spec.maxReplicas", 101),
@@ -179,8 +202,8 @@ BROKEN = [
         for wrong in (0, 2, 4, 13, "5", True)
     ),
     ("quorum-size-wrong", REGION, "spec.dwcp.acp.quorumSize", 2),
-    ("consensus-count-unknown", REGION, "", GONE, "metadata.name", VOTERS),
-    ("consensus-pdb-missing", BUDGET, "", GONE, "spec.selector", VOTERS),
+    ("consensus-count-unknown", REGION, "", DELETE, "metadata.name", VOTERS),
+    ("consensus-pdb-missing", BUDGET, "", DELETE, "spec.selector", VOTERS),
     ("pdb-below-quorum", BUDGET, "spec.maxUnavailable", 3),
     ("pdb-below-quorum", BUDGET, "spec.maxUnavailable", "41%"),
     ("pdb-below-quorum", BUDGET, "spec", budget(minAvailable=2), "spec.minAvailable"),
@@ -191,10 +214,10 @@ BROKEN = [
     ("service-selects-nothing", MEMBER, MEMBER_NAME, "consensus-0", "spec.selector"),
     ("service-target-port-missing", SERVICE, "spec.ports[0].targetPort", "web"),
     ("service-target-port-missing", SERVICE, "spec.ports[1].protocol", "UDP", "spec.ports[1].targetPort"),
-    ("service-target-port-missing", SERVICE, "spec.ports[0].targetPort", GONE),
+    ("service-target-port-missing", SERVICE, "spec.ports[0].targetPort", DELETE),
     ("pdb-selects-nothing", API_BUDGET, "spec.selector", labels(app="x")),
     ("network-policy-selects-nothing", POLICY, "spec.podSelector", labels(app="other")),
-    ("network-policy-selects-nothing", LATER, "metadata.annotations", GONE, "spec.podSelector"),
+    ("network-policy-selects-nothing", UNMATCHED_POLICY, "metadata.annotations", DELETE, "spec.podSelector"),
     ("network-policy-peer-selects-nothing", POLICY, f"{PEER}.namespaceSelector", labels(name="istio-system")),
     ("network-policy-peer-selects-nothing", POLICY, f"{PEER}.podSelector", labels(istio="x")),
     ("network-policy-port-missing", POLICY, "spec.ingress[0].ports[0].port", "etcd-peer"),
@@ -202,9 +225,15 @@ BROKEN = [
     ("ingress-backend-missing", INGRESS, f"{BACKEND}.port", {"number": 8080}, BACKEND),
     ("ingress-backend-missing", INGRESS, "spec.tls[0].secretName", "other"),
     # Istio
-    ("mesh-policy-selects-nothing", PEERS, "spec.selector.matchLabels", {"app": "x"}),
+    ("mesh-policy-selects-nothing", PEER_AUTHENTICATION, "spec.selector.matchLabels", {"app": "x"}),
     ("mesh-policy-selects-nothing", GATEWAY, "spec.selector", {"istio": "gateway"}),
-    ("mesh-policy-port-missing", PEERS, "spec.portLevelMtls", {"80": {}}, "spec.portLevelMtls.80"),
+    (
+        "mesh-policy-port-missing",
+        PEER_AUTHENTICATION,
+        "spec.portLevelMtls",
+        {"80": {}},
+        "spec.portLevelMtls.80",
+    ),
     ("mesh-policy-port-missing", ACCESS, "spec.rules[0].to[0].operation.ports[0]", "80"),
     ("mesh-principal-missing", ACCESS, f"{SOURCE}.principals[0]", "cluster.local/ns/novacron/sa/gone"),
     ("mesh-principal-missing", ACCESS, f"{SOURCE}.principals[0]", "cluster.local/ns/gone/sa/novacron-api"),
@@ -215,7 +244,7 @@ BROKEN = [
     ("virtual-service-gateway-missing", ROUTES, "spec.gateways[0]", "istio-system/public"),
     ("virtual-service-gateway-missing", ROUTES, "spec.gateways[0]", "istio-system/"),
     ("virtual-service-host-unserved", ROUTES, "spec.hosts[0]", "api.example.org"),
-    ("virtual-service-host-unserved", ROUTES, "spec.gateways", GONE, "spec.hosts[0]"),
+    ("virtual-service-host-unserved", ROUTES, "spec.gateways", DELETE, "spec.hosts[0]"),
     ("virtual-service-destination-missing", ROUTES, f"{TARGET}.host", "novacron"),
     ("virtual-service-destination-missing", ROUTES, f"{TARGET}.host", "novacron-api.novacron"),
     (
@@ -225,7 +254,7 @@ BROKEN = [
         "novacron-api.legacy.svc.cluster.local",
     ),
     ("virtual-service-port-missing", ROUTES, f"{TARGET}.port.number", 8080, f"{TARGET}.port"),
-    ("virtual-service-port-missing", ROUTES, f"{TARGET}.port", GONE),
+    ("virtual-service-port-missing", ROUTES, f"{TARGET}.port", DELETE),
     ("virtual-service-subset-missing", ROUTES, f"{TARGET}.subset", "canary"),
     ("destination-rule-host-missing", TRAFFIC, "spec.host", "novacron-api.gone.svc.cluster.local"),
     ("destination-rule-host-missing", TRAFFIC, "spec.host", "*.gone.svc.cluster.local"),
@@ -234,17 +263,30 @@ BROKEN = [
         "destination-rule-failover-without-outlier-detection",
         TRAFFIC,
         "spec.trafficPolicy.outlierDetection",
-        GONE,
+        DELETE,
         FAILOVER,
     ),
     # Monitoring
-    ("monitor-selects-nothing", PODS, "spec.namespaceSelector", {"matchNames": ["legacy"]}, "spec.selector"),
-    ("monitor-selects-nothing", SERVICE, "metadata.labels", GONE, "spec.selector", SERVICES),
-    ("monitor-port-missing", PODS, "spec.podMetricsEndpoints[0].port", "metric"),
-    ("monitor-port-missing", SERVICE, "spec.ports[1].name", "prom", "spec.endpoints[0].port", SERVICES),
-    ("monitor-secret-missing", SERVICES, "spec.endpoints[0].tlsConfig.ca.secret.name", "x"),
-    ("dashboard-metric-unknown", BOARD, PANELS, board("http_request_total")),
-    ("dashboard-metric-unknown", BOARD, PANELS, board("novacron_consensus_quorum_held_bucket")),
+    (
+        "monitor-selects-nothing",
+        POD_MONITOR,
+        "spec.namespaceSelector",
+        {"matchNames": ["legacy"]},
+        "spec.selector",
+    ),
+    ("monitor-selects-nothing", SERVICE, "metadata.labels", DELETE, "spec.selector", SERVICE_MONITOR),
+    ("monitor-port-missing", POD_MONITOR, "spec.podMetricsEndpoints[0].port", "metric"),
+    (
+        "monitor-port-missing",
+        SERVICE,
+        "spec.ports[1].name",
+        "prom",
+        "spec.endpoints[0].port",
+        SERVICE_MONITOR,
+    ),
+    ("monitor-secret-missing", SERVICE_MONITOR, "spec.endpoints[0].tlsConfig.ca.secret.name", "x"),
+    ("dashboard-metric-unknown", DASHBOARD, PANELS, dashboard("http_request_total")),
+    ("dashboard-metric-unknown", DASHBOARD, PANELS, dashboard("novacron_consensus_quorum_held_bucket")),
     # RBAC
     ("role-missing", BINDING, "roleRef.name", "writer", "roleRef"),
     ("role-missing", BINDING, "roleRef.name", "", "roleRef"),
@@ -277,7 +319,7 @@ BROKEN = [
         "postgresql-reference-missing",
         DATABASE,
         "spec.externalClusters",
-        [BEFORE],
+        [EXTERNAL_CLUSTER],
         "spec.externalClusters[0].plugin.parameters.barmanObjectName",
     ),
     ("postgresql-reference-missing", DATABASE, "spec.storage.storageClass", "slow"),
@@ -288,18 +330,18 @@ BROKEN = [
     # Pod Security
     ("pod-security-restricted", API, ESCALATION, True),
     ("pod-security-baseline", JOB, f"{JOB_POD}.spec.hostNetwork", True),
-    ("pod-security-baseline", JOB, f"{JOB_POD}.metadata.annotations[{ARMOR}]", "unconfined"),
+    ("pod-security-baseline", JOB, f"{JOB_POD}.metadata.annotations[{APPARMOR}]", "unconfined"),
     ("pod-security-level-missing", "Namespace legacy", ENFORCE, None),
     ("pod-security-level-invalid", "Namespace legacy", ENFORCE, "strict"),
 ]
 """Rule, object, field and its new value; then field and object of the finding, where those are others."""
 
-KEPT = [
+VALID_CHANGES = [
     ("list-entry-repeated", SERVICE, "spec.ports[2]", {"name": "quic", "port": 80, "protocol": "UDP"}),
     ("list-entry-repeated", POLICY, "spec.egress[0].ports[1]", {"port": 9090}),
     ("config-map-missing", API, CONFIG, {"name": "kube-root-ca.crt"}),
     ("priority-class-missing", API, f"{POD}.priorityClassName", "system-node-critical"),
-    ("image-untagged", API, f"{BOX}.image", f"novacron/api@sha256:{SHA}"),
+    ("image-untagged", API, f"{CONTAINER}.image", f"novacron/api@sha256:{SHA}"),
     ("consensus-pdb-missing", BUDGET, "spec.maxUnavailable", 2),
     ("pdb-below-quorum", BUDGET, "spec.maxUnavailable", "40%"),
     ("pdb-below-quorum", BUDGET, "spec", budget(minAvailable=3)),
@@ -307,13 +349,13 @@ KEPT = [
     ("hpa-on-consensus", VPA, "spec.targetRef", CONSENSUS),
     ("network-policy-port-missing", POLICY, "spec.egress[0].ports[0]", {"port": 9000, "endPort": 9099}),
     ("network-policy-port-missing", POLICY, "spec.ingress[0].ports[0].port", 15020),
-    ("mesh-policy-selects-nothing", PEERS, "metadata.namespace", "istio-system"),
+    ("mesh-policy-selects-nothing", PEER_AUTHENTICATION, "metadata.namespace", "istio-system"),
     ("destination-rule-host-missing", TRAFFIC, "spec.host", "*.novacron.svc.cluster.local"),
     (
         "dashboard-metric-unknown",
-        BOARD,
+        DASHBOARD,
         PANELS,
-        board("http_request_duration_seconds_bucket + kube_pod_owner + up"),
+        dashboard("http_request_duration_seconds_bucket + kube_pod_owner + up"),
     ),
     ("role-missing", BINDING, "roleRef", {"kind": "ClusterRole", "name": "system:auth-delegator"}),
     ("backup-copies-members", DAILY, "spec.template", backup(excludedNamespaces=["novacron"])),
@@ -326,12 +368,12 @@ HINTS = [
     (
         "secret-key-missing",
         API,
-        f"{BOX}.env[2].valueFrom.secretKeyRef.key",
+        f"{CONTAINER}.env[2].valueFrom.secretKeyRef.key",
         "passwort",
         "available: password",
     ),
-    ("webhook-service-missing", DEFINITION, f"{WEBHOOK}.port", GONE, "no port 443"),
-    ("stateful-set-service-missing", MEMBERS, "spec.clusterIP", GONE, "not headless"),
+    ("webhook-service-missing", CRD, f"{WEBHOOK}.port", DELETE, "no port 443"),
+    ("stateful-set-service-missing", MEMBERS, "spec.clusterIP", DELETE, "not headless"),
     ("stateful-set-service-missing", MEMBERS, "spec.selector", {"app": "x"}, "does not select"),
     ("replicas-owned-elsewhere", API, "spec.replicas", 20, HPA),
     ("quorum-size-wrong", REGION, "spec.dwcp.acp.quorumSize", 2, "is 3, not 2"),
@@ -342,9 +384,9 @@ HINTS = [
     ("backup-minutes-collide", DAILY, "spec.schedule", "5 2 * * *", "02:05"),
     (
         "dashboard-metric-unknown",
-        BOARD,
+        DASHBOARD,
         PANELS,
-        board("http_request_total"),
+        dashboard("http_request_total"),
         "available: http_requests_total",
     ),
     ("pod-security-restricted", API, ESCALATION, True, "namespace novacron enforces the restricted"),
@@ -352,35 +394,35 @@ HINTS = [
 """The same, and what the message names."""
 
 
-def named(cases):
+def parametrize_cases(cases):
     return pytest.mark.parametrize(
         "case", cases, ids=[f"{case[0]}-{number}" for number, case in enumerate(cases)]
     )
 
 
-@named(BROKEN)
-def test_what_breaks_a_rule_is_found_where_it_stands(tree, case):
-    rule, item, field, value, *place = case
-    tree.put(item, field, value)
-    where, who = [*place, *(field, item)[len(place) :]]
-    assert tree.found(rule) == [(who, where)]
+@parametrize_cases(VIOLATIONS)
+def test_violation_is_reported_at_the_right_object_and_field(baseline, case):
+    rule, item, field, value, *location = case
+    baseline.put(item, field, value)
+    expected_field, expected_object = [*location, *(field, item)[len(location) :]]
+    assert baseline.locations(rule) == [(expected_object, expected_field)]
 
 
-@named(KEPT)
-def test_what_keeps_to_a_rule_is_no_finding(tree, case):
+@parametrize_cases(VALID_CHANGES)
+def test_valid_change_has_no_finding(baseline, case):
     rule, item, field, value = case
-    tree.put(item, field, value)
-    assert tree.found(rule) == []
+    baseline.put(item, field, value)
+    assert baseline.locations(rule) == []
 
 
-@named(HINTS)
-def test_a_message_names_what_helps(tree, case):
-    rule, item, field, value, words = case
-    tree.put(item, field, value)
-    assert words in tree.message(rule)
+@parametrize_cases(HINTS)
+def test_message_contains_a_helpful_hint(baseline, case):
+    rule, item, field, value, hint = case
+    baseline.put(item, field, value)
+    assert hint in baseline.message(rule)
 
 
-def test_a_registrys_port_is_no_tag():
+def test_registry_port_is_not_an_image_tag():
     assert image_tag("registry.example:5000/novacron/api") == ""
     assert image_tag("registry.example:5000/novacron/api:3.0.0@sha256:00") == "3.0.0"
 
@@ -393,25 +435,29 @@ def test_a_registrys_port_is_no_tag():
         (None, {"sleep": {"seconds": 30}}),
     ],
 )
-def test_the_grace_period_or_its_default_outlasts_the_sleep(tree, grace, hook):
-    tree.put(API, f"{POD}.terminationGracePeriodSeconds", grace)
-    tree.put(API, f"{POD}.containers[0].lifecycle.preStop", hook)
-    assert tree.found("grace-shorter-than-pre-stop") == [(API, f"{POD}.terminationGracePeriodSeconds")]
+def test_pre_stop_sleep_that_uses_up_the_grace_period_is_reported(baseline, grace, hook):
+    baseline.put(API, f"{POD}.terminationGracePeriodSeconds", grace)
+    baseline.put(API, f"{POD}.containers[0].lifecycle.preStop", hook)
+    assert baseline.locations("grace-shorter-than-pre-stop") == [
+        (API, f"{POD}.terminationGracePeriodSeconds")
+    ]
 
 
-def test_a_large_init_container_counts_for_its_pod(tree):
+def test_large_init_container_counts_toward_the_quota(baseline):
     init = {"name": "init", "image": "x:1", "resources": {"requests": {"cpu": "1", "memory": "1Mi"}}}
-    tree.put(API, f"{POD}.initContainers", [init])
-    assert tree.found("quota-too-small") == [("ResourceQuota novacron/novacron", "spec.hard[requests.cpu]")]
+    baseline.put(API, f"{POD}.initContainers", [init])
+    assert baseline.locations("quota-too-small") == [
+        ("ResourceQuota novacron/novacron", "spec.hard[requests.cpu]")
+    ]
 
 
-def test_two_objects_with_one_identity_are_found_whatever_their_versions(tree):
-    tree.copy(HPA, "novacron-api-hpa")["apiVersion"] = "autoscaling/v1"
-    assert tree.found("duplicate-object") == [(HPA, "metadata.name")]
+def test_duplicate_object_is_reported_regardless_of_api_version(baseline):
+    baseline.copy(HPA, "novacron-api-hpa")["apiVersion"] = "autoscaling/v1"
+    assert baseline.locations("duplicate-object") == [(HPA, "metadata.name")]
 
 
 @pytest.mark.parametrize(
-    ("kind", "name", "fits"),
+    ("kind", "name", "is_valid"),
     [
         ("ConfigMap", "My_Map", False),
         ("ConfigMap", "a..b", False),
@@ -421,50 +467,52 @@ def test_two_objects_with_one_identity_are_found_whatever_their_versions(tree):
         ("Service", "a" * 64, False),
     ],
 )
-def test_a_name_that_the_api_server_refuses_is_found(tree, kind, name, fits):
-    tree.objects.append(
+def test_invalid_object_name_is_reported(baseline, kind, name, is_valid):
+    baseline.objects.append(
         {"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": "novacron"}}
     )
-    found = [] if fits else [(f"{kind} novacron/{name}", "metadata.name")]
-    assert tree.found("object-name-invalid") == found
+    expected = [] if is_valid else [(f"{kind} novacron/{name}", "metadata.name")]
+    assert baseline.locations("object-name-invalid") == expected
 
 
-def test_names_of_roles_may_have_colons(tree):
-    tree.add("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: 'system:Mine'}}")
-    assert tree.found("object-name-invalid") == []
+def test_role_name_may_contain_colons(baseline):
+    baseline.add(
+        "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: 'system:Mine'}}"
+    )
+    assert baseline.locations("object-name-invalid") == []
 
 
-def test_the_count_of_a_region_inside_a_cluster_object_is_checked(tree):
-    tree.add("""
+def test_voter_count_is_checked_for_each_region_of_a_novacron_cluster(baseline):
+    baseline.add("""
         apiVersion: novacron.io/v1
         kind: NovaCronCluster
         metadata: {name: production, namespace: novacron}
         spec: {regions: [{name: us-east-1, acp: {nodes: 6}}]}
     """)
     cluster = "NovaCronCluster.novacron.io novacron/production"
-    assert tree.found("consensus-count-invalid") == [(cluster, "spec.regions[0].acp.nodes")]
+    assert baseline.locations("consensus-count-invalid") == [(cluster, "spec.regions[0].acp.nodes")]
 
 
-def test_a_single_voter_needs_no_disruption_budget(tree):
-    tree.put(BUDGET, "", None)
-    tree.put("NovaCronRegion.novacron.io novacron/us-east-1", "spec.dwcp.acp", {"nodes": 1})
-    assert tree.found("consensus-pdb-missing") == []
+def test_single_voter_needs_no_pdb(baseline):
+    baseline.put(BUDGET, "", None)
+    baseline.put("NovaCronRegion.novacron.io novacron/us-east-1", "spec.dwcp.acp", {"nodes": 1})
+    assert baseline.locations("consensus-pdb-missing") == []
 
 
-def test_the_namespace_of_an_object_exists(tree):
-    tree.put("ConfigMap novacron/settings", "metadata.namespace", "novakron")
-    assert tree.found("namespace-missing") == [("ConfigMap novakron/settings", "metadata.namespace")]
+def test_object_in_missing_namespace_is_reported(baseline):
+    baseline.put("ConfigMap novacron/settings", "metadata.namespace", "novakron")
+    assert baseline.locations("namespace-missing") == [("ConfigMap novakron/settings", "metadata.namespace")]
 
 
-def test_a_bound_admission_policy_exists_and_a_policy_is_bound(tree):
+def test_missing_and_unbound_admission_policies_are_reported(baseline):
     binding = "ValidatingAdmissionPolicyBinding.admissionregistration.k8s.io odd-consensus"
-    tree.put(binding, "spec.policyName", "odd")
-    fields = [field for _, field in tree.found("admission-policy-missing")]
+    baseline.put(binding, "spec.policyName", "odd")
+    fields = [field for _, field in baseline.locations("admission-policy-missing")]
     assert fields == ["metadata.name", "spec.policyName"]
 
 
 @pytest.mark.parametrize(
-    ("version", "kind", "needs"),
+    ("version", "kind", "needs_namespace"),
     [
         ("v1", "ConfigMap", True),
         ("batch/v1", "Job", True),
@@ -473,6 +521,6 @@ def test_a_bound_admission_policy_exists_and_a_policy_is_bound(tree):
         ("rbac.authorization.k8s.io/v1", "ClusterRole", False),
     ],
 )
-def test_an_object_that_leaves_its_namespace_to_others_is_found(tree, version, kind, needs):
-    tree.objects.append({"apiVersion": version, "kind": kind, "metadata": {"name": "mine"}})
-    assert len(tree.found("namespace-not-given")) == needs
+def test_namespaced_object_without_namespace_is_reported(baseline, version, kind, needs_namespace):
+    baseline.objects.append({"apiVersion": version, "kind": kind, "metadata": {"name": "mine"}})
+    assert len(baseline.locations("namespace-not-given")) == needs_namespace

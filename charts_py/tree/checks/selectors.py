@@ -8,36 +8,36 @@ from typing import Any
 from charts_py.tree.checks.accessors import mappings, string_map, text, texts
 
 Selector = Mapping[str, Any]
-"""`{"matchLabels": ..., "matchExpressions": ...}`; a plain label map is wrapped by `of_labels`."""
+"""`{"matchLabels": ..., "matchExpressions": ...}`; a plain label map is wrapped by `from_labels`."""
 
 
-def of_labels(labels: Mapping[str, Any]) -> Selector:
+def from_labels(labels: Mapping[str, Any]) -> Selector:
     """The selector that a plain label map, as in `Service.spec.selector`, stands for."""
     return {"matchLabels": dict(labels)}
 
 
 def matches(selector: Selector, labels: Mapping[str, str]) -> bool:
     """Whether `labels` satisfy every requirement. An empty selector matches everything."""
-    wanted = selector.get("matchLabels")
-    if isinstance(wanted, Mapping) and any(
-        labels.get(key) != value for key, value in wanted.items() if isinstance(value, str)
+    match_labels = selector.get("matchLabels")
+    if isinstance(match_labels, Mapping) and any(
+        labels.get(key) != value for key, value in match_labels.items() if isinstance(value, str)
     ):
         return False
     for requirement in mappings(selector, "matchExpressions"):
         key = text(requirement, "key")
         values = set(texts(requirement, "values"))
-        holds = {
+        satisfied = {
             "In": labels.get(key) in values,
             "NotIn": labels.get(key) not in values,
             "Exists": key in labels,
             "DoesNotExist": key not in labels,
         }
-        if not holds.get(text(requirement, "operator")):
+        if not satisfied.get(text(requirement, "operator")):
             return False
     return True
 
 
-def about(selector: Selector, key: str) -> Selector:
+def restrict_to_key(selector: Selector, key: str) -> Selector:
     return {
         "matchLabels": {
             name: value for name, value in string_map(selector, "matchLabels").items() if name == key
@@ -53,7 +53,7 @@ def is_empty(selector: Selector) -> bool:
     return not selector.get("matchLabels") and not selector.get("matchExpressions")
 
 
-def spell(selector: Selector) -> str:
+def render(selector: Selector) -> str:
     """The selector as `kubectl get -l` takes it."""
     parts = [f"{key}={value}" for key, value in string_map(selector, "matchLabels").items()]
     for requirement in mappings(selector, "matchExpressions"):

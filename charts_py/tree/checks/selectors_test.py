@@ -6,7 +6,7 @@ from charts_py.tree.checks.selectors import matches
 
 
 @pytest.mark.parametrize(
-    ("requirement", "holds"),
+    ("requirement", "expected"),
     [
         ({"key": "app", "operator": "In", "values": ["a", "b"]}, True),
         ({"key": "app", "operator": "In", "values": ["b"]}, False),
@@ -20,5 +20,5 @@ from charts_py.tree.checks.selectors import matches
         ({"key": "app", "operator": "Gt", "values": ["0"]}, False),
     ],
 )
-def test_an_expression_holds_as_the_api_server_says(requirement: dict[str, Any], holds: bool) -> None:
-    assert matches({"matchExpressions": [requirement]}, {"app": "a"}) is holds
+def test_match_expressions_follow_api_server_semantics(requirement: dict[str, Any], expected: bool) -> None:
+    assert matches({"matchExpressions": [requirement]}, {"app": "a"}) is expected

@@ -8,7 +8,7 @@ from typing import Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.checks import CHECKS, Checks, Level
-from charts_py.tree.checks.rule import nearest
+from charts_py.tree.checks.rule import suggest
 from charts_py.tree.finding import Finding
 
 PATCH_AMBIGUOUS: Final = "patch-matches-several"
@@ -59,7 +59,9 @@ def default_level(rule: str) -> Level:
     return _level(rule, Checks())
 
 
-def graded(findings: Iterable[Finding], checks: Checks, user_objects: Collection[ObjectId]) -> list[Finding]:
+def assign_severity(
+    findings: Iterable[Finding], checks: Checks, user_objects: Collection[ObjectId]
+) -> list[Finding]:
     """`findings` with their severity. Ignored ones stay in the list, so that waivers still match them."""
     return [
         replace(finding, severity=_level(finding.rule, checks))
@@ -79,17 +81,17 @@ def _level(rule: str, checks: Checks) -> Level:
     return "warning" if rule == PATCH_AMBIGUOUS else "error"
 
 
-def invalid_settings(cluster: str, checks: Checks, known: Collection[str]) -> Iterator[Finding]:
+def invalid_settings(cluster: str, checks: Checks, rule_ids: Collection[str]) -> Iterator[Finding]:
     """A finding for each key of `checks.rules` that would have no effect. known: the IDs of all rules."""
     for rule in sorted(checks.rules.keys() - CONFIGURABLE):
-        if rule in known:
+        if rule in rule_ids:
             message = (
                 f"the severity of {rule} cannot be changed. Remove it from checks.rules, and fix the object "
                 "or add a waiver for it."
             )
         else:
             message = (
-                f"{rule} is not a rule ID{nearest(rule, sorted(CONFIGURABLE))}. Run `novacron rules` to list "
+                f"{rule} is not a rule ID{suggest(rule, sorted(CONFIGURABLE))}. Run `novacron rules` to list "
                 "the rules."
             )
         item = ObjectId(group="", kind="Rule", namespace="", name=rule)
@@ -100,9 +102,9 @@ def warning_lines(findings: Iterable[Finding]) -> list[str]:
     """One line for each distinct finding, however many regions have it, followed by a hint."""
     clusters: dict[str, list[str]] = {}
     for finding in sorted(findings, key=lambda each: (each.cause is None, each.cause, each)):
-        place = f"{finding.cause.file}:{finding.cause.line}: " if finding.cause else ""
+        location = f"{finding.cause.file}:{finding.cause.line}: " if finding.cause else ""
         field = f" at {finding.field}" if finding.field else ""
-        line = f"{place}{finding.rule}: {finding.object}{field}: {finding.message}"
+        line = f"{location}{finding.rule}: {finding.object}{field}: {finding.message}"
         clusters.setdefault(line, []).append(finding.cluster)
     lines = [
         f"{line} ({first}{f' and {len(others)} more' if others else ''})"

@@ -2,11 +2,14 @@ import pytest
 
 from charts_py.contract.settings.checks import Checks
 from charts_py.tree.checks.registry import RULE_DOCS
-from charts_py.tree.checks.severity import CONFIGURABLE, graded, invalid_settings
-from charts_py.tree.checks.waivers import parse
+from charts_py.tree.checks.severity import CONFIGURABLE, assign_severity, invalid_settings
+from charts_py.tree.checks.waivers import parse_object_id
 from charts_py.tree.finding import Finding
 
-WEB, API = parse("Deployment.apps shop/web"), parse("Deployment.apps novacron/novacron-api")
+WEB, API = (
+    parse_object_id("Deployment.apps shop/web"),
+    parse_object_id("Deployment.apps novacron/novacron-api"),
+)
 
 
 def test_configurable_rules_exist() -> None:
@@ -30,7 +33,7 @@ def test_configurable_rules_exist() -> None:
 )
 def test_checks_apply_only_to_user_objects(rule: str, checks: Checks, severity: str) -> None:
     findings = [Finding(rule, "lab/a", item, "", "") for item in (WEB, API)]
-    assert [each.severity for each in graded(findings, checks, {WEB})] == [severity, "error"]
+    assert [each.severity for each in assign_severity(findings, checks, {WEB})] == [severity, "error"]
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import RISK_DOCS
 from charts_py.contract.settings.environment import Environment, Waiver
-from charts_py.tree.checks.rule import nearest
+from charts_py.tree.checks.rule import suggest
 from charts_py.tree.finding import Finding
 
 EXPIRED: Final = "waiver-expired"
@@ -27,11 +27,11 @@ UNWAIVABLE: Final = frozenset(
 RELAXED: Final = frozenset(["hpa-bounds-of-house"])
 """Rules that find less than they did in a released version. A waiver from then may have nothing to waive."""
 
-NOTICE: Final = datetime.timedelta(days=14)
+EXPIRY_NOTICE: Final = datetime.timedelta(days=14)
 
 
-def remaining(
-    environments: Sequence[Environment], found: Mapping[str, Sequence[Finding]], today: datetime.date
+def unwaived_findings(
+    environments: Sequence[Environment], by_cluster: Mapping[str, Sequence[Finding]], today: datetime.date
 ) -> list[Finding]:
     """The errors and warnings that no waiver covers.
 
@@ -39,13 +39,13 @@ def remaining(
     waivers of every environment apply to the latter.
     """
     result: list[Finding] = []
-    shared = set(found[ARGOCD])
+    shared = set(by_cluster[ARGOCD])
     waived: set[Finding] = set()
     for environment in environments:
-        own = [finding for region in environment.regions for finding in found[region.path]]
-        left = apply([*own, *shared], environment.waivers, today=today, cluster=environment.name)
-        waived |= shared.difference(left)
-        result += (finding for finding in left if finding not in shared)
+        regional = [finding for region in environment.regions for finding in by_cluster[region.path]]
+        remaining = apply([*regional, *shared], environment.waivers, today=today, cluster=environment.name)
+        waived |= shared.difference(remaining)
+        result += (finding for finding in remaining if finding not in shared)
     return sorted(finding for finding in (*result, *(shared - waived)) if finding.severity != "ignore")
 
 
@@ -57,7 +57,7 @@ def apply(
     `cluster` names where the waivers stand: the environment. A waiver matches by rule and by the object's
     spelling (`str(ObjectId)`), in every cluster of `findings`. One holds through its last day.
     """
-    left = list(findings)
+    remaining = list(findings)
     reported: list[Finding] = []
     for waiver in waivers:
         if waiver.rule in RISK_DOCS:
@@ -66,20 +66,20 @@ def apply(
             item for item in findings if (item.rule, str(item.object)) == (waiver.rule, waiver.object)
         ]
         if _last_day(waiver) < today:
-            reported.append(_finding(cluster, EXPIRED, waiver, _expired(waiver, len(matching))))
+            reported.append(_finding(cluster, EXPIRED, waiver, _expired_message(waiver, len(matching))))
         elif waiver.rule in UNWAIVABLE:
             message = f"findings of {waiver.rule} cannot be waived. Fix the finding and remove the waiver."
             reported.append(_finding(cluster, UNUSED, waiver, message))
         elif not matching and _is_relaxed(waiver):
             continue
         elif not matching:
-            reported.append(_finding(cluster, UNUSED, waiver, _unused(waiver, findings)))
+            reported.append(_finding(cluster, UNUSED, waiver, _unused_message(waiver, findings)))
         else:
-            left = [item for item in left if item not in matching]
-    return sorted([*left, *reported])
+            remaining = [item for item in remaining if item not in matching]
+    return sorted([*remaining, *reported])
 
 
-def ending(environment: Environment, today: datetime.date) -> list[str]:
+def expiry_warnings(environment: Environment, today: datetime.date) -> list[str]:
     """A line for each waiver that is in its last two weeks: after its last day nothing is published."""
     return [
         (
@@ -88,14 +88,16 @@ def ending(environment: Environment, today: datetime.date) -> list[str]:
             "finding and remove the waiver"
         )
         for waiver in environment.waivers
-        if waiver.rule not in RISK_DOCS and today <= _last_day(waiver) < today + NOTICE
+        if waiver.rule not in RISK_DOCS and today <= _last_day(waiver) < today + EXPIRY_NOTICE
     ]
 
 
 def _is_relaxed(waiver: Waiver) -> bool:
     # Released versions reported a SOPS-encrypted Secret as plain text, and its key `sops` as unknown.
-    of_sops = waiver.rule in ("secret-in-plain-text", "schema") and parse(waiver.object).kind == "Secret"
-    return waiver.rule in RELAXED or of_sops
+    is_sops_waiver = (
+        waiver.rule in ("secret-in-plain-text", "schema") and parse_object_id(waiver.object).kind == "Secret"
+    )
+    return waiver.rule in RELAXED or is_sops_waiver
 
 
 def _last_day(waiver: Waiver) -> datetime.date:
@@ -105,31 +107,31 @@ def _last_day(waiver: Waiver) -> datetime.date:
         return datetime.date.min
 
 
-def _expired(waiver: Waiver, matching: int) -> str:
-    still = (
+def _expired_message(waiver: Waiver, matching: int) -> str:
+    effect = (
         f"it no longer suppresses {matching} {'finding' if matching == 1 else 'findings'}"
         if matching
         else "it no longer matches any finding"
     )
     return (
-        f"the waiver of {waiver.rule} expired on {waiver.expires}, and {still}. Renew the waiver, or "
+        f"the waiver of {waiver.rule} expired on {waiver.expires}, and {effect}. Renew the waiver, or "
         "remove it and fix any findings."
     )
 
 
-def _unused(waiver: Waiver, findings: Sequence[Finding]) -> str:
+def _unused_message(waiver: Waiver, findings: Sequence[Finding]) -> str:
     objects = sorted({str(item.object) for item in findings if item.rule == waiver.rule})
     rules = sorted({item.rule for item in findings if str(item.object) == waiver.object})
-    hint = nearest(waiver.object, objects) if objects else nearest(waiver.rule, rules)
+    hint = suggest(waiver.object, objects) if objects else suggest(waiver.rule, rules)
     return (
         f"{waiver.rule} has no finding for {waiver.object}{hint}. Remove the waiver or correct its spelling."
     )
 
 
 def _finding(cluster: str, rule: str, waiver: Waiver, message: str) -> Finding:
-    return Finding(rule, cluster, parse(waiver.object), "waivers", message)
+    return Finding(rule, cluster, parse_object_id(waiver.object), "waivers", message)
 
 
-def parse(spelling: str) -> ObjectId:
+def parse_object_id(text: str) -> ObjectId:
     """The ObjectId that `spelling` stands for; what is no spelling becomes the name of an unknown kind."""
-    return ObjectId.read(spelling) or ObjectId(group="", kind="?", namespace="", name=spelling)
+    return ObjectId.read(text) or ObjectId(group="", kind="?", namespace="", name=text)

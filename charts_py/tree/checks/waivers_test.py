@@ -5,7 +5,7 @@ import pytest
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment, Waiver
-from charts_py.tree.checks.waivers import apply, ending, parse, remaining
+from charts_py.tree.checks.waivers import apply, expiry_warnings, parse_object_id, unwaived_findings
 from charts_py.tree.finding import Finding
 
 TODAY = datetime.date(2030, 1, 15)
@@ -20,73 +20,76 @@ def waiver(rule: str = "image-latest", item: str = str(OBJECT), expires: str = "
     return Waiver(rule=rule, object=item, reason="until the next release", expires=expires)
 
 
-def waived(findings: list[Finding], *waivers: Waiver) -> list[tuple[str, str, ObjectId]]:
-    left = apply(findings, waivers, today=TODAY, cluster="test")
-    return [(item.rule, item.cluster, item.object) for item in left]
+def after_waivers(findings: list[Finding], *waivers: Waiver) -> list[tuple[str, str, ObjectId]]:
+    unwaived = apply(findings, waivers, today=TODAY, cluster="test")
+    return [(item.rule, item.cluster, item.object) for item in unwaived]
 
 
-def test_a_waiver_holds_through_its_last_day_in_every_cluster() -> None:
-    assert waived([finding(), finding(cluster="test/two")], waiver()) == []
+def test_waiver_applies_in_every_cluster_through_its_expiry_date() -> None:
+    assert after_waivers([finding(), finding(cluster="test/two")], waiver()) == []
 
 
-def test_a_waiver_leaves_other_rules_and_objects_alone() -> None:
+def test_waiver_does_not_affect_other_rules_or_objects() -> None:
     other = ObjectId(group="apps", kind="Deployment", namespace="novacron", name="other")
-    kept = [finding(rule="image-untagged"), finding(item=other)]
-    assert waived([finding(), *kept], waiver()) == sorted(
-        (item.rule, item.cluster, item.object) for item in kept
+    unrelated = [finding(rule="image-untagged"), finding(item=other)]
+    assert after_waivers([finding(), *unrelated], waiver()) == sorted(
+        (item.rule, item.cluster, item.object) for item in unrelated
     )
 
 
-def test_an_expired_waiver_is_a_finding_and_waives_nothing() -> None:
-    assert waived([finding()], waiver(expires="2030-01-14")) == [
+def test_expired_waiver_is_reported_and_suppresses_nothing() -> None:
+    assert after_waivers([finding()], waiver(expires="2030-01-14")) == [
         ("image-latest", "test/one", OBJECT),
         ("waiver-expired", "test", OBJECT),
     ]
 
 
-def test_a_waiver_of_a_rule_that_has_become_milder_may_match_nothing() -> None:
-    assert waived([], waiver(rule="hpa-bounds-of-house")) == []
+def test_waiver_of_a_relaxed_rule_may_match_nothing() -> None:
+    assert after_waivers([], waiver(rule="hpa-bounds-of-house")) == []
 
 
 @pytest.mark.parametrize(
-    ("misspelt", "hint"),
+    ("misspelled", "hint"),
     [
         (waiver(rule="image-latst"), "image-latest"),
         (waiver(item="Deployment novacron/novacron-api"), str(OBJECT)),
     ],
 )
-def test_a_misspelt_waiver_is_told_the_nearest_spelling(misspelt: Waiver, hint: str) -> None:
-    messages = [item.message for item in apply([finding()], [misspelt], today=TODAY, cluster="test")]
+def test_misspelled_waiver_gets_a_suggestion(misspelled: Waiver, hint: str) -> None:
+    messages = [item.message for item in apply([finding()], [misspelled], today=TODAY, cluster="test")]
     assert any(f"available: {hint}" in message for message in messages)
 
 
-def test_what_makes_the_tree_unwritable_cannot_be_waived() -> None:
+def test_waiver_cannot_suppress_an_unwaivable_rule() -> None:
     duplicate = finding(rule="duplicate-object")
-    assert waived([duplicate], waiver(rule="duplicate-object")) == [
+    assert after_waivers([duplicate], waiver(rule="duplicate-object")) == [
         ("duplicate-object", "test/one", OBJECT),
         ("waiver-unused", "test", OBJECT),
     ]
 
 
-def test_what_spells_no_object_is_still_named() -> None:
-    assert parse("novacron-api").name == "novacron-api"
+def test_invalid_object_id_is_kept_as_the_name() -> None:
+    assert parse_object_id("novacron-api").name == "novacron-api"
 
 
 @pytest.mark.parametrize(
-    ("expires", "told"),
+    ("expires", "warned"),
     [("2030-01-14", False), ("2030-01-15", True), ("2030-01-28", True), ("2030-01-29", False)],
 )
-def test_a_waiver_says_so_in_its_last_two_weeks(expires: str, told: bool) -> None:
+def test_waiver_causes_a_warning_in_its_last_two_weeks(expires: str, warned: bool) -> None:
     lab = Environment(
         name="lab", version="3.0.0", argocd=ArgoCd(), regions=(), waivers=(waiver(expires=expires),)
     )
-    lines = ending(lab, TODAY)
-    assert len(lines) == told
+    lines = expiry_warnings(lab, TODAY)
+    assert len(lines) == warned
     assert all(f"expires on {expires}" in line for line in lines)
 
 
 def test_waiver_that_a_sops_secret_used_to_need_stays_valid() -> None:
-    assert waived([], *(waiver(rule, "Secret shop/db") for rule in ("secret-in-plain-text", "schema"))) == []
+    assert (
+        after_waivers([], *(waiver(rule, "Secret shop/db") for rule in ("secret-in-plain-text", "schema")))
+        == []
+    )
 
 
 def test_every_environment_can_waive_a_finding_about_its_own_argo_cd() -> None:
@@ -94,6 +97,6 @@ def test_every_environment_can_waive_a_finding_about_its_own_argo_cd() -> None:
         Environment(name=name, version="3.0.0", argocd=ArgoCd(), regions=(), waivers=waivers)
         for name, waivers in (("first", ()), ("second", (waiver(),)))
     )
-    found = {"argocd": [finding(cluster="second/one")]}
-    assert remaining([first, second], found, TODAY) == []
-    assert remaining([first], found, TODAY) == found["argocd"]
+    by_cluster = {"argocd": [finding(cluster="second/one")]}
+    assert unwaived_findings([first, second], by_cluster, TODAY) == []
+    assert unwaived_findings([first], by_cluster, TODAY) == by_cluster["argocd"]

@@ -16,8 +16,8 @@ import zstandard
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.tree.schemas import bundled
-from charts_py.tree.schemas.kubernetes_constraints import validated
-from charts_py.tree.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_of_crd
+from charts_py.tree.schemas.kubernetes_constraints import add_constraints
+from charts_py.tree.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_from_crd
 
 
 class Catalog:
@@ -29,7 +29,7 @@ class Catalog:
         """supplied: the schemas of the CRD files in `third_party`."""
         self._supplied = supplied or {}
         self._core = CoreSchemas.load(kubernetes)
-        self._folders = (third_party, bundled.SCHEMAS)
+        self._directories = (third_party, bundled.SCHEMAS)
 
     def schema(self, gvk: GroupVersionKind, installed: Mapping[GroupVersionKind, Schema]) -> Schema | None:
         """The strict schema of `gvk`, None if no source knows it.
@@ -41,9 +41,9 @@ class Catalog:
             return self._with_object_meta(gvk, installed[gvk])
         if gvk in self._supplied:
             return self._with_object_meta(gvk, self._supplied[gvk])
-        for folder in self._folders:
-            if (file := folder / gvk.schema_path).is_file():
-                return self._with_object_meta(gvk, _read(file))
+        for directory in self._directories:
+            if (file := directory / gvk.schema_path).is_file():
+                return self._with_object_meta(gvk, _read_schema(file))
         return self._core.schema(gvk) if gvk in self._core else None
 
     def _with_object_meta(self, gvk: GroupVersionKind, schema: Schema) -> Schema:
@@ -57,7 +57,7 @@ class Catalog:
             "properties": {**properties, "metadata": merged},
             "definitions": {
                 **schema.get("definitions", {}),
-                **self._core.reachable({"metadata": meta}, wanted_by=str(gvk)),
+                **self._core.reachable_definitions({"metadata": meta}, required_by=str(gvk)),
             },
         }
 
@@ -68,7 +68,7 @@ def supplied_schemas(crds: Iterable[tuple[Path, Manifest]]) -> dict[GroupVersion
     files: dict[GroupVersionKind, Path] = {}
     for file, crd in crds:
         try:
-            versions = schemas_of_crd(crd)
+            versions = schemas_from_crd(crd)
         except SchemaError as error:
             raise UserError(f"{file}: {error}") from error
         for gvk, schema in versions.items():
@@ -83,7 +83,7 @@ def supplied_schemas(crds: Iterable[tuple[Path, Manifest]]) -> dict[GroupVersion
     return schemas
 
 
-def _read(file: Path) -> Schema:
+def _read_schema(file: Path) -> Schema:
     try:
         schema = json.loads(file.read_bytes())
     except ValueError as error:
@@ -93,7 +93,7 @@ def _read(file: Path) -> Schema:
     return schema
 
 
-FOLDER: Final = "schemas/kubernetes"
+KUBERNETES_SCHEMA_DIR: Final = "schemas/kubernetes"
 """Where the repository of NovaCron has a file for each minor version of Kubernetes. `make schemas` renews
 them."""
 
@@ -103,7 +103,7 @@ OBJECT_META: Final = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 _LOCAL_REF: Final = "#/definitions/"
 
 
-def minor(kubernetes: str) -> str:
+def minor_version(kubernetes: str) -> str:
     """`1.37` for `1.37.0`, `v1.37` and `1.37`; SchemaError for anything else."""
     parts = kubernetes.removeprefix("v").split(".")
     if len(parts) not in (2, 3) or not all(part.isdigit() for part in parts):
@@ -128,14 +128,14 @@ class CoreSchemas:
     @classmethod
     def load(cls, kubernetes: str) -> CoreSchemas:
         """Those of the version `kubernetes`; SchemaError names the known versions if it isn't one of them."""
-        folder = bundled.SCHEMAS / "kubernetes"
-        file = folder / f"{minor(kubernetes)}{SUFFIX}"
+        directory = bundled.SCHEMAS / "kubernetes"
+        file = directory / f"{minor_version(kubernetes)}{SUFFIX}"
         if not file.is_file():
-            known = sorted(
-                (entry.name.removesuffix(SUFFIX) for entry in folder.glob(f"*{SUFFIX}")),
+            available = sorted(
+                (entry.name.removesuffix(SUFFIX) for entry in directory.glob(f"*{SUFFIX}")),
                 key=lambda version: [int(part) for part in version.split(".")],
             )
-            raise SchemaError(f"no schemas for Kubernetes {kubernetes}; NovaCron has {', '.join(known)}")
+            raise SchemaError(f"no schemas for Kubernetes {kubernetes}; NovaCron has {', '.join(available)}")
         return cls(**json.loads(zstandard.decompress(file.read_bytes())))
 
     def __contains__(self, gvk: object) -> bool:
@@ -146,7 +146,7 @@ class CoreSchemas:
         reference that leads nowhere.
         """
         name = self.kinds[str(gvk)]
-        schema = validated(name, self.definitions[name])
+        schema = add_constraints(name, self.definitions[name])
         properties = {
             **schema["properties"],
             "apiVersion": {"type": "string", "enum": [gvk.api_version]},
@@ -156,24 +156,24 @@ class CoreSchemas:
             **schema,
             "properties": properties,
             "required": sorted({"apiVersion", "kind", "metadata", *schema.get("required", ())}),
-            "definitions": self.reachable(schema, wanted_by=str(gvk)),
+            "definitions": self.reachable_definitions(schema, required_by=str(gvk)),
         }
 
-    def reachable(self, schema: Schema, *, wanted_by: str) -> dict[str, Schema]:
+    def reachable_definitions(self, schema: Schema, *, required_by: str) -> dict[str, Schema]:
         """The definitions that `schema` refers to, directly or through others."""
-        found: dict[str, Schema] = {}
-        waiting = sorted(set(_references(schema)), reverse=True)
-        while waiting:
-            name = waiting.pop()
-            if name in found:
+        reachable: dict[str, Schema] = {}
+        pending = sorted(set(_references(schema)), reverse=True)
+        while pending:
+            name = pending.pop()
+            if name in reachable:
                 continue
             if name not in self.definitions:
                 raise SchemaError(
-                    f"{wanted_by}: the Kubernetes schemas refer to {name}, but do not define it"
+                    f"{required_by}: the Kubernetes schemas refer to {name}, but do not define it"
                 )
-            found[name] = validated(name, self.definitions[name])
-            waiting.extend(sorted(set(_references(found[name])), reverse=True))
-        return found
+            reachable[name] = add_constraints(name, self.definitions[name])
+            pending.extend(sorted(set(_references(reachable[name])), reverse=True))
+        return reachable
 
 
 def reference(name: str) -> Schema:

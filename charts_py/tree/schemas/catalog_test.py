@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
-from charts_py.tree.schemas.catalog import Catalog, CoreSchemas, minor, reference
+from charts_py.tree.schemas.catalog import Catalog, CoreSchemas, minor_version, reference
 from charts_py.tree.schemas.releases import read_lock
-from charts_py.tree.schemas.structural import GroupVersionKind, SchemaError, schemas_of_crd
+from charts_py.tree.schemas.structural import GroupVersionKind, SchemaError, schemas_from_crd
 from charts_py.tree.schemas.structural_test import crd_with_spec
 
 REPOSITORY = Path(__file__).parents[3]
@@ -16,13 +16,13 @@ WIDGET = GroupVersionKind.parse("example.com/v1 Widget")
 LOCKED_KINDS = [GroupVersionKind.parse(kind) for upstream in read_lock(SCHEMAS) for kind in upstream.kinds]
 
 
-def test_every_locked_kind_has_its_schema_in_the_repository():
+def test_every_locked_kind_has_a_schema_in_the_repository():
     assert sorted(p.relative_to(SCHEMAS).as_posix() for p in SCHEMAS.glob("*/*.json")) == sorted(
         gvk.schema_path for gvk in LOCKED_KINDS
     )
 
 
-def test_the_schemas_of_the_repository_hold_no_prose():
+def test_repository_schemas_contain_no_documentation_keywords():
     for path in SCHEMAS.glob("*/*.json"):
         for node in schema_nodes(json.loads(path.read_text())):
             assert not {"description", "title", "default", "example"} & node.keys()
@@ -33,9 +33,9 @@ def schema_nodes(node, *, branches=True):
     yield node
     fields = {**node.get("properties", {}), **node.get("definitions", {})}.values()
     single = [node[key] for key in ("items", "additionalProperties") if isinstance(node.get(key), dict)]
-    either = [branch for key in ("allOf", "anyOf", "oneOf") for branch in node.get(key, ())]
-    either += [node["not"]] if "not" in node else []
-    for child in (*fields, *single, *(either if branches else ())):
+    combinator_branches = [branch for key in ("allOf", "anyOf", "oneOf") for branch in node.get(key, ())]
+    combinator_branches += [node["not"]] if "not" in node else []
+    for child in (*fields, *single, *(combinator_branches if branches else ())):
         yield from schema_nodes(child, branches=branches)
 
 
@@ -51,7 +51,7 @@ def catalog(kubernetes):
 
 
 @pytest.mark.parametrize("kubernetes", KUBERNETES_VERSIONS)
-def test_an_undeclared_key_is_refused_wherever_it_stands_in_any_kind(kubernetes):
+def test_every_object_schema_restricts_unknown_keys(kubernetes):
     core_kinds = map(GroupVersionKind.parse, CoreSchemas.load(kubernetes).kinds)
     for gvk in (*core_kinds, *LOCKED_KINDS):
         open_objects = [
@@ -62,24 +62,24 @@ def test_an_undeclared_key_is_refused_wherever_it_stands_in_any_kind(kubernetes)
         assert open_objects == [], gvk
 
 
-def test_a_custom_kind_gets_the_servers_own_rules_for_metadata():
-    schema = catalog("1.37").schema(WIDGET, schemas_of_crd(crd_with_spec({"type": "string"})))
+def test_custom_resource_gets_the_object_meta_schema():
+    schema = catalog("1.37").schema(WIDGET, schemas_from_crd(crd_with_spec({"type": "string"})))
     definition = resolved(schema["properties"]["metadata"], schema)
     assert definition["additionalProperties"] is False
     assert "labels" in definition["properties"]
 
 
-def test_what_the_tree_installs_comes_before_what_the_repository_holds(tmp_path):
+def test_generated_crd_takes_precedence_over_repository_schema(tmp_path):
     (tmp_path / "example.com").mkdir()
     (tmp_path / WIDGET.schema_path).write_text('{"properties": {"spec": {"type": "integer"}}}')
-    own = Catalog("1.37", tmp_path)
-    assert own.schema(WIDGET, {})["properties"]["spec"] == {"type": "integer"}
-    installed = schemas_of_crd(crd_with_spec({"type": "string"}))
-    assert own.schema(WIDGET, installed)["properties"]["spec"] == {"type": "string"}
+    local_catalog = Catalog("1.37", tmp_path)
+    assert local_catalog.schema(WIDGET, {})["properties"]["spec"] == {"type": "integer"}
+    installed = schemas_from_crd(crd_with_spec({"type": "string"}))
+    assert local_catalog.schema(WIDGET, installed)["properties"]["spec"] == {"type": "string"}
 
 
 @pytest.mark.parametrize("text", ["{", "[]"])
-def test_a_broken_schema_file_is_a_clear_error(tmp_path, text):
+def test_invalid_schema_file_raises_an_error_with_a_remedy(tmp_path, text):
     (tmp_path / "example.com").mkdir()
     (tmp_path / WIDGET.schema_path).write_text(text)
     with pytest.raises(SchemaError, match=r"widget_v1.*novacron schemas update"):
@@ -91,24 +91,24 @@ def core(**definitions):
     return CoreSchemas({str(WIDGET): "Widget"}, {"Widget": widget, **definitions})
 
 
-def test_a_kind_is_one_schema_with_only_the_definitions_it_reaches():
+def test_core_schema_includes_only_reachable_definitions():
     spec = {"type": "object", "properties": {"self": reference("Spec")}}
     schema = core(Spec=spec, Unused={"type": "string"}).schema(WIDGET)
     assert schema["definitions"] == {"Spec": spec}
     assert schema["properties"]["kind"] == {"type": "string", "enum": ["Widget"]}
 
 
-def test_a_broken_reference_is_an_error_that_names_it():
+def test_dangling_reference_is_named_in_the_error():
     with pytest.raises(SchemaError, match=r"Widget.*Nowhere"):
         core(Spec={"items": reference("Nowhere")}).schema(WIDGET)
 
 
-def test_an_unknown_version_is_an_error_that_lists_the_known_ones():
+def test_unknown_kubernetes_version_error_lists_available_versions():
     with pytest.raises(SchemaError, match=r"1\.99.*1\.36, 1\.37"):
         CoreSchemas.load("1.99")
 
 
 @pytest.mark.parametrize("version", ["", "1", "1.x", "latest", "1.2.3.4"])
-def test_what_is_no_version_is_refused(version):
+def test_malformed_kubernetes_version_is_rejected(version):
     with pytest.raises(SchemaError, match=r"1\.37"):
-        minor(version)
+        minor_version(version)

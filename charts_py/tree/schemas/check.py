@@ -20,12 +20,12 @@ from charts_py.fleet.normalize import cluster_scoped_kinds
 from charts_py.tree.finding import Finding
 from charts_py.tree.schemas import catalog, nulls
 from charts_py.tree.schemas.catalog import Catalog
-from charts_py.tree.schemas.kubernetes_constraints import GROUPS, ONE_SOURCE
-from charts_py.tree.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_of_crd
+from charts_py.tree.schemas.kubernetes_constraints import EXCLUSIVE_GROUPS, ONE_SOURCE
+from charts_py.tree.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_from_crd
 
 RULE: Final = "schema"
 RULE_MISSING: Final = "schema-missing"
-DEFINITION: Final = "CustomResourceDefinition"
+CRD_KIND: Final = "CustomResourceDefinition"
 
 
 class SchemaCheck:
@@ -38,7 +38,7 @@ class SchemaCheck:
         self.cluster_scoped: Final = cluster_scoped_kinds(crd for _, crd in crds)
         """Group and kind of the cluster-scoped custom resources whose CRDs are in `schemas/`."""
         self._catalogs: dict[str, Catalog] = {}
-        self._definitions: dict[bytes, tuple[Mapping[GroupVersionKind, Schema], str]] = {}
+        self._crd_cache: dict[bytes, tuple[Mapping[GroupVersionKind, Schema], str]] = {}
         self._validators: dict[tuple[str, GroupVersionKind, int], Validator | None] = {}
         self._problems: dict[tuple[bytes, int], tuple[tuple[str, str], ...]] = {}
 
@@ -47,53 +47,55 @@ class SchemaCheck:
 
         Raises SchemaError for schemas that can't be read, never for a bad object.
         """
-        given = [(_kind(each["apiVersion"], each["kind"]), each, encode(each)) for each in manifests]
-        installed, faults = self._installed(manifest for _, manifest, _ in given)
-        findings = [_finding(cluster, manifest, RULE, "", fault) for manifest, fault in faults]
-        for gvk, manifest, text in given:
-            validator = self._validator(gvk, catalog.minor(kubernetes), installed)
+        objects = [(_kind(each["apiVersion"], each["kind"]), each, encode(each)) for each in manifests]
+        installed, crd_errors = self._installed_schemas(manifest for _, manifest, _ in objects)
+        findings = [_finding(cluster, manifest, RULE, "", reason) for manifest, reason in crd_errors]
+        for gvk, manifest, text in objects:
+            validator = self._validator(gvk, catalog.minor_version(kubernetes), installed)
             if validator is None:
-                findings.append(_finding(cluster, manifest, RULE_MISSING, "", _no_schema(gvk)))
+                findings.append(_finding(cluster, manifest, RULE_MISSING, "", _no_schema_message(gvk)))
                 continue
             key = text, id(validator)
             if key not in self._problems:
                 self._problems[key] = validator.problems(_decrypted_shape(gvk, manifest))
             findings += [
-                _finding(cluster, manifest, RULE, field, f"{said} (schema of {gvk})")
-                for field, said in self._problems[key]
+                _finding(cluster, manifest, RULE, field, f"{message} (schema of {gvk})")
+                for field, message in self._problems[key]
             ]
         return findings
 
-    def without_unset(self, kubernetes: str, manifests: Iterable[Mapping[str, Any]]) -> tuple[Manifest, ...]:
+    def drop_unset_nulls(
+        self, kubernetes: str, manifests: Iterable[Mapping[str, Any]]
+    ) -> tuple[Manifest, ...]:
         """The user's objects of one cluster, without the nulls that only mean "unset". See `nulls`.
 
         An object whose kind has no schema keeps all of its nulls.
         """
         result = [dict(each) for each in manifests]
         positions = [position for position, manifest in enumerate(result) if nulls.has_null(manifest)]
-        installed = self._installed(result)[0] if positions else {}
+        installed = self._installed_schemas(result)[0] if positions else {}
         for position in positions:
             manifest = result[position]
             gvk = _kind(manifest["apiVersion"], manifest["kind"])
-            if validator := self._validator(gvk, catalog.minor(kubernetes), installed):
+            if validator := self._validator(gvk, catalog.minor_version(kubernetes), installed):
                 schema = validator.schema
-                result[position] = nulls.without_unset(manifest, schema, schema.get("definitions", {}))
+                result[position] = nulls.drop_unset_nulls(manifest, schema, schema.get("definitions", {}))
         return tuple(result)
 
-    def _installed(
+    def _installed_schemas(
         self, manifests: Iterable[Manifest]
     ) -> tuple[dict[GroupVersionKind, Schema], list[tuple[Manifest, str]]]:
         """The schemas of the CRDs among `manifests`, and the CRDs that are invalid, each with the reason."""
         installed: dict[GroupVersionKind, Schema] = {}
-        faults = []
+        crd_errors = []
         for manifest in manifests:
-            if manifest["kind"] == DEFINITION:
-                if (text := encode(manifest)) not in self._definitions:
-                    self._definitions[text] = _installed(manifest)
-                schemas, fault = self._definitions[text]
+            if manifest["kind"] == CRD_KIND:
+                if (text := encode(manifest)) not in self._crd_cache:
+                    self._crd_cache[text] = _translate_crd(manifest)
+                schemas, reason = self._crd_cache[text]
                 installed |= schemas
-                faults += [(manifest, fault)] if fault else []
-        return installed, faults
+                crd_errors += [(manifest, reason)] if reason else []
+        return installed, crd_errors
 
     def _validator(
         self, gvk: GroupVersionKind, minor: str, installed: Mapping[GroupVersionKind, Schema]
@@ -110,9 +112,9 @@ class SchemaCheck:
         return self._validators[key]
 
 
-def _installed(definition: Manifest) -> tuple[Mapping[GroupVersionKind, Schema], str]:
+def _translate_crd(crd: Manifest) -> tuple[Mapping[GroupVersionKind, Schema], str]:
     try:
-        return schemas_of_crd(definition), ""
+        return schemas_from_crd(crd), ""
     except SchemaError as error:
         return {}, str(error)
 
@@ -131,10 +133,10 @@ def _decrypted_shape(gvk: GroupVersionKind, manifest: Manifest) -> Manifest:
 @functools.cache
 def _kind(api_version: str, kind: str) -> GroupVersionKind:
     """A tree of thousands of objects has a few dozen kinds."""
-    return GroupVersionKind.of({"apiVersion": api_version, "kind": kind})
+    return GroupVersionKind.from_manifest({"apiVersion": api_version, "kind": kind})
 
 
-def _no_schema(gvk: GroupVersionKind) -> str:
+def _no_schema_message(gvk: GroupVersionKind) -> str:
     if gvk.kind == "List":
         return "a List is not an object; add its items individually"
     return (
@@ -167,22 +169,23 @@ class Validator:
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
         try:
-            self._validator = _validator(schema)
+            self._validator = _compile_schema(schema)
         except jsonschema_rs.ValidationError:
             try:
-                self._validator = _validator(_with_known_patterns(schema))
+                self._validator = _compile_schema(_with_supported_patterns(schema))
             except jsonschema_rs.ValidationError as error:
-                where = "/".join(map(str, error.instance_path))
-                raise SchemaError(f"is not a valid JSON Schema at /{where}: {error.message}") from error
+                location = "/".join(map(str, error.instance_path))
+                raise SchemaError(f"is not a valid JSON Schema at /{location}: {error.message}") from error
 
     def problems(self, manifest: Manifest) -> tuple[tuple[str, str], ...]:
         """What is wrong, as pairs of field and message; () for a valid object."""
         if self._validator.is_valid(manifest):
             return ()
-        found = (
-            (field_name(error.instance_path), _told(error)) for error in self._validator.iter_errors(manifest)
+        problems = (
+            (field_name(error.instance_path), _error_message(error))
+            for error in self._validator.iter_errors(manifest)
         )
-        return tuple(dict.fromkeys(found))
+        return tuple(dict.fromkeys(problems))
 
 
 def field_name(path: Sequence[str | int]) -> str:
@@ -198,7 +201,7 @@ def field_name(path: Sequence[str | int]) -> str:
     return name
 
 
-def _validator(schema: Schema) -> jsonschema_rs.Draft4Validator:
+def _compile_schema(schema: Schema) -> jsonschema_rs.Draft4Validator:
     return jsonschema_rs.Draft4Validator(
         schema,
         validate_formats=True,
@@ -209,29 +212,29 @@ def _validator(schema: Schema) -> jsonschema_rs.Draft4Validator:
     )
 
 
-def _with_known_patterns(node: Any) -> Any:
+def _with_supported_patterns(node: Any) -> Any:
     """`node` with its expressions as JSON Schema spells them. One that has no such form is left out: the API
     server will check it."""
     if isinstance(node, list):
-        return [_with_known_patterns(item) for item in node]
+        return [_with_supported_patterns(item) for item in node]
     if not isinstance(node, dict):
         return node
-    known = {key: _with_known_patterns(value) for key, value in node.items()}
+    converted = {key: _with_supported_patterns(value) for key, value in node.items()}
     if isinstance(pattern := node.get("pattern"), str):
-        known["pattern"] = _FLAGS.sub(r"(?\1:\2)", pattern)
-        if not jsonschema_rs.meta.is_valid({"$schema": _DRAFT, "pattern": known["pattern"]}):
-            del known["pattern"]
-    return known
+        converted["pattern"] = _FLAGS.sub(r"(?\1:\2)", pattern)
+        if not jsonschema_rs.meta.is_valid({"$schema": _DRAFT, "pattern": converted["pattern"]}):
+            del converted["pattern"]
+    return converted
 
 
-def _told(error: jsonschema_rs.ValidationError) -> str:
+def _error_message(error: jsonschema_rs.ValidationError) -> str:
     value, kind = error.instance, error.kind
     match kind:
         case Wrong.Type(types=types):
-            return f"got {_shown(value)}, expected {' or '.join(types)}"
+            return f"got {_describe_value(value)}, expected {' or '.join(types)}"
         case Wrong.Enum(options=options):
             allowed = ", ".join(repr(option) for option in options if option != "")
-            return f"got {_shown(value)}, must be one of {allowed}"
+            return f"got {_describe_value(value)}, must be one of {allowed}"
         case Wrong.AdditionalProperties(unexpected=fields):
             return f"unknown fields: {', '.join(map(repr, fields))}; not in the schema"
         case Wrong.Required(property=field):
@@ -241,47 +244,47 @@ def _told(error: jsonschema_rs.ValidationError) -> str:
         case Wrong.Format(format=name):
             return f"{value!r} is not a valid {name}"
         case Wrong.MaxProperties() | Wrong.OneOfMultipleValid() if isinstance(value, Mapping):
-            return _exclusive(value) or error.message
+            return _exclusive_fields_message(value) or error.message
         case Wrong.OneOfNotValid(context=branches) | Wrong.AnyOf(context=branches):
-            return _alternatives(branches)
+            return _alternatives_message(branches)
         case _ if hasattr(kind, "limit"):
-            return f"{kind.name}: got {_shown(value)}, but the limit is {kind.limit}"
+            return f"{kind.name}: got {_describe_value(value)}, but the limit is {kind.limit}"
     return error.message
 
 
-def _shown(value: object) -> str:
+def _describe_value(value: object) -> str:
     """The value with its type where it is short."""
-    name = next((name for known, name in _TYPES if isinstance(value, known)), None)
+    name = next((name for python_type, name in _TYPES if isinstance(value, python_type)), None)
     if name is None:
         return "null" if value is None else "object"
     text = json.dumps(value, ensure_ascii=False)
     return name if isinstance(value, list) or len(text) > 60 else f"{name} {text}"
 
 
-def _exclusive(value: Mapping[str, object]) -> str:
+def _exclusive_fields_message(value: Mapping[str, object]) -> str:
     """Which of the fields exclude each other: a schema only counts them."""
-    for group in GROUPS.values():
-        if len(there := group.fields & value.keys()) > 1:
-            return _too_many(there)
-    for beside in ONE_SOURCE.values():
-        if beside <= value.keys() and len(value) > len(beside) + 1:
-            return _too_many(value.keys() - beside)
+    for group in EXCLUSIVE_GROUPS.values():
+        if len(present := group.fields & value.keys()) > 1:
+            return _mutually_exclusive_message(present)
+    for common in ONE_SOURCE.values():
+        if common <= value.keys() and len(value) > len(common) + 1:
+            return _mutually_exclusive_message(value.keys() - common)
     return ""
 
 
-def _too_many(fields: set[str] | frozenset[str]) -> str:
+def _mutually_exclusive_message(fields: set[str] | frozenset[str]) -> str:
     return f"{' and '.join(sorted(fields))} are mutually exclusive; set only one of them"
 
 
-def _alternatives(branches: Sequence[Sequence[jsonschema_rs.ValidationError]]) -> str:
+def _alternatives_message(branches: Sequence[Sequence[jsonschema_rs.ValidationError]]) -> str:
     errors = [error for branch in branches for error in branch]
     missing = {error.kind.property for error in errors if isinstance(error.kind, Wrong.Required)}
     if errors and len(missing) == len(errors):
         return f"needs one of {', '.join(sorted(missing))}"
-    return f"matches none of the allowed forms: {'; '.join(dict.fromkeys(_placed(errors)))}"
+    return f"matches none of the allowed forms: {'; '.join(dict.fromkeys(_messages_with_fields(errors)))}"
 
 
-def _placed(errors: Sequence[jsonschema_rs.ValidationError]) -> Iterator[str]:
+def _messages_with_fields(errors: Sequence[jsonschema_rs.ValidationError]) -> Iterator[str]:
     for error in errors:
         field = field_name(error.instance_path)
-        yield f"{field}: {_told(error)}" if field else _told(error)
+        yield f"{field}: {_error_message(error)}" if field else _error_message(error)

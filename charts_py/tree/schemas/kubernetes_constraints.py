@@ -11,41 +11,41 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.contract.schema.exclusive_fields import ALTERNATIVES, DISRUPTIONS
+from charts_py.contract.schema.exclusive_fields import EXCLUSIVE_PDB_FIELDS, EXCLUSIVE_POD_FIELDS
 from charts_py.contract.schema.patterns import DNS_LABEL, LABEL_VALUE
 
 _PREFIX: Final = "io.k8s.api."
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Group:
+class _ExclusiveGroup:
     """Fields of which an object may have one."""
 
     fields: frozenset[str]
-    needed: bool = True
+    required: bool = True
     """Whether it must have one."""
 
 
-def _one_of(*fields: str) -> _Group:
-    return _Group(fields=frozenset(fields))
+def _one_of(*fields: str) -> _ExclusiveGroup:
+    return _ExclusiveGroup(fields=frozenset(fields))
 
 
-_HANDLER: Final = _Group(fields=ALTERNATIVES["preStop"])
+_HANDLER: Final = _ExclusiveGroup(fields=EXCLUSIVE_POD_FIELDS["preStop"])
 
-GROUPS: Final[Mapping[str, _Group]] = {
+EXCLUSIVE_GROUPS: Final[Mapping[str, _ExclusiveGroup]] = {
     "admissionregistration.v1.WebhookClientConfig": _one_of("service", "url"),
     "autoscaling.v2.MetricSpec": _one_of("containerResource", "external", "object", "pods", "resource"),
     "autoscaling.v2.MetricTarget": _one_of("averageUtilization", "averageValue", "value"),
     "core.v1.EnvFromSource": _one_of("configMapRef", "secretRef"),
-    "core.v1.EnvVar": _Group(fields=ALTERNATIVES["env"], needed=False),
-    "core.v1.EnvVarSource": _Group(fields=ALTERNATIVES["valueFrom"]),
+    "core.v1.EnvVar": _ExclusiveGroup(fields=EXCLUSIVE_POD_FIELDS["env"], required=False),
+    "core.v1.EnvVarSource": _ExclusiveGroup(fields=EXCLUSIVE_POD_FIELDS["valueFrom"]),
     "core.v1.LifecycleHandler": _HANDLER,
     "core.v1.PodResourceClaim": _one_of("resourceClaimName", "resourceClaimTemplateName"),
-    "core.v1.Probe": _Group(fields=ALTERNATIVES["livenessProbe"]),
-    "core.v1.VolumeMount": _Group(fields=frozenset(["subPath", "subPathExpr"]), needed=False),
+    "core.v1.Probe": _ExclusiveGroup(fields=EXCLUSIVE_POD_FIELDS["livenessProbe"]),
+    "core.v1.VolumeMount": _ExclusiveGroup(fields=frozenset(["subPath", "subPathExpr"]), required=False),
     "networking.v1.IngressBackend": _one_of("resource", "service"),
     "networking.v1.ServiceBackendPort": _one_of("name", "number"),
-    "policy.v1.PodDisruptionBudgetSpec": _Group(fields=DISRUPTIONS, needed=False),
+    "policy.v1.PodDisruptionBudgetSpec": _ExclusiveGroup(fields=EXCLUSIVE_PDB_FIELDS, required=False),
 }
 
 ONE_SOURCE: Final[Mapping[str, frozenset[str]]] = {
@@ -54,7 +54,7 @@ ONE_SOURCE: Final[Mapping[str, frozenset[str]]] = {
 }
 """Definitions of which an object may have one field beside these. A volume without any is an empty folder."""
 
-WORDS: Final[Mapping[str, tuple[str, ...]]] = {
+ENUM_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     "Allow Deny": ("admissionregistration.v1.ParamRef.parameterNotFoundAction",),
     "Allow Forbid Replace": ("batch.v1.CronJobSpec.concurrencyPolicy",),
     "Always IfNotPresent Never": (
@@ -155,7 +155,7 @@ _SURGE: Final = {**_COUNT_OR_PERCENT, "pattern": "^[0-9]+%$"}
 _NOT_NEGATIVE: Final = {"minimum": 0}
 _MODE: Final = {"minimum": 0, "maximum": 0o777}
 _QUANTITY: Final = {"$ref": "#/definitions/io.k8s.apimachinery.pkg.api.resource.Quantity"}
-_AMOUNTS: Final = {
+_RESOURCE_LIST: Final = {
     "patternProperties": {
         "^(cpu|memory|ephemeral-storage|hugepages-.+|[^/]+/.+)$": {
             "allOf": [_QUANTITY, {"minimum": 0, "pattern": "^[^-]"}]
@@ -176,7 +176,7 @@ _LABELS: Final = {
 }
 _ANNOTATIONS: Final = {"patternProperties": {_KEY: {"type": "string"}}, "additionalProperties": False}
 
-LIMITS: Final[Mapping[str, Mapping[str, Any]]] = {
+FIELD_CONSTRAINTS: Final[Mapping[str, Mapping[str, Any]]] = {
     "apimachinery.pkg.apis.meta.v1.LabelSelector.matchLabels": _LABELS,
     "apimachinery.pkg.apis.meta.v1.ObjectMeta.annotations": _ANNOTATIONS,
     "apimachinery.pkg.apis.meta.v1.ObjectMeta.labels": _LABELS,
@@ -207,8 +207,8 @@ LIMITS: Final[Mapping[str, Mapping[str, Any]]] = {
     "core.v1.Probe.successThreshold": _NOT_NEGATIVE,
     "core.v1.Probe.timeoutSeconds": _NOT_NEGATIVE,
     "core.v1.ProjectedVolumeSource.defaultMode": _MODE,
-    "core.v1.ResourceRequirements.limits": _AMOUNTS,
-    "core.v1.ResourceRequirements.requests": _AMOUNTS,
+    "core.v1.ResourceRequirements.limits": _RESOURCE_LIST,
+    "core.v1.ResourceRequirements.requests": _RESOURCE_LIST,
     "core.v1.SecretVolumeSource.defaultMode": _MODE,
     "core.v1.ServicePort.name": {"pattern": f"^$|{DNS_LABEL}"},
     "core.v1.ServicePort.nodePort": _PORT_OR_NONE,
@@ -227,43 +227,47 @@ LIMITS: Final[Mapping[str, Mapping[str, Any]]] = {
 def _by_definition(
     fields: Iterable[tuple[str, Mapping[str, Any]]],
 ) -> dict[str, dict[str, Mapping[str, Any]]]:
-    found: dict[str, dict[str, Mapping[str, Any]]] = {}
-    for place, schema in fields:
-        definition, _, field = place.rpartition(".")
-        found.setdefault(definition, {})[field] = schema
-    return found
+    by_definition: dict[str, dict[str, Mapping[str, Any]]] = {}
+    for path, schema in fields:
+        definition, _, field = path.rpartition(".")
+        by_definition.setdefault(definition, {})[field] = schema
+    return by_definition
 
 
 _FIELDS: Final = _by_definition(
     [
-        *((place, {"enum": words.split()}) for words, places in WORDS.items() for place in places),
-        *LIMITS.items(),
+        *((place, {"enum": words.split()}) for words, places in ENUM_FIELDS.items() for place in places),
+        *FIELD_CONSTRAINTS.items(),
     ]
 )
 
 
-def validated(name: str, schema: dict[str, Any]) -> dict[str, Any]:
+def add_constraints(name: str, schema: dict[str, Any]) -> dict[str, Any]:
     """The schema of the definition `name` with what Kubernetes validates beside it."""
-    short = name.removeprefix(_PREFIX).removeprefix("io.k8s.")
+    short_name = name.removeprefix(_PREFIX).removeprefix("io.k8s.")
     properties = dict(schema.get("properties", {}))
-    for field, more in _FIELDS.get(short, {}).items():
+    for field, constraints in _FIELDS.get(short_name, {}).items():
         if field in properties:
-            needed = field in schema.get("required", ())
-            properties[field] = _narrowed(properties[field], more, needed=needed)
+            required = field in schema.get("required", ())
+            properties[field] = _constrain_field(properties[field], constraints, required=required)
     result = {**schema, "properties": properties} if properties else schema
-    if group := GROUPS.get(short):
-        each = [{"required": [field]} for field in sorted(group.fields & properties.keys())]
-        result["oneOf"] = each if group.needed else [*each, {"not": {"anyOf": each}}]
-    if (beside := ONE_SOURCE.get(short)) is not None:
-        result["maxProperties"] = len(beside) + 1
+    if group := EXCLUSIVE_GROUPS.get(short_name):
+        alternatives = [{"required": [field]} for field in sorted(group.fields & properties.keys())]
+        result["oneOf"] = (
+            alternatives if group.required else [*alternatives, {"not": {"anyOf": alternatives}}]
+        )
+    if (common := ONE_SOURCE.get(short_name)) is not None:
+        result["maxProperties"] = len(common) + 1
     return result
 
 
-def _narrowed(field: dict[str, Any], more: Mapping[str, Any], *, needed: bool) -> dict[str, Any]:
-    if "type" in more:
-        return dict(more)
-    if "enum" not in more:
-        return {**field, **more}
+def _constrain_field(
+    field: dict[str, Any], constraints: Mapping[str, Any], *, required: bool
+) -> dict[str, Any]:
+    if "type" in constraints:
+        return dict(constraints)
+    if "enum" not in constraints:
+        return {**field, **constraints}
     if "items" in field:
-        return {**field, "items": {**field["items"], **more}}
-    return {**field, "enum": more["enum"] if needed else [*more["enum"], ""]}
+        return {**field, "items": {**field["items"], **constraints}}
+    return {**field, "enum": constraints["enum"] if required else [*constraints["enum"], ""]}

@@ -7,7 +7,12 @@ import pytest
 
 from charts_py.tree.schemas.catalog import CoreSchemas
 from charts_py.tree.schemas.check import SchemaCheck
-from charts_py.tree.schemas.kubernetes_constraints import GROUPS, LIMITS, ONE_SOURCE, WORDS
+from charts_py.tree.schemas.kubernetes_constraints import (
+    ENUM_FIELDS,
+    EXCLUSIVE_GROUPS,
+    FIELD_CONSTRAINTS,
+    ONE_SOURCE,
+)
 
 ROOT = Path(__file__).parents[3]
 
@@ -66,7 +71,7 @@ OBJECTS = {
 
 
 PODS = {"metric": {"name": "x"}, "target": {"type": "AverageValue", "averageValue": "5"}}
-REFUSED = [
+REJECTED = [
     ("pod", "spec/containers/0/env/1/value", "x", "value and valueFrom are mutually exclusive; set only one"),
     ("pod", "spec/containers/0/env/1/valueFrom", {}, "needs one of configMapKeyRef, fieldRef,"),
     (
@@ -101,49 +106,49 @@ REFUSED = [
 ]  # fmt: skip
 
 
-def changed(number):
+def mutated_object(number):
     """The object of a case, called by its number."""
-    name, path, value, _ = REFUSED[number]
-    whole = copy.deepcopy(OBJECTS[name])
-    whole["metadata"]["name"] = f"case-{number}"
-    holder = whole
+    name, path, value, _ = REJECTED[number]
+    manifest = copy.deepcopy(OBJECTS[name])
+    manifest["metadata"]["name"] = f"case-{number}"
+    parent = manifest
     *steps, last = (int(step) if step.isdecimal() else step for step in path.split("/"))
     for step in steps:
-        holder = holder[step]
-    holder[last] = value
-    return whole
+        parent = parent[step]
+    parent[last] = value
+    return manifest
 
 
 @pytest.fixture(scope="module")
 def findings():
     """What one run finds, by the name of the object."""
-    manifests = [*OBJECTS.values(), *map(changed, range(len(REFUSED)))]
-    found = {}
+    manifests = [*OBJECTS.values(), *map(mutated_object, range(len(REJECTED)))]
+    by_name = {}
     for finding in SchemaCheck(ROOT / "schemas").run("a/b", "1.37", manifests):
-        found.setdefault(finding.object.name, []).append((finding.field, finding.message))
-    return found
+        by_name.setdefault(finding.object.name, []).append((finding.field, finding.message))
+    return by_name
 
 
-def test_what_kubernetes_takes_is_taken(findings):
+def test_valid_objects_have_no_findings(findings):
     assert "x" not in findings
 
 
-@pytest.mark.parametrize("number", range(len(REFUSED)), ids=[case[1] for case in REFUSED])
-def test_what_kubernetes_refuses_is_found_where_it_stands(findings, number):
-    _, path, _, message = REFUSED[number]
-    ((field, told),) = findings[f"case-{number}"]
-    assert message in told, told
+@pytest.mark.parametrize("number", range(len(REJECTED)), ids=[case[1] for case in REJECTED])
+def test_constraint_violation_is_reported_at_the_right_field(findings, number):
+    _, path, _, message = REJECTED[number]
+    ((field, actual),) = findings[f"case-{number}"]
+    assert message in actual, actual
     assert path.replace("/", ".").startswith(field.replace("[", ".").replace("]", ""))
 
 
-def test_every_rule_is_about_a_definition_of_kubernetes():
+def test_every_constraint_refers_to_an_existing_kubernetes_field():
     definitions = CoreSchemas.load("1.37").definitions
-    fields = {place for places in WORDS.values() for place in places} | LIMITS.keys()
-    holders = {name: group.fields for name, group in GROUPS.items()}
-    holders |= dict.fromkeys(ONE_SOURCE, frozenset())
-    for place in fields:
-        name, _, field = place.rpartition(".")
-        holders[name] = holders.get(name, frozenset()) | {field}
-    for name, known in holders.items():
+    fields = {path for paths in ENUM_FIELDS.values() for path in paths} | FIELD_CONSTRAINTS.keys()
+    fields_by_definition = {name: group.fields for name, group in EXCLUSIVE_GROUPS.items()}
+    fields_by_definition |= dict.fromkeys(ONE_SOURCE, frozenset())
+    for path in fields:
+        name, _, field = path.rpartition(".")
+        fields_by_definition[name] = fields_by_definition.get(name, frozenset()) | {field}
+    for name, field_names in fields_by_definition.items():
         full = f"io.k8s.{name}" if name.startswith("apimachinery") else f"io.k8s.api.{name}"
-        assert known <= definitions[full]["properties"].keys(), name
+        assert field_names <= definitions[full]["properties"].keys(), name

@@ -18,23 +18,23 @@ def has_null(value: object) -> bool:
     return any(map(has_null, value)) if isinstance(value, list) else value is None
 
 
-def without_unset(value: Any, node: Schema, definitions: Mapping[str, Schema]) -> Any:
+def drop_unset_nulls(value: Any, node: Schema, definitions: Mapping[str, Schema]) -> Any:
     """`value` without the nulls that only mean "unset" according to its schema, `node`."""
-    node = _resolved(node, definitions)
+    node = _resolve_ref(node, definitions)
     if isinstance(value, list):
-        return [without_unset(item, node.get("items", {}), definitions) for item in value]
+        return [drop_unset_nulls(item, node.get("items", {}), definitions) for item in value]
     if not isinstance(value, dict):
         return value
-    declared, others = node.get("properties", {}), node.get("additionalProperties", True)
+    declared, additional = node.get("properties", {}), node.get("additionalProperties", True)
     result = {}
     for key, entry in value.items():
-        field = declared.get(key, others)
+        field = declared.get(key, additional)
         if entry is not None:
-            result[key] = without_unset(entry, field if isinstance(field, dict) else {}, definitions)
-        elif field is True or (field and "null" in _resolved(field, definitions).get("type", ())):
+            result[key] = drop_unset_nulls(entry, field if isinstance(field, dict) else {}, definitions)
+        elif field is True or (field and "null" in _resolve_ref(field, definitions).get("type", ())):
             result[key] = None
     return result
 
 
-def _resolved(node: Schema, definitions: Mapping[str, Schema]) -> Schema:
+def _resolve_ref(node: Schema, definitions: Mapping[str, Schema]) -> Schema:
     return definitions.get(node["$ref"].rpartition("/")[2], {}) if "$ref" in node else node

@@ -51,24 +51,24 @@ class _Lock(msgspec.Struct, forbid_unknown_fields=True):
     upstreams: Annotated[tuple[Upstream, ...], Meta(min_length=1)]
 
 
-def read_lock(folder: Path) -> tuple[Upstream, ...]:
+def read_lock(directory: Path) -> tuple[Upstream, ...]:
     """The entries of a folder's lock file. UserError names the one that can't be used."""
-    path = folder / LOCK_FILE
+    path = directory / LOCK_FILE
     try:
         upstreams = msgspec.convert(yaml.load(path.read_bytes(), Loader=yaml.CSafeLoader), _Lock).upstreams
     except (OSError, yaml.YAMLError, ValueError) as error:
         raise UserError(f"{path}: cannot read the lock file: {error}") from error
-    for what, names in (
+    for noun, names in (
         ("project", [upstream.project for upstream in upstreams]),
         ("kind", [kind for upstream in upstreams for kind in upstream.kinds]),
     ):
-        if twice := sorted({name for name in names if names.count(name) > 1}):
-            raise UserError(f"{path}: the {what} {', '.join(twice)} is listed twice; keep one")
+        if duplicates := sorted({name for name in names if names.count(name) > 1}):
+            raise UserError(f"{path}: the {noun} {', '.join(duplicates)} is listed twice; keep one")
     return upstreams
 
 
-TIMEOUT_SECONDS = 30
-MAX_BYTES = 64 * 1024 * 1024
+DOWNLOAD_TIMEOUT_SECONDS = 30
+MAX_DOWNLOAD_BYTES = 64 * 1024 * 1024
 """Most bytes of a downloaded file: ten times the largest release."""
 
 
@@ -92,7 +92,7 @@ def fetch(upstream: Upstream, mirror: Path | None) -> bytes:
     Raises UserError for a file or URL that can't be read, and for other bytes than the lock's.
     """
     if mirror is None:
-        content, origin = joined([_download(url) for url in upstream.urls]), " + ".join(upstream.urls)
+        content, origin = join_documents([_download(url) for url in upstream.urls]), " + ".join(upstream.urls)
     else:
         path = mirror / upstream.mirror_file
         origin = str(path)
@@ -102,17 +102,17 @@ def fetch(upstream: Upstream, mirror: Path | None) -> bytes:
             raise UserError(
                 f"{upstream.project}: cannot read {path} from the mirror: {error.strerror}"
             ) from error
-    found = hashlib.sha256(content).hexdigest()
-    if found != upstream.sha256:
+    digest = hashlib.sha256(content).hexdigest()
+    if digest != upstream.sha256:
         raise UserError(
-            f"{upstream.project} {upstream.release}: {origin} has sha256 {found}, but {LOCK_FILE} expects "
+            f"{upstream.project} {upstream.release}: {origin} has sha256 {digest}, but {LOCK_FILE} expects "
             f"{upstream.sha256}. If this is a new release that you have reviewed, update its sha256 in "
             f"{LOCK_FILE}. Otherwise, the file was modified after its release, so do not use it"
         )
     return content
 
 
-def joined(files: Sequence[bytes]) -> bytes:
+def join_documents(files: Sequence[bytes]) -> bytes:
     """One file as it is; several as one YAML stream, each after a `---` line."""
     return files[0] if len(files) == 1 else b"".join(b"---\n" + file for file in files)
 
@@ -120,8 +120,8 @@ def joined(files: Sequence[bytes]) -> bytes:
 def _download(url: str) -> bytes:
     request = urllib.request.Request(url, headers={"User-Agent": "novacron"})
     try:
-        with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as response:
-            content: bytes = response.read(MAX_BYTES + 1)
+        with urllib.request.urlopen(request, timeout=DOWNLOAD_TIMEOUT_SECONDS) as response:
+            content: bytes = response.read(MAX_DOWNLOAD_BYTES + 1)
     except urllib.error.HTTPError as error:
         raise UserError(
             f"{url}: the server responded with {error.code} {error.reason}; check url and files in "
@@ -129,12 +129,14 @@ def _download(url: str) -> bytes:
         ) from error
     except (OSError, http.client.HTTPException) as error:
         raise UserError(f"{url}: download failed: {error}; try again, or pass --mirror DIR") from error
-    if len(content) > MAX_BYTES:
-        raise UserError(f"{url}: the file is larger than {MAX_BYTES} bytes, the limit for a CRD file")
+    if len(content) > MAX_DOWNLOAD_BYTES:
+        raise UserError(
+            f"{url}: the file is larger than {MAX_DOWNLOAD_BYTES} bytes, the limit for a CRD file"
+        )
     return content
 
 
-def definitions(content: bytes, *, project: str) -> list[dict[str, Any]]:
+def parse_crds(content: bytes, *, project: str) -> list[dict[str, Any]]:
     """The CustomResourceDefinitions among the YAML documents of `content`. UserError if it is no YAML."""
     try:
         # The loader only differs from CSafeLoader in what it leaves a string.

@@ -25,14 +25,14 @@ _CONSTRAINTS = frozenset(
         "uniqueItems",
     }
 )
-_COMBINATIONS = frozenset({"allOf", "anyOf", "oneOf"})
-_WITHOUT_STRUCTURE = frozenset(
+_COMBINATORS = frozenset({"allOf", "anyOf", "oneOf"})
+_IGNORED_KEYWORDS = frozenset(
     {
         *("default", "description", "example", "externalDocs", "title", "x-kubernetes-list-map-keys"),
         *("x-kubernetes-map-type", "x-kubernetes-validations"),
     }
 )
-_READ_ELSEWHERE = frozenset(
+_SEPARATELY_HANDLED_KEYWORDS = frozenset(
     {
         *("additionalProperties", "nullable", "properties", "type", "x-kubernetes-embedded-resource"),
         *("x-kubernetes-int-or-string", "x-kubernetes-preserve-unknown-fields"),
@@ -49,7 +49,7 @@ class SchemaError(MissingToolError):
     """A schema that can't be translated or found. The message says which, where and what to do."""
 
 
-def schemas_of_crd(crd: Mapping[str, Any]) -> dict[GroupVersionKind, Schema]:
+def schemas_from_crd(crd: Mapping[str, Any]) -> dict[GroupVersionKind, Schema]:
     """One strict schema for each served version of `crd`, an apiextensions.k8s.io/v1 definition.
 
     Raises SchemaError for another API version, a version without a schema, and a keyword without translation.
@@ -63,7 +63,9 @@ def schemas_of_crd(crd: Mapping[str, Any]) -> dict[GroupVersionKind, Schema]:
     try:
         group, kind, versions = crd["spec"]["group"], crd["spec"]["names"]["kind"], crd["spec"]["versions"]
         return {
-            (gvk := GroupVersionKind(group=group, version=version["name"], kind=kind)): _root(version, gvk)
+            (gvk := GroupVersionKind(group=group, version=version["name"], kind=kind)): _root_schema(
+                version, gvk
+            )
             for version in versions
             if version.get("served", True)
         }
@@ -71,7 +73,7 @@ def schemas_of_crd(crd: Mapping[str, Any]) -> dict[GroupVersionKind, Schema]:
         raise SchemaError(f"CustomResourceDefinition {name}: not a valid v1 CRD: {error!r}") from error
 
 
-def _root(version: Mapping[str, Any], gvk: GroupVersionKind) -> Schema:
+def _root_schema(version: Mapping[str, Any], gvk: GroupVersionKind) -> Schema:
     source = dict(version["schema"]["openAPIV3Schema"])
     properties = dict(source.get("properties") or {})
     metadata = properties.pop("metadata", {"type": "object"})
@@ -81,7 +83,7 @@ def _root(version: Mapping[str, Any], gvk: GroupVersionKind) -> Schema:
     source["properties"] = {
         name: node for name, node in properties.items() if name not in ("apiVersion", "kind")
     }
-    schema = strict(source, where=str(gvk))
+    schema = to_strict_schema(source, path=str(gvk))
     schema["type"] = "object"
     schema["properties"] = {
         "apiVersion": {"type": "string", "enum": [gvk.api_version]},
@@ -93,36 +95,36 @@ def _root(version: Mapping[str, Any], gvk: GroupVersionKind) -> Schema:
     return schema
 
 
-def strict(node: Mapping[str, Any], *, where: str) -> Schema:
+def to_strict_schema(node: Mapping[str, Any], *, path: str) -> Schema:
     """Translate one structural schema; `where` is the path that errors name."""
-    return _translate(node, where, structural=True)
+    return _translate(node, path, structural=True)
 
 
-def _translate(node: Mapping[str, Any], where: str, *, structural: bool) -> Schema:
+def _translate(node: Mapping[str, Any], path: str, *, structural: bool) -> Schema:
     out: Schema = {}
     for key, value in node.items():
         if key in _CONSTRAINTS:
             out[key] = value
         elif key == "required":
-            _set_if(out, key, _required(node))
+            _set_if(out, key, _required_fields(node))
         elif key == "format":
             _set_if(out, key, value if value in CHECKED_FORMATS else None)
         elif key == "items":
-            out[key] = _translate(value, f"{where}[]", structural=structural)
+            out[key] = _translate(value, f"{path}[]", structural=structural)
         elif key == "not":
-            out[key] = _translate(value, f"{where}.not", structural=False)
-        elif key in _COMBINATIONS:
+            out[key] = _translate(value, f"{path}.not", structural=False)
+        elif key in _COMBINATORS:
             # The branches of `anyOf` and the like are not made strict: each would refuse the fields that
             # another branch or the node itself declares.
             branches = [
-                _translate(item, f"{where}.{key}[{i}]", structural=False) for i, item in enumerate(value)
+                _translate(item, f"{path}.{key}[{i}]", structural=False) for i, item in enumerate(value)
             ]
-            _set_if(out, key, _without_int_or_string(key, branches) if _int_or_string(node) else branches)
+            _set_if(out, key, _without_int_or_string(key, branches) if _is_int_or_string(node) else branches)
         elif key == "x-kubernetes-list-type":
             _set_if(out, "uniqueItems", value == "set" or None)
-        elif key not in _WITHOUT_STRUCTURE and key not in _READ_ELSEWHERE:
-            raise SchemaError(f"{where}: the schema keyword {key!r} is not supported by {__name__}")
-    _add_fields(out, node, where, structural=structural)
+        elif key not in _IGNORED_KEYWORDS and key not in _SEPARATELY_HANDLED_KEYWORDS:
+            raise SchemaError(f"{path}: the schema keyword {key!r} is not supported by {__name__}")
+    _add_fields(out, node, path, structural=structural)
     _add_type(out, node)
     return out
 
@@ -132,13 +134,13 @@ def _set_if(out: Schema, key: str, value: object) -> None:
         out[key] = value
 
 
-def _required(node: Mapping[str, Any]) -> list[str]:
+def _required_fields(node: Mapping[str, Any]) -> list[str]:
     """The API server fills defaults in before it validates: a field that has one may be left out."""
     properties = node.get("properties") or {}
     return [name for name in node["required"] if "default" not in (properties.get(name) or {})]
 
 
-def _int_or_string(node: Mapping[str, Any]) -> bool:
+def _is_int_or_string(node: Mapping[str, Any]) -> bool:
     return bool(node.get("x-kubernetes-int-or-string"))
 
 
@@ -146,15 +148,15 @@ def _without_int_or_string(key: str, branches: list[Schema]) -> list[Schema]:
     """Drop the `anyOf: [integer, string]` that such nodes carry: `type` says it with a clearer error."""
     if key == "anyOf":
         return [] if sorted(str(b.get("type")) for b in branches) == ["integer", "string"] else branches
-    kept = [{**b, "anyOf": _without_int_or_string("anyOf", b.get("anyOf", []))} for b in branches]
-    return [b for b in ({k: v for k, v in b.items() if k != "anyOf" or v} for b in kept) if b]
+    simplified = [{**b, "anyOf": _without_int_or_string("anyOf", b.get("anyOf", []))} for b in branches]
+    return [b for b in ({k: v for k, v in b.items() if k != "anyOf" or v} for b in simplified) if b]
 
 
-def _add_fields(out: Schema, node: Mapping[str, Any], where: str, *, structural: bool) -> None:
+def _add_fields(out: Schema, node: Mapping[str, Any], path: str, *, structural: bool) -> None:
     properties = node.get("properties") or {}
     if properties:
         out["properties"] = {
-            name: _translate(child, f"{where}.{name}", structural=structural)
+            name: _translate(child, f"{path}.{name}", structural=structural)
             for name, child in properties.items()
         }
     embedded = bool(node.get("x-kubernetes-embedded-resource"))
@@ -163,7 +165,7 @@ def _add_fields(out: Schema, node: Mapping[str, Any], where: str, *, structural:
         out["required"] = sorted({"apiVersion", "kind", *out.get("required", ())})
     additional = node.get("additionalProperties")
     if isinstance(additional, Mapping):
-        out["additionalProperties"] = _translate(additional, f"{where}.*", structural=structural)
+        out["additionalProperties"] = _translate(additional, f"{path}.*", structural=structural)
     elif additional is not None:
         out["additionalProperties"] = additional
     elif not structural:
@@ -178,7 +180,7 @@ def _add_fields(out: Schema, node: Mapping[str, Any], where: str, *, structural:
 
 
 def _add_type(out: Schema, node: Mapping[str, Any]) -> None:
-    types = ["integer", "string"] if _int_or_string(node) else [node["type"]] if "type" in node else []
+    types = ["integer", "string"] if _is_int_or_string(node) else [node["type"]] if "type" in node else []
     if not types:
         return
     if node.get("nullable"):
@@ -197,7 +199,7 @@ class GroupVersionKind:
     kind: str
 
     @classmethod
-    def of(cls, manifest: Mapping[str, Any]) -> GroupVersionKind:
+    def from_manifest(cls, manifest: Mapping[str, Any]) -> GroupVersionKind:
         """The kind of `manifest`, which must have apiVersion and kind (KeyError if not)."""
         group, _, version = str(manifest["apiVersion"]).rpartition("/")
         return cls(group=group, version=version, kind=str(manifest["kind"]))
@@ -205,10 +207,10 @@ class GroupVersionKind:
     @classmethod
     def parse(cls, text: str) -> GroupVersionKind:
         """Read `apps/v1 Deployment` or `v1 Pod`; ValueError for anything else."""
-        words = text.split()
-        if len(words) != 2 or words[0].count("/") > 1 or not all(words[0].split("/")):
+        parts = text.split()
+        if len(parts) != 2 or parts[0].count("/") > 1 or not all(parts[0].split("/")):
             raise ValueError(f"{text!r} is not a valid kind; use the format `group/version Kind`")
-        return cls.of({"apiVersion": words[0], "kind": words[1]})
+        return cls.from_manifest({"apiVersion": parts[0], "kind": parts[1]})
 
     @property
     def api_version(self) -> str:

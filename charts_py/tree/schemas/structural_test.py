@@ -1,6 +1,11 @@
 import pytest
 
-from charts_py.tree.schemas.structural import GroupVersionKind, SchemaError, schemas_of_crd, strict
+from charts_py.tree.schemas.structural import (
+    GroupVersionKind,
+    SchemaError,
+    schemas_from_crd,
+    to_strict_schema,
+)
 
 WIDGET = GroupVersionKind.parse("example.com/v1 Widget")
 
@@ -27,23 +32,23 @@ def crd_with_spec(node, kind="Widget"):
 
 
 def translated(node):
-    return strict(node, where="spec")
+    return to_strict_schema(node, path="spec")
 
 
-TEXT, WHOLE = {"type": "string"}, {"type": "integer"}
+TEXT, INTEGER = {"type": "string"}, {"type": "integer"}
 WITH_A = {"type": "object", "properties": {"a": TEXT}}
 STRICT_A = {**WITH_A, "additionalProperties": False}
-EITHER = {"x-kubernetes-int-or-string": True}
-UNKNOWN = {"x-kubernetes-preserve-unknown-fields": True}
-PROSE = {"description": "d", "title": "t", "default": "x", "example": "e", "externalDocs": {}}
-NAMED_LIKE_KEYWORDS = {"properties": {"description": TEXT, "default": WHOLE}}
+INT_OR_STRING = {"x-kubernetes-int-or-string": True}
+PRESERVE_UNKNOWN = {"x-kubernetes-preserve-unknown-fields": True}
+DOCUMENTATION = {"description": "d", "title": "t", "default": "x", "example": "e", "externalDocs": {}}
+NAMED_LIKE_KEYWORDS = {"properties": {"description": TEXT, "default": INTEGER}}
 TRANSLATED = {
-    "prose is left out": ({**TEXT, **PROSE}, TEXT),
+    "prose is left out": ({**TEXT, **DOCUMENTATION}, TEXT),
     "rules are left out": ({**TEXT, "x-kubernetes-validations": [{"rule": "self == oldSelf"}]}, TEXT),
     "a property named like a keyword is kept": (
         NAMED_LIKE_KEYWORDS, {**NAMED_LIKE_KEYWORDS, "additionalProperties": False}
     ),
-    "a format that nobody checks is left out": ({**WHOLE, "format": "int32"}, WHOLE),
+    "a format that nobody checks is left out": ({**INTEGER, "format": "int32"}, INTEGER),
     "fields that an object does not declare are refused": (WITH_A, STRICT_A),
     "an object without fields takes none, as the server would prune them": (
         {"type": "object"}, {"type": "object", "properties": {}, "additionalProperties": False}
@@ -52,22 +57,22 @@ TRANSLATED = {
         {"additionalProperties": WITH_A}, {"additionalProperties": STRICT_A}
     ),
     "unknown fields are kept, but not below declared ones": (
-        {"type": "object", **UNKNOWN, "properties": {"a": WITH_A}},
+        {"type": "object", **PRESERVE_UNKNOWN, "properties": {"a": WITH_A}},
         {"type": "object", "properties": {"a": STRICT_A}, "additionalProperties": True},
     ),
-    "what keeps everything and has no type takes any value": (UNKNOWN, {}),
+    "what keeps everything and has no type takes any value": (PRESERVE_UNKNOWN, {}),
     "int or string is said by its type": (
-        {**EITHER, "pattern": "^a"}, {"type": ["integer", "string"], "pattern": "^a"}
+        {**INT_OR_STRING, "pattern": "^a"}, {"type": ["integer", "string"], "pattern": "^a"}
     ),
     "int or string is said only once": (
-        {**EITHER, "anyOf": [WHOLE, TEXT]}, {"type": ["integer", "string"]}
+        {**INT_OR_STRING, "anyOf": [INTEGER, TEXT]}, {"type": ["integer", "string"]}
     ),
     "int or string is said only once in a branch": (
-        {**EITHER, "allOf": [{"anyOf": [WHOLE, TEXT]}, {"pattern": "^a"}]},
+        {**INT_OR_STRING, "allOf": [{"anyOf": [INTEGER, TEXT]}, {"pattern": "^a"}]},
         {"type": ["integer", "string"], "allOf": [{"pattern": "^a"}]},
     ),
     "int or string keeps other alternatives": (
-        {**EITHER, "anyOf": [{"enum": [1]}, {"enum": ["a"]}]},
+        {**INT_OR_STRING, "anyOf": [{"enum": [1]}, {"enum": ["a"]}]},
         {"type": ["integer", "string"], "anyOf": [{"enum": [1]}, {"enum": ["a"]}]},
     ),
     "a nullable field takes null also beside an enum": (
@@ -85,7 +90,7 @@ TRANSLATED = {
 
 
 @pytest.mark.parametrize("name", TRANSLATED)
-def test_a_node_becomes_strict(name):
+def test_schema_node_is_translated_to_a_strict_schema(name):
     node, expected = TRANSLATED[name]
     assert translated(node) == expected
 
@@ -103,25 +108,25 @@ def test_every_constraint_is_kept(constraint):
     assert translated(constraint) == constraint
 
 
-@pytest.mark.parametrize("junctor", ["allOf", "anyOf", "oneOf"])
-def test_branches_of_a_junctor_do_not_refuse_fields_that_others_declare(junctor):
+@pytest.mark.parametrize("combinator", ["allOf", "anyOf", "oneOf"])
+def test_combinator_branches_are_not_made_strict(combinator):
     branch = {"required": ["a"], "properties": {"a": {"not": {"enum": ["x"]}}}}
-    assert translated({**WITH_A, junctor: [branch]})[junctor] == [branch]
+    assert translated({**WITH_A, combinator: [branch]})[combinator] == [branch]
 
 
-def test_an_embedded_object_must_say_what_it_is():
-    schema = translated({"type": "object", "x-kubernetes-embedded-resource": True, **UNKNOWN})
+def test_embedded_resource_requires_api_version_and_kind():
+    schema = translated({"type": "object", "x-kubernetes-embedded-resource": True, **PRESERVE_UNKNOWN})
     assert schema["required"] == ["apiVersion", "kind"]
     assert schema["additionalProperties"] is True
 
 
-def test_an_unknown_keyword_is_an_error_with_its_path_and_never_lost():
+def test_unsupported_keyword_raises_an_error_with_its_path():
     with pytest.raises(SchemaError, match=r"spec\.a\[\].*'dependentRequired'"):
         translated({"properties": {"a": {"items": {"dependentRequired": {}}}}})
 
 
-def test_the_root_pins_api_version_and_kind_and_wants_metadata():
-    schema = schemas_of_crd(
+def test_root_schema_pins_api_version_and_kind_and_requires_metadata():
+    schema = schemas_from_crd(
         crd({"type": "object", "required": ["spec"], "properties": {"spec": {"type": "string"}}})
     )[WIDGET]
     assert schema["required"] == ["apiVersion", "kind", "metadata", "spec"]
@@ -130,17 +135,17 @@ def test_the_root_pins_api_version_and_kind_and_wants_metadata():
     assert schema["additionalProperties"] is False
 
 
-def test_status_is_refused_where_the_server_would_drop_it():
+def test_status_is_rejected_if_the_crd_has_a_status_subresource():
     root = {"type": "object", "required": ["status"], "properties": {"status": {"type": "object"}}}
-    kept = schemas_of_crd(crd(root))[WIDGET]
-    dropped = schemas_of_crd(crd(root, subresources={"status": {}}))[WIDGET]
-    assert "status" in kept["properties"]
-    assert "status" not in dropped["properties"]
-    assert "status" not in dropped["required"]
+    with_status = schemas_from_crd(crd(root))[WIDGET]
+    without_status = schemas_from_crd(crd(root, subresources={"status": {}}))[WIDGET]
+    assert "status" in with_status["properties"]
+    assert "status" not in without_status["properties"]
+    assert "status" not in without_status["required"]
 
 
-def test_a_version_that_is_not_served_has_no_schema():
-    assert schemas_of_crd(crd({"type": "object"}, served=False)) == {}
+def test_unserved_version_has_no_schema():
+    assert schemas_from_crd(crd({"type": "object"}, served=False)) == {}
 
 
 @pytest.mark.parametrize(
@@ -152,21 +157,21 @@ def test_a_version_that_is_not_served_has_no_schema():
         crd({"type": "object"}, schema={}),
     ],
 )
-def test_a_definition_that_is_not_in_the_form_of_v1_is_a_clear_error(broken):
+def test_malformed_or_non_v1_crd_raises_schema_error(broken):
     with pytest.raises(SchemaError, match="v1"):
-        schemas_of_crd(broken)
+        schemas_from_crd(broken)
 
 
 @pytest.mark.parametrize("text", ["apps/v1 Deployment", "v1 Pod", "networking.istio.io/v1 Gateway"])
-def test_a_kind_is_read_as_it_is_written(text):
+def test_group_version_kind_round_trips(text):
     assert str(GroupVersionKind.parse(text)) == text
 
 
 @pytest.mark.parametrize("text", ["", "v1", "Pod", "a/b/v1 Pod", "/v1 Pod", "apps/ Pod", "apps/v1 Pod Pod"])
-def test_anything_else_is_refused_with_the_form_that_is_allowed(text):
+def test_malformed_group_version_kind_error_shows_the_format(text):
     with pytest.raises(ValueError, match="group/version Kind"):
         GroupVersionKind.parse(text)
 
 
-def test_a_core_kind_lies_under_its_version():
+def test_core_kind_schema_path_starts_with_its_version():
     assert GroupVersionKind.parse("v1 ConfigMap").schema_path == "v1/configmap_v1.json"

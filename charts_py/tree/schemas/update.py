@@ -12,8 +12,8 @@ from pathlib import Path
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.tree.atomic_write import replace_file
-from charts_py.tree.schemas.releases import LOCK_FILE, Upstream, definitions, fetch, read_lock
-from charts_py.tree.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_of_crd
+from charts_py.tree.schemas.releases import LOCK_FILE, Upstream, fetch, parse_crds, read_lock
+from charts_py.tree.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_from_crd
 from charts_py.tree.write_plan import INDEX_NAME, format_index, parse_index
 
 
@@ -32,7 +32,7 @@ class SchemaChanges:
 
 
 def update(
-    folder: Path,
+    directory: Path,
     *,
     lock: Path | None = None,
     mirror: Path | None = None,
@@ -46,37 +46,37 @@ def update(
     has been read and every schema made; each file is then replaced as a whole. With `check` nothing is
     written at all. Raises UserError.
     """
-    wanted: dict[str, str] = {}
-    listed = folder if lock is None or (folder / LOCK_FILE).exists() else lock
-    upstreams = read_lock(listed)
+    desired: dict[str, str] = {}
+    lock_dir = directory if lock is None or (directory / LOCK_FILE).exists() else lock
+    upstreams = read_lock(lock_dir)
     for number, upstream in enumerate(upstreams, 1):
         progress(
             f"[{number}/{len(upstreams)}] {upstream.project} {upstream.release}: {len(upstream.kinds)} kinds"
         )
-        for gvk, schema in schemas_of(upstream, fetch(upstream, mirror)).items():
-            wanted[gvk.schema_path] = compact_json(share(schema))
-    index = folder / INDEX_NAME
-    ours = parse_index(index.read_bytes(), index.as_posix()) if index.is_file() else frozenset()
-    found = {path.relative_to(folder).as_posix(): path for path in folder.glob("*/*.json")}
-    present = {name: path for name, path in found.items() if name in wanted or name in ours}
-    both = sorted(wanted.keys() & present.keys())
+        for gvk, schema in release_schemas(upstream, fetch(upstream, mirror)).items():
+            desired[gvk.schema_path] = compact_json(deduplicate(schema))
+    index = directory / INDEX_NAME
+    generated = parse_index(index.read_bytes(), index.as_posix()) if index.is_file() else frozenset()
+    on_disk = {path.relative_to(directory).as_posix(): path for path in directory.glob("*/*.json")}
+    present = {name: path for name, path in on_disk.items() if name in desired or name in generated}
+    both = sorted(desired.keys() & present.keys())
     changes = SchemaChanges(
-        added=tuple(sorted(wanted.keys() - present.keys())),
-        changed=tuple(name for name in both if present[name].read_bytes() != wanted[name].encode()),
-        removed=tuple(sorted(present.keys() - wanted.keys())),
-        total=len(wanted),
+        added=tuple(sorted(desired.keys() - present.keys())),
+        changed=tuple(name for name in both if present[name].read_bytes() != desired[name].encode()),
+        removed=tuple(sorted(present.keys() - desired.keys())),
+        total=len(desired),
     )
     if not check:
-        if foreign := [name for name in changes.changed if name not in ours]:
+        if foreign := [name for name in changes.changed if name not in generated]:
             raise UserError(
-                f"{folder / foreign[0]} already exists and was not written by NovaCron. Move the file, or "
+                f"{directory / foreign[0]} already exists and was not written by NovaCron. Move the file, or "
                 f"remove its kind from {LOCK_FILE}."
             )
-        if listed != folder:
-            replace_file(folder / LOCK_FILE, (listed / LOCK_FILE).read_bytes())
+        if lock_dir != directory:
+            replace_file(directory / LOCK_FILE, (lock_dir / LOCK_FILE).read_bytes())
         for name in (*changes.added, *changes.changed):
-            replace_file(folder / name, wanted[name].encode())
-        replace_file(index, format_index(wanted))
+            replace_file(directory / name, desired[name].encode())
+        replace_file(index, format_index(desired))
         for name in changes.removed:
             present[name].unlink()
             if not any(present[name].parent.iterdir()):
@@ -84,38 +84,38 @@ def update(
     return changes
 
 
-def schemas_of(upstream: Upstream, content: bytes) -> dict[GroupVersionKind, Schema]:
-    wanted = [GroupVersionKind.parse(kind) for kind in upstream.kinds]
-    kinds = {(gvk.group, gvk.kind) for gvk in wanted}
-    found: dict[GroupVersionKind, Schema] = {}
-    held: list[str] = []
-    for crd in definitions(content, project=upstream.project):
+def release_schemas(upstream: Upstream, content: bytes) -> dict[GroupVersionKind, Schema]:
+    locked = [GroupVersionKind.parse(kind) for kind in upstream.kinds]
+    kinds = {(gvk.group, gvk.kind) for gvk in locked}
+    schemas: dict[GroupVersionKind, Schema] = {}
+    crd_names: list[str] = []
+    for crd in parse_crds(content, project=upstream.project):
         spec = crd.get("spec") or {}
         identity = (spec.get("group"), (spec.get("names") or {}).get("kind"))
-        held.append(f"{identity[1]}.{identity[0]}")
+        crd_names.append(f"{identity[1]}.{identity[0]}")
         if identity in kinds:
             try:
-                found.update(schemas_of_crd(crd))
+                schemas.update(schemas_from_crd(crd))
             except SchemaError as error:
                 raise UserError(f"{upstream.project} {upstream.release}: {error}") from error
-    absent = [str(gvk) for gvk in wanted if gvk not in found]
+    absent = [str(gvk) for gvk in locked if gvk not in schemas]
     if absent:
-        served = sorted(map(str, found))
+        served = sorted(map(str, schemas))
         raise UserError(
             (
                 f"{upstream.project} {upstream.release} does not serve {', '.join(absent)}; its CRDs are "
-                f"{', '.join(sorted(held)) or 'none'}"
+                f"{', '.join(sorted(crd_names)) or 'none'}"
             )
             + (f"; the listed kinds are served as {', '.join(served)}" if served else "")
         )
-    return {gvk: found[gvk] for gvk in wanted}
+    return {gvk: schemas[gvk] for gvk in locked}
 
 
-WIDTH = 110
+MAX_LINE_WIDTH = 110
 """Columns."""
 
 
-def compact_json(value: object, *, width: int = WIDTH) -> str:
+def compact_json(value: object, *, width: int = MAX_LINE_WIDTH) -> str:
     """`value` with sorted keys; whatever fits on one line of `width` columns stands on one line.
 
     The same value gives the same text on every machine. Ends with a newline.
@@ -141,14 +141,14 @@ def _render(value: object, depth: int, label: str, width: int) -> list[str]:
     return [*parts, "\n", indent, closing]
 
 
-MIN_CHARACTERS = 200
+MIN_SHARED_CHARACTERS = 200
 """Subschemas of less JSON than that are easier to read where they are used."""
 
-_LISTS = ("allOf", "anyOf", "oneOf")
-_SINGLE = ("additionalProperties", "items", "not")
+_SCHEMA_LIST_KEYWORDS = ("allOf", "anyOf", "oneOf")
+_SUBSCHEMA_KEYWORDS = ("additionalProperties", "items", "not")
 
 
-def share(schema: Schema) -> Schema:
+def deduplicate(schema: Schema) -> Schema:
     """`schema` with each repeated subschema moved into `definitions`; it accepts exactly the same documents.
 
     Definitions of kinds have no references: a type is written out wherever it is used, in ApplicationSet some
@@ -158,62 +158,62 @@ def share(schema: Schema) -> Schema:
     """
     uses: Counter[str] = Counter()
     paths: dict[str, tuple[str, ...]] = {}
-    waiting: list[tuple[Schema, tuple[str, ...]]] = [(schema, ())]
-    while waiting:
-        node, path = waiting.pop()
+    pending: list[tuple[Schema, tuple[str, ...]]] = [(schema, ())]
+    while pending:
+        node, path = pending.pop()
         # A subschema inside a repeated one is seen once: only uses that sharing would leave over count.
         for name, child in _children(node):
-            text = _text(child)
+            text = _canonical_json(child)
             uses[text] += 1
             if text not in paths:
                 paths[text] = (*path, name) if name else path
-                waiting.append((child, paths[text]))
+                pending.append((child, paths[text]))
     names: dict[str, str] = {}
-    repeated = (text for text, count in uses.items() if count > 1 and len(text) >= MIN_CHARACTERS)
+    repeated = (text for text, count in uses.items() if count > 1 and len(text) >= MIN_SHARED_CHARACTERS)
     for text in sorted(repeated, key=lambda text: (paths[text], text)):
-        names[text] = _unused(".".join(paths[text][-2:]), names.values())
+        names[text] = _unique_name(".".join(paths[text][-2:]), names.values())
     if not names:
         return schema
-    definitions = {name: _replaced(json.loads(text), names) for text, name in names.items()}
-    return {**_replaced(schema, names), "definitions": definitions}
+    definitions = {name: _with_references(json.loads(text), names) for text, name in names.items()}
+    return {**_with_references(schema, names), "definitions": definitions}
 
 
-def _unused(wish: str, taken: Collection[str]) -> str:
+def _unique_name(preferred: str, taken: Collection[str]) -> str:
     """`wish`, spelt so that it needs no escaping in a reference, with a number if it is taken."""
-    base = re.sub(r"[^A-Za-z0-9.]", "-", wish)
+    base = re.sub(r"[^A-Za-z0-9.]", "-", preferred)
     candidates = (base if number == 1 else f"{base}-{number}" for number in itertools.count(1))
     return next(name for name in candidates if name not in taken)
 
 
-def _text(node: Schema) -> str:
+def _canonical_json(node: Schema) -> str:
     return json.dumps(node, sort_keys=True)
 
 
 def _children(node: Schema) -> Iterator[tuple[str, Schema]]:
     for name, child in sorted((node.get("properties") or {}).items()):
         yield name, child
-    for key in _SINGLE:
+    for key in _SUBSCHEMA_KEYWORDS:
         if isinstance(node.get(key), Mapping):
             yield "", node[key]
-    for key in _LISTS:
+    for key in _SCHEMA_LIST_KEYWORDS:
         for child in node.get(key, ()):
             yield "", child
 
 
-def _replaced(node: Schema, names: Mapping[str, str]) -> Schema:
+def _with_references(node: Schema, names: Mapping[str, str]) -> Schema:
     """`node` with its children, but never itself, replaced by references."""
 
-    def child_of(child: Schema) -> Schema:
-        name = names.get(_text(child))
-        return {"$ref": f"#/definitions/{name}"} if name else _replaced(child, names)
+    def replace_child(child: Schema) -> Schema:
+        name = names.get(_canonical_json(child))
+        return {"$ref": f"#/definitions/{name}"} if name else _with_references(child, names)
 
     out = dict(node)
     if "properties" in node:
-        out["properties"] = {name: child_of(child) for name, child in node["properties"].items()}
-    for key in _SINGLE:
+        out["properties"] = {name: replace_child(child) for name, child in node["properties"].items()}
+    for key in _SUBSCHEMA_KEYWORDS:
         if isinstance(node.get(key), Mapping):
-            out[key] = child_of(node[key])
-    for key in _LISTS:
+            out[key] = replace_child(node[key])
+    for key in _SCHEMA_LIST_KEYWORDS:
         if key in node:
-            out[key] = [child_of(child) for child in node[key]]
+            out[key] = [replace_child(child) for child in node[key]]
     return out

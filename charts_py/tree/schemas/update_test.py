@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.tree.schemas.structural_test import crd_with_spec
-from charts_py.tree.schemas.update import compact_json, share, update
+from charts_py.tree.schemas.update import compact_json, deduplicate, update
 from charts_py.tree.write_plan import INDEX_NAME
 
 
@@ -47,48 +47,48 @@ class Upstreams:
 
 @pytest.fixture
 def upstreams(tmp_path):
-    made = Upstreams(tmp_path)
-    made.release(
+    fixture = Upstreams(tmp_path)
+    fixture.release(
         crd_with_spec({"type": "string"}),
         crd_with_spec({"type": "integer"}, "Gadget"),
         kinds=["Widget", "Gadget"],
     )
-    return made
+    return fixture
 
 
-def test_a_second_update_changes_nothing(upstreams):
+def test_second_update_changes_nothing(upstreams):
     upstreams.update()
     before = upstreams.files()
     assert not upstreams.update()
     assert upstreams.files() == before
 
 
-def test_a_kind_that_left_the_lock_file_loses_its_schema(upstreams):
+def test_update_deletes_the_schema_of_a_kind_removed_from_the_lock_file(upstreams):
     upstreams.update()
     upstreams.release(crd_with_spec({"type": "string"}), kinds=["Widget"])
     assert upstreams.update().removed == ("example.com/gadget_v1.json",)
     assert list(upstreams.files()) == ["example.com/widget_v1.json"]
 
 
-def test_a_schema_that_somebody_put_there_stays(upstreams):
-    own = upstreams.schemas / "acme.example/machine_v1.json"
-    own.parent.mkdir()
-    own.write_text("{}")
+def test_update_keeps_user_schemas(upstreams):
+    user_schema = upstreams.schemas / "acme.example/machine_v1.json"
+    user_schema.parent.mkdir()
+    user_schema.write_text("{}")
     for _ in range(2):
         assert upstreams.update().removed == ()
-    assert own.read_text() == "{}"
+    assert user_schema.read_text() == "{}"
 
 
 def test_update_refuses_to_replace_a_schema_that_it_did_not_write(upstreams):
-    own = upstreams.schemas / "example.com/widget_v1.json"
-    own.parent.mkdir()
-    own.write_text("{}")
+    user_schema = upstreams.schemas / "example.com/widget_v1.json"
+    user_schema.parent.mkdir()
+    user_schema.write_text("{}")
     with pytest.raises(UserError, match=r"widget_v1\.json already exists"):
         upstreams.update()
     assert upstreams.files() == {"example.com/widget_v1.json": b"{}"}
 
 
-def test_check_tells_the_differences_and_writes_nothing(upstreams):
+def test_check_reports_differences_and_writes_nothing(upstreams):
     assert len(upstreams.update(check=True).added) == 2
     assert upstreams.files() == {}
     upstreams.update()
@@ -97,22 +97,22 @@ def test_check_tells_the_differences_and_writes_nothing(upstreams):
     assert upstreams.files()["example.com/widget_v1.json"] == b"{}"
 
 
-def test_a_kind_that_the_release_lacks_is_an_error_and_nothing_is_written(upstreams):
+def test_kind_missing_from_the_release_is_an_error_and_nothing_is_written(upstreams):
     upstreams.release(crd_with_spec({"type": "string"}), kinds=["Widget", "Gizmo"])
     with pytest.raises(UserError, match=r"not serve example\.com/v1 Gizmo.*Widget\.example\.com"):
         upstreams.update()
     assert upstreams.files() == {}
 
 
-def test_a_write_that_fails_leaves_the_old_schema_and_no_draft(upstreams, monkeypatch):
+def test_failed_write_keeps_the_old_schema_and_leaves_no_temporary_file(upstreams, monkeypatch):
     upstreams.update()
     before = upstreams.files()
     upstreams.release(crd_with_spec({"type": "boolean"}), kinds=["Widget"])
 
-    def full(*args):
+    def raise_disk_full(*args):
         raise OSError("no space left on device")
 
-    monkeypatch.setattr(Path, "replace", full)
+    monkeypatch.setattr(Path, "replace", raise_disk_full)
     with pytest.raises(OSError, match="no space"):
         upstreams.update()
     assert upstreams.files() == before
@@ -127,11 +127,11 @@ VALUES = st.recursive(
 
 @pytest.mark.slow
 @given(VALUES, st.integers(min_value=1, max_value=120))
-def test_the_text_holds_the_same_value_at_any_width(value, width):
+def test_compact_json_round_trips_at_any_width(value, width):
     assert json.loads(compact_json(value, width=width)) == value
 
 
-def test_a_change_of_one_leaf_changes_one_line():
+def test_changing_one_leaf_changes_one_line_of_compact_json():
     before = compact_json({"a": {"x": 1, "y": 2}, "b": [3]}, width=16).splitlines()
     after = compact_json({"a": {"x": 1, "y": 2}, "b": [4]}, width=16).splitlines()
     assert [line for line, other in zip(before, after, strict=True) if line != other] == [' "b": [3]']
@@ -165,20 +165,20 @@ def inlined(node, definitions):
 
 @pytest.mark.slow
 @given(NODES)
-def test_inlining_the_shared_definitions_gives_the_schema_back(node):
-    shared = share({"type": "object", "properties": {"root": node, "again": node}})
+def test_inlining_shared_definitions_restores_the_schema(node):
+    shared = deduplicate({"type": "object", "properties": {"root": node, "again": node}})
     assert inlined(shared, shared.get("definitions", {}))["properties"] == {"root": node, "again": node}
 
 
 @pytest.mark.slow
 @given(NODES)
-def test_names_need_no_escaping_in_a_reference(node):
-    for name in share({"type": "object", "properties": {"x": node, "y": node}}).get("definitions", {}):
+def test_definition_names_need_no_escaping_in_a_reference(node):
+    for name in deduplicate({"type": "object", "properties": {"x": node, "y": node}}).get("definitions", {}):
         assert not set(name) & set("/~%#$ ")
 
 
-def test_what_repeats_is_written_once_and_what_lies_inside_it_stays_there():
+def test_repeated_subschema_is_shared_and_its_children_stay_inline():
     outer = {"type": "object", "properties": {"inner": BIG}}
-    shared = share({"type": "object", "properties": {"a": outer, "b": outer}})
+    shared = deduplicate({"type": "object", "properties": {"a": outer, "b": outer}})
     assert list(shared["definitions"]) == ["a"]
     assert json.dumps(shared).count("field7") == 1

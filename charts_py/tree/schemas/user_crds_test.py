@@ -30,10 +30,12 @@ def widget(**fields: Any) -> dict[str, Any]:
 
 def test_null_is_kept_only_where_the_api_server_stores_it(tmp_path: Path) -> None:
     written = widget(size=None, note=None, values={"a": [{"b": None}]}, ports=[{"name": None}])
-    assert SchemaCheck(tmp_path).without_unset("1.37", [written]) == (written,), "the kind has no schema yet"
+    assert SchemaCheck(tmp_path).drop_unset_nulls("1.37", [written]) == (written,), (
+        "the kind has no schema yet"
+    )
     (tmp_path / "crd.yml").write_text(crd(FIELDS))
     expected = widget(note=None, values={"a": [{"b": None}]}, ports=[{}])
-    assert SchemaCheck(tmp_path).without_unset("1.37", [written]) == (expected,)
+    assert SchemaCheck(tmp_path).drop_unset_nulls("1.37", [written]) == (expected,)
 
 
 def test_object_of_a_namespaced_kind_needs_a_namespace(tmp_path: Path) -> None:

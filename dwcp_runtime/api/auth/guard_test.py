@@ -1,52 +1,59 @@
 import pytest
 
-from dwcp_runtime.api.auth.tokens import Role, make, parse
+from dwcp_runtime.api.auth.tokens import Role, issue_token, parse_record
 from tests.fakes.regional_api import ADMIN
 
-PERSON = {"X-Forwarded-Email": "ann@company.example"}
-ON_CALL = {**PERSON, "X-Forwarded-Groups": "staff,on-call"}
+USER = {"X-Forwarded-Email": "ann@company.example"}
+ON_CALL = {**USER, "X-Forwarded-Groups": "staff,on-call"}
 
 
 @pytest.fixture
 def proxy():
     """Its token."""
-    return make("sign-on", Role.ADMIN)
+    return issue_token("sign-on", Role.ADMIN)
 
 
-async def asked(place, proxy, method="GET", **headers):
-    place.known["sign-on"] = parse(proxy.line)
-    status, answered, told = await place.ask("/v1/region", method, proxy.token, **headers)
-    return status, answered.get("Novacron-Role"), told
+async def request_via_proxy(api, proxy, method="GET", **headers):
+    api.known["sign-on"] = parse_record(proxy.line)
+    status, response_headers, body = await api.request("/v1/region", method, proxy.token, **headers)
+    return status, response_headers.get("Novacron-Role"), body
 
 
-async def test_a_group_of_a_person_becomes_a_role(place, proxy):
-    assert (await asked(place, proxy, **ON_CALL))[:2] == (200, "admin")
-    staff = {**PERSON, "X-Forwarded-Groups": "sales, staff"}
-    assert (await asked(place, proxy, **staff))[:2] == (200, "reader")
-    status, _, told = await asked(place, proxy, "DELETE", **staff, **{"Sec-Fetch-Site": "same-origin"})
-    assert (status, told["error"].startswith("ann@company.example has the reader role")) == (403, True)
+async def test_sso_group_is_mapped_to_a_role(api, proxy):
+    assert (await request_via_proxy(api, proxy, **ON_CALL))[:2] == (200, "admin")
+    staff = {**USER, "X-Forwarded-Groups": "sales, staff"}
+    assert (await request_via_proxy(api, proxy, **staff))[:2] == (200, "reader")
+    status, _, body = await request_via_proxy(
+        api, proxy, "DELETE", **staff, **{"Sec-Fetch-Site": "same-origin"}
+    )
+    assert (status, body["error"].startswith("ann@company.example has the reader role")) == (403, True)
 
 
-async def test_who_has_no_such_group_or_no_name_is_not_let_in(place, proxy):
-    for headers in ({}, PERSON, {**PERSON, "X-Forwarded-Groups": "sales"}, {"X-Forwarded-Groups": "staff"}):
-        assert (await asked(place, proxy, **headers))[0] == 403
+async def test_sso_user_without_a_name_or_listed_group_is_refused(api, proxy):
+    for headers in ({}, USER, {**USER, "X-Forwarded-Groups": "sales"}, {"X-Forwarded-Groups": "staff"}):
+        assert (await request_via_proxy(api, proxy, **headers))[0] == 403
 
 
-async def test_nobody_but_the_proxy_says_who_somebody_is(place):
+async def test_sso_headers_are_ignored_without_the_proxy_token(api):
     for groups in ("staff", "sales"):
-        said = {**PERSON, "X-Forwarded-Groups": groups}
-        status, headers, _ = await place.ask("/v1/region", token=ADMIN.token, **said)
+        identity = {**USER, "X-Forwarded-Groups": groups}
+        status, headers, _ = await api.request("/v1/region", token=ADMIN.token, **identity)
         assert (status, headers["Novacron-Role"]) == (200, "admin")
-    assert (await place.ask("/v1/region", token=None, **ON_CALL))[0] == 401
+    assert (await api.request("/v1/region", token=None, **ON_CALL))[0] == 401
 
 
-async def test_nobody_gets_a_higher_role_than_the_proxy_has(place):
-    assert (await asked(place, make("sign-on", Role.READER), **ON_CALL))[:2] == (200, "reader")
+async def test_sso_role_never_exceeds_the_role_of_the_proxy(api):
+    assert (await request_via_proxy(api, issue_token("sign-on", Role.READER), **ON_CALL))[:2] == (
+        200,
+        "reader",
+    )
 
 
-async def test_no_other_site_changes_something_by_the_session_of_a_browser(place, proxy):
+async def test_sso_session_cannot_make_cross_site_changes(api, proxy):
     for site in ({}, {"Sec-Fetch-Site": "cross-site"}, {"Sec-Fetch-Site": "same-site"}):
-        status, _, told = await asked(place, proxy, "DELETE", **ON_CALL, **site)
-        assert (status, "cross-site" in told["error"]) == (403, True)
+        status, _, body = await request_via_proxy(api, proxy, "DELETE", **ON_CALL, **site)
+        assert (status, "cross-site" in body["error"]) == (403, True)
     # Nothing can be deleted there, but it was let in.
-    assert (await asked(place, proxy, "DELETE", **ON_CALL, **{"Sec-Fetch-Site": "same-origin"}))[0] == 405
+    assert (await request_via_proxy(api, proxy, "DELETE", **ON_CALL, **{"Sec-Fetch-Site": "same-origin"}))[
+        0
+    ] == 405

@@ -14,10 +14,10 @@ from typing import Final
 
 from dwcp_runtime.process import logs
 
-REST_SECONDS: Final = 600.0
+LOG_INTERVAL_SECONDS: Final = 600.0
 """Between two lines about the same."""
 
-MOST_CALLERS: Final = 100
+MAX_CALLERS: Final = 100
 """That are told apart. Those beyond share a line for each reason: clients can make up addresses."""
 
 OTHERS: Final = "others"
@@ -25,18 +25,18 @@ OTHERS: Final = "others"
 _log: Final = logs.logger("api")
 
 
-class Reason(StrEnum):
+class RefusalReason(StrEnum):
     NO_TOKEN = "no-token"
     UNKNOWN = "unknown-token"
-    ENDED = "ended-token"
+    EXPIRED = "ended-token"
     ROLE = "role"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Refused:
+class RefusedRequest:
     """A request that was not let in, with what finds its sender."""
 
-    reason: Reason
+    reason: RefusalReason
     source: str
     """The address that the connection came from: a gateway's, if there is one."""
     forwarded_for: str = ""
@@ -49,53 +49,53 @@ class Refused:
 
 
 @dataclass(kw_only=True)
-class _Since:
+class _Window:
     """The last line about a caller, and who came since."""
 
     until: float
-    newest: Refused
+    newest: RefusedRequest
     count: int = 0
 
 
-def write(refused: Refused, count: int) -> None:
+def log_refusal(refused: RefusedRequest, count: int) -> None:
     """A line of the log: how many came since the last one, and the newest of them."""
-    told = {key: value for key, value in asdict(refused).items() if value}
-    logs.event(_log, "request-refused", level=logging.WARNING, count=count, **told)
+    fields = {key: value for key, value in asdict(refused).items() if value}
+    logs.event(_log, "request-refused", level=logging.WARNING, count=count, **fields)
 
 
-class RefusedRequests:
+class RefusalLog:
     """Those of one process. Times are of any clock that only goes forward."""
 
-    def __init__(self, write: Callable[[Refused, int], None] = write) -> None:
+    def __init__(self, write: Callable[[RefusedRequest, int], None] = log_refusal) -> None:
         self._write = write
-        self._since: dict[tuple[Reason, str, str, str], _Since] = {}
+        self._windows: dict[tuple[RefusalReason, str, str, str], _Window] = {}
 
-    def add(self, refused: Refused, now: float) -> None:
+    def add(self, refused: RefusedRequest, now: float) -> None:
         """The first of its kind has its line at once."""
         key = _key(refused)
-        if key not in self._since and len(self._since) >= MOST_CALLERS:
+        if key not in self._windows and len(self._windows) >= MAX_CALLERS:
             refused = replace(refused, source=OTHERS, forwarded_for="", name="")
             key = _key(refused)
-        since = self._since.get(key)
-        if since is None:
-            self._since[key] = _Since(until=now + REST_SECONDS, newest=refused)
+        window = self._windows.get(key)
+        if window is None:
+            self._windows[key] = _Window(until=now + LOG_INTERVAL_SECONDS, newest=refused)
             self._write(refused, 1)
         else:
-            since.newest = refused
-            since.count += 1
+            window.newest = refused
+            window.count += 1
 
     def flush(self, now: float) -> None:
         """Write the lines about those who came again, once their time has come. At the end of the process
         that is at once: `now` is infinite."""
-        for key, since in list(self._since.items()):
-            if now < since.until:
+        for key, window in list(self._windows.items()):
+            if now < window.until:
                 continue
-            if since.count:
-                self._write(since.newest, since.count)
-                self._since[key] = _Since(until=now + REST_SECONDS, newest=since.newest)
+            if window.count:
+                self._write(window.newest, window.count)
+                self._windows[key] = _Window(until=now + LOG_INTERVAL_SECONDS, newest=window.newest)
             else:
-                del self._since[key]
+                del self._windows[key]
 
 
-def _key(refused: Refused) -> tuple[Reason, str, str, str]:
+def _key(refused: RefusedRequest) -> tuple[RefusalReason, str, str, str]:
     return refused.reason, refused.source, refused.forwarded_for, refused.name

@@ -4,15 +4,15 @@ from dataclasses import replace
 import pytest
 
 from dwcp_runtime.api.auth.refused_requests import (
-    MOST_CALLERS,
+    LOG_INTERVAL_SECONDS,
+    MAX_CALLERS,
     OTHERS,
-    REST_SECONDS,
-    Reason,
-    Refused,
-    RefusedRequests,
+    RefusalLog,
+    RefusalReason,
+    RefusedRequest,
 )
 
-ONE = Refused(reason=Reason.NO_TOKEN, source="10.0.0.1", path="/v1/region")
+REFUSAL = RefusedRequest(reason=RefusalReason.NO_TOKEN, source="10.0.0.1", path="/v1/region")
 
 
 @pytest.fixture
@@ -21,45 +21,45 @@ def lines():
 
 
 @pytest.fixture
-def requests(lines):
-    return RefusedRequests(lambda refused, count: lines.append((refused, count)))
+def refusal_log(lines):
+    return RefusalLog(lambda refused, count: lines.append((refused, count)))
 
 
-def test_the_first_request_has_a_line_at_once_and_the_others_share_one_with_their_count(requests, lines):
-    requests.add(ONE, 0.0)
-    newest = replace(ONE, path="/v1/images")
-    for at in range(1, 500):
-        requests.add(newest, float(at))
-    requests.flush(REST_SECONDS - 1)
-    assert lines == [(ONE, 1)]
+def test_first_refusal_is_logged_immediately_and_repeats_are_summarized(refusal_log, lines):
+    refusal_log.add(REFUSAL, 0.0)
+    newest = replace(REFUSAL, path="/v1/images")
+    for index in range(1, 500):
+        refusal_log.add(newest, float(index))
+    refusal_log.flush(LOG_INTERVAL_SECONDS - 1)
+    assert lines == [(REFUSAL, 1)]
     for _ in range(2):
-        requests.flush(REST_SECONDS)
-    assert lines == [(ONE, 1), (newest, 499)]
-    requests.flush(2 * REST_SECONDS)
-    requests.add(ONE, 2 * REST_SECONDS)
-    requests.add(newest, 2 * REST_SECONDS)
+        refusal_log.flush(LOG_INTERVAL_SECONDS)
+    assert lines == [(REFUSAL, 1), (newest, 499)]
+    refusal_log.flush(2 * LOG_INTERVAL_SECONDS)
+    refusal_log.add(REFUSAL, 2 * LOG_INTERVAL_SECONDS)
+    refusal_log.add(newest, 2 * LOG_INTERVAL_SECONDS)
     # At the end of a process nothing that was counted is lost.
-    requests.flush(math.inf)
-    assert lines[2:] == [(ONE, 1), (newest, 1)]
+    refusal_log.flush(math.inf)
+    assert lines[2:] == [(REFUSAL, 1), (newest, 1)]
 
 
-def test_each_reason_source_and_name_has_a_line_of_its_own(requests, lines):
+def test_each_reason_source_and_name_is_logged_separately(refusal_log, lines):
     others = (
-        replace(ONE, reason=Reason.UNKNOWN),
-        replace(ONE, source="10.0.0.2"),
-        replace(ONE, forwarded_for="192.0.2.1"),
-        replace(ONE, name="ci"),
+        replace(REFUSAL, reason=RefusalReason.UNKNOWN),
+        replace(REFUSAL, source="10.0.0.2"),
+        replace(REFUSAL, forwarded_for="192.0.2.1"),
+        replace(REFUSAL, name="ci"),
     )
-    for each in (ONE, *others):
-        requests.add(each, 0.0)
+    for each in (REFUSAL, *others):
+        refusal_log.add(each, 0.0)
     assert len(lines) == 5
 
 
 @pytest.mark.slow
-def test_a_client_that_makes_up_addresses_gets_no_more_lines_than_there_are_callers(requests, lines):
-    for at in range(100_000):
-        requests.add(replace(ONE, forwarded_for=str(at)), 0.0)
-    assert len(lines) == MOST_CALLERS + 1
+def test_forged_addresses_cannot_log_more_lines_than_the_caller_limit(refusal_log, lines):
+    for index in range(100_000):
+        refusal_log.add(replace(REFUSAL, forwarded_for=str(index)), 0.0)
+    assert len(lines) == MAX_CALLERS + 1
     assert lines[-1][0].source == OTHERS
-    requests.flush(REST_SECONDS)
-    assert lines[-1][1] == 100_000 - MOST_CALLERS - 1
+    refusal_log.flush(LOG_INTERVAL_SECONDS)
+    assert lines[-1][1] == 100_000 - MAX_CALLERS - 1

@@ -22,91 +22,91 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
-from dwcp_runtime.api.auth.tokens import Caller, Kept, Role, claimed_name, given_token
+from dwcp_runtime.api.auth.tokens import Caller, Role, TokenRecord, claimed_name, extract_token
 from dwcp_runtime.process.http_error import HttpError
 
-LASTS_SECONDS: Final = 24 * 3600
+LIFETIME_SECONDS: Final = 24 * 3600
 """Large disks take hours, and somebody reads the script before."""
 
-_ALONE: Final = secrets.token_bytes(32)
+_FALLBACK_KEY: Final = secrets.token_bytes(32)
 """For a server whose store wants no token. Its processes are forked from one that has this, and share it."""
 
-_RIGHT: Final = re.compile(
+_TOKEN_PATTERN: Final = re.compile(
     rf"{names.PRODUCT}\.[^.]+\.copy-(\d{{1,12}})-(\d{{8}}T\d{{6}})(\d{{3}}Z)"
     r"(?:-(?P<user>[\w-]+))?-(?P<signature>[0-9a-f]{64})",
     re.ASCII,
 )
-_PARTS: Final = re.compile(rf"{http_paths.API_VMS}/([^/]+)/points/([^/]+)/[^/]+", re.DOTALL)
-_TAKEOVER: Final = re.compile(rf"{http_paths.API_VMS}/([^/]+)/takeover", re.DOTALL)
+_POINT_FILE_PATH: Final = re.compile(rf"{http_paths.API_VMS}/([^/]+)/points/([^/]+)/[^/]+", re.DOTALL)
+_FAILOVER_PATH: Final = re.compile(rf"{http_paths.API_VMS}/([^/]+)/takeover", re.DOTALL)
 
 
-class EndedError(Exception):
+class TokenExpiredError(Exception):
     """The right was one until a moment that is past."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class CopyRight:
+class RecoveryPointToken:
     token: str
     until: datetime
 
 
-def key(store_token: Path | None) -> bytes:
+def load_signing_key(store_token: Path | None) -> bytes:
     """What rights are signed by. The store's token may change."""
     try:
-        return (b"" if store_token is None else store_token.read_bytes().strip()) or _ALONE
+        return (b"" if store_token is None else store_token.read_bytes().strip()) or _FALLBACK_KEY
     except OSError:
-        return _ALONE
+        return _FALLBACK_KEY
 
 
-def give(
-    signed_by: bytes, caller: Caller, vm: str, point: str, now: datetime, *, user: str | None = None
-) -> CopyRight:
+def issue(
+    signing_key: bytes, caller: Caller, vm: str, point: str, now: datetime, *, user: str | None = None
+) -> RecoveryPointToken:
     """For `vm` as the paths call it. `user` is the person for whom `caller`, a sign-on proxy, requests it."""
     encoded_user = base64.urlsafe_b64encode(user.encode()).decode().rstrip("=") if user else None
-    end = int(now.timestamp()) + LASTS_SECONDS
-    signature = _signature(signed_by, caller.name, caller.kept, vm, point, end, encoded_user)
+    expires = int(now.timestamp()) + LIFETIME_SECONDS
+    signature = _signature(signing_key, caller.name, caller.record, vm, point, expires, encoded_user)
     # A token has two dots.
-    fields = filter(None, ("copy", str(end), point.replace(".", ""), encoded_user, signature))
+    fields = filter(None, ("copy", str(expires), point.replace(".", ""), encoded_user, signature))
     token = f"{names.PRODUCT}.{caller.name}.{'-'.join(fields)}"
-    return CopyRight(token=token, until=datetime.fromtimestamp(end, UTC))
+    return RecoveryPointToken(token=token, until=datetime.fromtimestamp(expires, UTC))
 
 
-def is_one(authorization: str) -> bool:
+def is_scoped_token(authorization: str) -> bool:
     """Whether the header gives something that is written as a right, whoever made it."""
-    return _RIGHT.fullmatch(given_token(authorization)) is not None
+    return _TOKEN_PATTERN.fullmatch(extract_token(authorization)) is not None
 
 
-def holder(
-    signed_by: bytes,
+def verify(
+    signing_key: bytes,
     authorization: str,
-    known: Mapping[str, Kept],
+    records: Mapping[str, TokenRecord],
     method: str,
     path: str,
     now: datetime,
 ) -> Caller | None:
     """Who gave the right to do this, None where there is none. EndedError."""
-    found, name = _RIGHT.fullmatch(given_token(authorization)), claimed_name(authorization)
-    kept = known.get(name)
-    asked = (_PARTS if method in ("GET", "HEAD") else _TAKEOVER).fullmatch(path)
-    if found is None or asked is None or method not in ("GET", "HEAD", "POST"):
+    match, name = _TOKEN_PATTERN.fullmatch(extract_token(authorization)), claimed_name(authorization)
+    record = records.get(name)
+    path_match = (_POINT_FILE_PATH if method in ("GET", "HEAD") else _FAILOVER_PATH).fullmatch(path)
+    if match is None or path_match is None or method not in ("GET", "HEAD", "POST"):
         return None
-    if kept is None or kept.role is not Role.ADMIN or kept.ended(now.date()):
+    if record is None or record.role is not Role.ADMIN or record.is_expired(now.date()):
         return None
-    end, point = int(found[1]), f"{found[2]}.{found[3]}"
-    if asked.re is _PARTS and asked[2] != point:
+    expires, point = int(match[1]), f"{match[2]}.{match[3]}"
+    if path_match.re is _POINT_FILE_PATH and path_match[2] != point:
         return None
-    user = found["user"]
+    user = match["user"]
     if not hmac.compare_digest(
-        _signature(signed_by, name, kept, asked[1], point, end, user), found["signature"]
+        _signature(signing_key, name, record, path_match[1], point, expires, user), match["signature"]
     ):
         return None
-    if now.timestamp() >= end:
-        raise EndedError
+    if now.timestamp() >= expires:
+        raise TokenExpiredError
     return Caller(
         name=base64.urlsafe_b64decode(f"{user}==").decode() if user else name,
-        kept=kept,
+        record=record,
         point=point,
-        issued=datetime.fromtimestamp(end - LASTS_SECONDS, UTC),
+        issued=datetime.fromtimestamp(expires - LIFETIME_SECONDS, UTC),
     )
 
 
@@ -121,7 +121,9 @@ def check_point(caller: Caller, point: str | None) -> None:
 
 
 def _signature(
-    signed_by: bytes, name: str, kept: Kept, vm: str, point: str, end: int, user: str | None
+    signing_key: bytes, name: str, record: TokenRecord, vm: str, point: str, expires: int, user: str | None
 ) -> str:
-    what = json.dumps([names.PRODUCT, name, kept.digest.hex(), vm, point, end, *([user] if user else [])])
-    return hmac.new(signed_by, what.encode(), "sha256").hexdigest()
+    payload = json.dumps(
+        [names.PRODUCT, name, record.digest.hex(), vm, point, expires, *([user] if user else [])]
+    )
+    return hmac.new(signing_key, payload.encode(), "sha256").hexdigest()

@@ -13,79 +13,83 @@ from typing import Final
 from prometheus_client.core import Metric
 from prometheus_client.registry import Collector
 
-from charts_py.contract.processes.metrics import TOKEN_END, TOKEN_WARNING_DAYS
+from charts_py.contract.processes.metrics import TOKEN_EXPIRY, TOKEN_WARNING_DAYS
 from charts_py.contract.program.user_error import UserError
-from dwcp_runtime.api.auth.tokens import Kept, check_name, end, parse
+from dwcp_runtime.api.auth.tokens import TokenRecord, check_name, expiry_time, parse_record
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.file_stamp import Stamp, stamp
-from dwcp_runtime.process.metrics import family
+from dwcp_runtime.process.metrics import metric_family
 
-_MOST_BYTES: Final = 1024
+_MAX_FILE_BYTES: Final = 1024
 
 _log = logs.logger("api")
 
 
-class TokenFolder(Collector):
+class TokenDirectory(Collector):
     """The folder. None, or one that isn't there, holds no token: then nobody is let in. Prometheus is told
     when tokens end."""
 
     def __init__(
-        self, folder: Path | None, today: Callable[[], date] = lambda: datetime.now(UTC).date()
+        self, directory: Path | None, today: Callable[[], date] = lambda: datetime.now(UTC).date()
     ) -> None:
-        self._folder = folder
+        self._directory = directory
         self._today = today
-        self._seen: Stamp | None = None
-        self._told: date | None = None
+        self._stamp: Stamp | None = None
+        self._last_warned: date | None = None
         """The last day on which the log told of ends."""
-        self.known: Mapping[str, Kept] = {}
+        self.records: Mapping[str, TokenRecord] = {}
         self.refresh()
 
     def refresh(self) -> None:
         """Read the tokens again if a file has changed. What is no token is left out and logged. Once a day
         the log tells of those that end soon, and of those that have ended."""
-        self._read()
+        self._reload()
         today = self._today()
-        if today != self._told:
-            self._told = today
-            self._tell_of_ends(today)
+        if today != self._last_warned:
+            self._last_warned = today
+            self._warn_about_expiry(today)
 
     def describe(self) -> Iterable[Metric]:
-        return [family(TOKEN_END, [])]
+        return [metric_family(TOKEN_EXPIRY, [])]
 
     def collect(self) -> Iterator[Metric]:
-        ends = ((name, kept.until) for name, kept in sorted(self.known.items()))
-        yield family(TOKEN_END, [((name,), end(last).timestamp()) for name, last in ends if last])
+        last_days = ((name, record.until) for name, record in sorted(self.records.items()))
+        yield metric_family(
+            TOKEN_EXPIRY, [((name,), expiry_time(last).timestamp()) for name, last in last_days if last]
+        )
 
-    def _read(self) -> None:
+    def _reload(self) -> None:
         files = self._files()
-        now = stamp(files)
-        if now == self._seen:
+        current_stamp = stamp(files)
+        if current_stamp == self._stamp:
             return
-        self._seen = now
-        known = {}
+        self._stamp = current_stamp
+        records = {}
         for file in files:
             try:
                 check_name(file.name)
-                with file.open("rb") as opened:
-                    known[file.name] = parse(opened.read(_MOST_BYTES).decode("utf-8-sig", "replace"))
+                with file.open("rb") as stream:
+                    records[file.name] = parse_record(
+                        stream.read(_MAX_FILE_BYTES).decode("utf-8-sig", "replace")
+                    )
             except (UserError, OSError) as error:
                 logs.event(_log, "caller-left-out", level=logging.ERROR, name=file.name, error=str(error))
-        self.known = MappingProxyType(known)
-        self._told = None
-        logs.event(_log, "callers-read", names=sorted(known))
+        self.records = MappingProxyType(records)
+        self._last_warned = None
+        logs.event(_log, "callers-read", names=sorted(records))
 
-    def _tell_of_ends(self, today: date) -> None:
+    def _warn_about_expiry(self, today: date) -> None:
         soon = today + timedelta(days=TOKEN_WARNING_DAYS)
-        for name, kept in sorted(self.known.items()):
-            if kept.until is not None and kept.until < soon:
-                what = "caller-ended" if kept.ended(today) else "caller-ends-soon"
-                logs.event(_log, what, level=logging.WARNING, name=name, until=kept.until.isoformat())
+        for name, record in sorted(self.records.items()):
+            if record.until is not None and record.until < soon:
+                event = "caller-ended" if record.is_expired(today) else "caller-ends-soon"
+                logs.event(_log, event, level=logging.WARNING, name=name, until=record.until.isoformat())
 
     def _files(self) -> list[Path]:
-        if self._folder is None:
+        if self._directory is None:
             return []
         try:
             # Kubernetes' own links in a mounted Secret begin with a dot.
-            return sorted(file for file in self._folder.iterdir() if not file.name.startswith("."))
+            return sorted(file for file in self._directory.iterdir() if not file.name.startswith("."))
         except OSError:
             return []

@@ -26,7 +26,7 @@ _PREFIX: Final = names.PRODUCT
 _SECRET_BYTES: Final = 32
 _LINE: Final = re.compile(r"([a-z]+) +sha256:([0-9a-f]{64})(?: +until +([0-9]{4}-[0-9]{2}-[0-9]{2}))?")
 _NAME: Final = re.compile(DNS_LABEL)
-_NOBODY: Final = bytes(32)
+_DUMMY_DIGEST: Final = bytes(32)
 _TOKEN: Final = re.compile(rf"({_PREFIX}\.[^.]*\.)[\w-]+")
 
 
@@ -36,20 +36,20 @@ class Role(StrEnum):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Kept:
+class TokenRecord:
     role: Role
     digest: bytes
     until: date | None = None
     """The last day on which it lets in, in UTC; None if it never ends."""
 
-    def ended(self, today: date) -> bool:
+    def is_expired(self, today: date) -> bool:
         return self.until is not None and today > self.until
 
 
 @dataclass(frozen=True, kw_only=True)
 class Caller:
     name: str
-    kept: Kept
+    record: TokenRecord
     point: str | None = None
     """The only copy that it may get; None: it may do what its role allows."""
     issued: datetime | None = None
@@ -57,73 +57,73 @@ class Caller:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Made:
+class IssuedToken:
     """A new token, and the line that makes it valid."""
 
     token: str
     line: str
 
 
-def make(name: str, role: Role, until: date | None = None) -> Made:
+def issue_token(name: str, role: Role, until: date | None = None) -> IssuedToken:
     """A new token for `name`. Raises UserError for a name that can't be a key."""
     check_name(name)
     token = f"{_PREFIX}.{name}.{secrets.token_urlsafe(_SECRET_BYTES)}"
-    end = "" if until is None else f" until {until.isoformat()}"
-    return Made(token=token, line=f"{role.value} sha256:{_digest(token).hex()}{end}")
+    suffix = "" if until is None else f" until {until.isoformat()}"
+    return IssuedToken(token=token, line=f"{role.value} sha256:{_digest(token).hex()}{suffix}")
 
 
-def end(until: date) -> datetime:
+def expiry_time(until: date) -> datetime:
     """When a token ends whose last day this is."""
     return datetime.combine(until, time(), UTC) + timedelta(days=1)
 
 
 def check_name(name: str) -> None:
     """Raise UserError unless a token may have this name."""
-    if not _is_name(name):
+    if not _is_valid_name(name):
         raise UserError(
             f"{name[:80]!r} is not a valid token name; allowed: up to 63 lowercase letters, digits and "
             "hyphens, such as ci or ann-laptop"
         )
 
 
-def parse(line: str) -> Kept:
+def parse_record(line: str) -> TokenRecord:
     """The line of one token. Raises UserError, whose text never holds the line."""
-    found = _LINE.fullmatch(line.strip())
-    if found is None:
+    match = _LINE.fullmatch(line.strip())
+    if match is None:
         raise UserError(
             "invalid token entry; allowed: ROLE sha256:DIGEST, or ROLE sha256:DIGEST until YYYY-MM-DD, as "
             "printed by `dwcp-runtime api token`"
         )
-    role, digest, until = found.groups()
+    role, digest, until = match.groups()
     if role not in set(Role):
         raise UserError(f"unknown role {role[:40]!r}; allowed: {', '.join(Role)}")
     try:
-        last = None if until is None else date.fromisoformat(until)
+        last_day = None if until is None else date.fromisoformat(until)
     except ValueError:
         raise UserError(f"until {until}: invalid date; allowed: YYYY-MM-DD") from None
-    return Kept(role=Role(role), digest=bytes.fromhex(digest), until=last)
+    return TokenRecord(role=Role(role), digest=bytes.fromhex(digest), until=last_day)
 
 
-def caller(authorization: str | None, known: Mapping[str, Kept]) -> Caller | None:
+def authenticate(authorization: str | None, records: Mapping[str, TokenRecord]) -> Caller | None:
     """Whose token the header `Authorization` holds, ended or not; None for none that is known."""
-    token = given_token(authorization)
-    name = _name_in(token)
-    kept = known.get(name)
+    token = extract_token(authorization)
+    name = _token_name(token)
+    record = records.get(name)
     # An unknown name takes as long as a wrong secret, and a comparison doesn't end at the first difference.
-    same = hmac.compare_digest(_digest(token), kept.digest if kept else _NOBODY)
-    return Caller(name=name, kept=kept) if kept is not None and same else None
+    matches = hmac.compare_digest(_digest(token), record.digest if record else _DUMMY_DIGEST)
+    return Caller(name=name, record=record) if record is not None and matches else None
 
 
-def given_token(authorization: str | None) -> str:
+def extract_token(authorization: str | None) -> str:
     """What the header gives as token; empty if it gives none. QEMU and importers of disks can only give a
     password: then the token is that, and the user may be called anything."""
-    scheme, _, given = (authorization or "").partition(" ")
+    scheme, _, credentials = (authorization or "").partition(" ")
     match scheme.lower():
         case "bearer":
-            return given.strip()
+            return credentials.strip()
         case "basic":
             try:
-                return base64.b64decode(given.strip(), validate=True).decode().partition(":")[2]
+                return base64.b64decode(credentials.strip(), validate=True).decode().partition(":")[2]
             except ValueError:
                 return ""
     return ""
@@ -132,20 +132,20 @@ def given_token(authorization: str | None) -> str:
 def claimed_name(authorization: str | None) -> str:
     """The name in the header's token, which may be anybody's; empty if it has none. It holds no secret: what
     is no token of ours has no name."""
-    return _name_in(given_token(authorization))
+    return _token_name(extract_token(authorization))
 
 
-def _name_in(token: str) -> str:
+def _token_name(token: str) -> str:
     parts = token.split(".")
-    return parts[1] if len(parts) == 3 and parts[0] == _PREFIX and _is_name(parts[1]) else ""
+    return parts[1] if len(parts) == 3 and parts[0] == _PREFIX and _is_valid_name(parts[1]) else ""
 
 
-def without_tokens(text: str) -> str:
+def redact_tokens(text: str) -> str:
     """A text of somebody else's, such as a path, without the secrets of tokens in it."""
     return _TOKEN.sub(r"\1***", text)
 
 
-def _is_name(text: str) -> bool:
+def _is_valid_name(text: str) -> bool:
     return len(text) <= 63 and _NAME.fullmatch(text) is not None
 
 

@@ -20,5 +20,5 @@ from dwcp_runtime.api.http.bodies import wants_text
         ("text/plain;q=x", False),
     ],
 )
-def test_a_table_is_for_those_who_name_plain_text_before_json(accept, text):
+def test_plain_text_is_chosen_only_if_accept_ranks_it_above_json(accept, text):
     assert wants_text(accept) is text

@@ -7,7 +7,7 @@ from typing import Final
 
 import aiohttp
 
-MOST_BYTES: Final = 4 << 20
+MAX_RESPONSE_BYTES: Final = 4 << 20
 """The longest answer that is read. An agent's 320 own transfers take about 400 kB, 1000 names of files at
 most 3 MB."""
 
@@ -16,22 +16,22 @@ MAX_LISTING_BYTES: Final = 64 << 20
 retains takes about 40 MB."""
 
 
-class TooLongError(aiohttp.ClientError):
+class ResponseTooLargeError(aiohttp.ClientError):
     """An answer of more than MOST_BYTES."""
 
 
-async def body(answer: aiohttp.ClientResponse, most: int = MOST_BYTES) -> bytes:
+async def read_body(response: aiohttp.ClientResponse, max_bytes: int = MAX_RESPONSE_BYTES) -> bytes:
     """The whole body. Raises TooLongError."""
-    found = bytearray(await answer.content.read(most + 1))
-    while len(found) <= most and (more := await answer.content.read(most)):
-        found += more
-    if len(found) > most:
-        raise TooLongError(f"more than {most} bytes")
-    return bytes(found)
+    content = bytearray(await response.content.read(max_bytes + 1))
+    while len(content) <= max_bytes and (chunk := await response.content.read(max_bytes)):
+        content += chunk
+    if len(content) > max_bytes:
+        raise ResponseTooLargeError(f"more than {max_bytes} bytes")
+    return bytes(content)
 
 
-def why(error: Exception) -> str:
-    number = getattr(error, "errno", None)
+def describe_network_error(error: Exception) -> str:
+    code = getattr(error, "errno", None)
     # The event loop's own words name a call of its own. Those of a name service have no number above 0.
-    words = os.strerror(number) if number and number > 0 else getattr(error, "strerror", None)
-    return (words or str(error) or type(error).__name__).lower()
+    message = os.strerror(code) if code and code > 0 else getattr(error, "strerror", None)
+    return (message or str(error) or type(error).__name__).lower()

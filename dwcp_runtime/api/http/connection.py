@@ -23,75 +23,75 @@ from charts_py.contract.processes.commands import RUNTIME
 from dwcp_runtime.api.http import bodies, problem
 from dwcp_runtime.process.http_error import HttpError, bad_request
 
-KEEP_SECONDS: Final = 620
+KEEPALIVE_TIMEOUT_SECONDS: Final = 620
 """How long an idle connection is kept: longer than balancers keep theirs (Google's 600 s, the mesh's 300 s),
 so that none of them sends a request into a connection that is being closed."""
 
-HEAD_SECONDS: Final = 10.0
+HEAD_TIMEOUT_SECONDS: Final = 10.0
 """How long the head of a request may take to arrive, from the connection or the request's first byte on."""
 
-MOST_HEAD_BYTES: Final = 32 << 10
+MAX_HEAD_BYTES: Final = 32 << 10
 """Of a request's first line and its headers."""
 
-CUT_SECONDS: Final = 0.1
+CANCEL_TIMEOUT_SECONDS: Final = 0.1
 """How long a request may take to end that is cut."""
 
-BODY_SECONDS: Final = 2.0
+LINGER_SECONDS: Final = 2.0
 """How long the rest of a body may come that is answered already. Closed at once, the client could lose the
 answer (RFC 9112, 9.6)."""
 
-MOST_CONNECTIONS: Final = 10_000
+MAX_CONNECTIONS: Final = 10_000
 """Of one process: what one sidecar may open. For one beyond, the oldest goes whose client showed no token."""
 
-_TOO_LONG: Final = HttpError(
+_HEAD_TOO_LARGE: Final = HttpError(
     HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
     "the request headers are too large",
-    f"at most {MOST_HEAD_BYTES} bytes",
+    f"at most {MAX_HEAD_BYTES} bytes",
 )
-_NO_HTTP: Final = bad_request("this is not a valid HTTP request", "HTTP/1.1")
+_INVALID_HTTP: Final = bad_request("this is not a valid HTTP request", "HTTP/1.1")
 
 
 class Connection(web.RequestHandler):
     def __init__(self, server: Server, **options: Any) -> None:
         super().__init__(server, **options)
-        self._strangers = server.strangers
+        self._unauthenticated = server.unauthenticated
         self._body: StreamReader | None = None
         """Of the newest request that was begun."""
-        self._begun = 0
+        self._started_requests = 0
         self._head_bytes = 0
-        self._is_long = False
+        self._head_too_large = False
         self._deadline: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        self._wait_for_head()
+        self._start_head_timer()
 
     def connection_lost(self, exc: BaseException | None) -> None:
-        self.let_in()
-        self._stop_waiting()
+        self.mark_authenticated()
+        self._cancel_head_timer()
         super().connection_lost(exc)
 
-    def let_in(self) -> None:
+    def mark_authenticated(self) -> None:
         """Its client has shown a token that is known here."""
-        self._strangers.pop(self, None)
+        self._unauthenticated.pop(self, None)
 
-    def begin(self, body: StreamReader) -> None:
+    def start_request(self, body: StreamReader) -> None:
         """A request is here, and its body comes."""
-        self._begun += 1
+        self._started_requests += 1
         self._body, self._head_bytes = body, 0
-        self._stop_waiting()
+        self._cancel_head_timer()
 
     def data_received(self, data: bytes) -> None:
         is_body = self._body is not None and not self._body.is_eof()
         super().data_received(data)
         # Most requests come in one piece, and need no deadline.
-        if is_body or self._request_count > self._begun or not data:
+        if is_body or self._request_count > self._started_requests or not data:
             return
         if self._deadline is None and not self._request_in_progress:
-            self._wait_for_head()
+            self._start_head_timer()
         self._head_bytes += len(data)
-        if self._head_bytes > MOST_HEAD_BYTES:
-            self._is_long = True
+        if self._head_bytes > MAX_HEAD_BYTES:
+            self._head_too_large = True
             # No head may have this byte: the parser ends the request.
             super().data_received(b"\0")
 
@@ -106,7 +106,7 @@ class Connection(web.RequestHandler):
         """Let the request end that was begun. aiohttp alone would take the time twice."""
         if self._task_handler is not None:
             await asyncio.wait([self._task_handler], timeout=timeout)
-        await super().shutdown(CUT_SECONDS)
+        await super().shutdown(CANCEL_TIMEOUT_SECONDS)
 
     def handle_error(
         self,
@@ -116,13 +116,13 @@ class Connection(web.RequestHandler):
         message: str | None = None,
     ) -> web.StreamResponse:
         """Called for what is no HTTP."""
-        is_long = isinstance(exc, LineTooLong) or self._is_long
-        return _final_response(_TOO_LONG if is_long else _NO_HTTP)
+        too_large = isinstance(exc, LineTooLong) or self._head_too_large
+        return _final_response(_HEAD_TOO_LARGE if too_large else _INVALID_HTTP)
 
-    def _wait_for_head(self) -> None:
-        self._deadline = asyncio.get_running_loop().call_later(HEAD_SECONDS, self.force_close)
+    def _start_head_timer(self) -> None:
+        self._deadline = asyncio.get_running_loop().call_later(HEAD_TIMEOUT_SECONDS, self.force_close)
 
-    def _stop_waiting(self) -> None:
+    def _cancel_head_timer(self) -> None:
         if self._deadline is not None:
             self._deadline.cancel()
             self._deadline = None
@@ -131,46 +131,46 @@ class Connection(web.RequestHandler):
 class Server(web.Server):
     """Its connections. `answer` gets each request."""
 
-    def __init__(self, answer: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]) -> None:
-        super().__init__(self._check_head, request_factory=self._begun)
-        self._answer = answer
+    def __init__(self, handle: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]) -> None:
+        super().__init__(self._check_head, request_factory=self._create_request)
+        self._handle = handle
         self._event_loop = asyncio.get_running_loop()
-        self.strangers: dict[Connection, None] = {}
+        self.unauthenticated: dict[Connection, None] = {}
         """Those whose clients have shown no token yet, the oldest first."""
 
     def __call__(self) -> Connection:
-        made = Connection(
+        connection = Connection(
             self,
             loop=self._event_loop,
             access_log=None,
-            keepalive_timeout=KEEP_SECONDS,
-            lingering_time=BODY_SECONDS,
-            max_line_size=MOST_HEAD_BYTES,
-            max_field_size=MOST_HEAD_BYTES,
-            max_headers=MOST_HEAD_BYTES,
+            keepalive_timeout=KEEPALIVE_TIMEOUT_SECONDS,
+            lingering_time=LINGER_SECONDS,
+            max_line_size=MAX_HEAD_BYTES,
+            max_field_size=MAX_HEAD_BYTES,
+            max_headers=MAX_HEAD_BYTES,
             # What is encoded is stored as it is.
             auto_decompress=False,
         )
-        if len(self.connections) >= MOST_CONNECTIONS and self.strangers:
-            oldest = next(iter(self.strangers))
-            oldest.let_in()
+        if len(self.connections) >= MAX_CONNECTIONS and self.unauthenticated:
+            oldest = next(iter(self.unauthenticated))
+            oldest.mark_authenticated()
             if oldest.transport is not None:
                 oldest.transport.abort()
-        self.strangers[made] = None
-        return made
+        self.unauthenticated[connection] = None
+        return connection
 
     async def _check_head(self, request: web.BaseRequest) -> web.StreamResponse:
         """Enforce the size limit on a head that arrived in one piece, and decode Latin-1 header values."""
         fields = b"".join(chain.from_iterable(request.raw_headers))
-        if len(request.raw_path) + len(fields) + len(b": \r\n") * len(request.raw_headers) > MOST_HEAD_BYTES:
-            return _final_response(_TOO_LONG)
+        if len(request.raw_path) + len(fields) + len(b": \r\n") * len(request.raw_headers) > MAX_HEAD_BYTES:
+            return _final_response(_HEAD_TOO_LARGE)
         if not fields.isascii():
             request = request.clone(
                 headers=[(name.decode("latin-1"), _header_text(value)) for name, value in request.raw_headers]
             )
-        return await self._answer(request)
+        return await self._handle(request)
 
-    def _begun(
+    def _create_request(
         self,
         message: RawRequestMessage,
         body: StreamReader,
@@ -179,10 +179,10 @@ class Server(web.Server):
         task: asyncio.Task[None],
     ) -> web.BaseRequest:
         assert isinstance(connection, Connection)
-        connection.begin(body)
-        most = bodies.MOST_BYTES
+        connection.start_request(body)
+        max_body_bytes = bodies.MAX_BODY_BYTES
         return web.BaseRequest(
-            message, body, connection, writer, task, self._event_loop, client_max_size=most
+            message, body, connection, writer, task, self._event_loop, client_max_size=max_body_bytes
         )
 
 
@@ -196,7 +196,7 @@ def _header_text(value: bytes) -> str:
 
 def _final_response(error: HttpError) -> web.Response:
     """Refuse a request and close its connection."""
-    response = problem.answer(error)
+    response = problem.error_response(error)
     response.headers["Server"] = RUNTIME
     response.force_close()
     return response

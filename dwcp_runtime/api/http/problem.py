@@ -25,16 +25,16 @@ class Problem(Struct, frozen=True, kw_only=True):
     """The allowed values, or what to do next."""
 
 
-class StoreAwayError(HttpError):
+class StoreUnavailableError(HttpError):
     """A request is not done since the region's store is away: no fault of this server."""
 
 
-def answer(refused: HttpError) -> web.Response:
-    body = msgspec.json.encode(refused.fields) + b"\n"
-    return web.Response(body=body, status=refused.status, headers={"Content-Type": JSON, **refused.headers})
+def error_response(error: HttpError) -> web.Response:
+    body = msgspec.json.encode(error.fields) + b"\n"
+    return web.Response(body=body, status=error.status, headers={"Content-Type": JSON, **error.headers})
 
 
-_HANDED_ON: Final = frozenset(
+_FORWARDED_STATUSES: Final = frozenset(
     {
         HTTPStatus.BAD_REQUEST,
         HTTPStatus.NOT_FOUND,
@@ -46,43 +46,47 @@ _HANDED_ON: Final = frozenset(
         HTTPStatus.SERVICE_UNAVAILABLE,
     }
 )
-_AWAY: Final = frozenset({HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE, HTTPStatus.GATEWAY_TIMEOUT})
+_UNAVAILABLE_STATUSES: Final = frozenset(
+    {HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE, HTTPStatus.GATEWAY_TIMEOUT}
+)
 """What a store says that ends, and a mesh in the place of one that is not there."""
 
-_NOT_ADMITTED: Final = frozenset({HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN})
+_AUTH_STATUSES: Final = frozenset({HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN})
 
 
-def of_store(status: int, content: bytes, *, retry_after: str | None, token: str) -> HttpError:
+def from_store_response(
+    status: int, content: bytes, *, retry_after: str | None, token_path: str
+) -> HttpError:
     """What to answer after the store's answer of this status. `token` says where its token is to be."""
     try:
-        told = msgspec.json.decode(content, type=Problem)
+        problem = msgspec.json.decode(content, type=Problem)
     except (msgspec.DecodeError, UnicodeDecodeError):
-        told = None
-    kind = StoreAwayError if status in _AWAY else HttpError
-    if told is None or status not in _HANDED_ON | _NOT_ADMITTED:
-        return kind(
+        problem = None
+    error_type = StoreUnavailableError if status in _UNAVAILABLE_STATUSES else HttpError
+    if problem is None or status not in _FORWARDED_STATUSES | _AUTH_STATUSES:
+        return error_type(
             HTTPStatus.BAD_GATEWAY,
             f"the replica store responded with HTTP {status}",
             "a retry; see the replica store's log for details",
         )
-    if status in _NOT_ADMITTED:
+    if status in _AUTH_STATUSES:
         return HttpError(
             HTTPStatus.SERVICE_UNAVAILABLE,
-            f"the replica store rejected this server's token: {told.error}",
-            f"the replica store's token in {token}",
+            f"the replica store rejected this server's token: {problem.error}",
+            f"the replica store's token in {token_path}",
         )
-    error, allowed = _in_our_words(status, told)
+    error, allowed = _translate(status, problem)
     headers = {} if retry_after is None else {"Retry-After": retry_after}
-    return kind(HTTPStatus(status), error, allowed, headers=headers)
+    return error_type(HTTPStatus(status), error, allowed, headers=headers)
 
 
-def _in_our_words(status: int, told: Problem) -> tuple[str, str]:
-    field, colon, rest = told.error.partition(":")
+def _translate(status: int, problem: Problem) -> tuple[str, str]:
+    field, colon, rest = problem.error.partition(":")
     # What isn't found by its name is an image; what an order says against one is the name it would get.
     field = "image" if field == "path" or (field, status) == ("name", HTTPStatus.NOT_FOUND) else field
     if field in ("image", "baseline"):
         return f"{field}{colon}{rest}", f"an image listed by GET {http_paths.API_IMAGES}"
     if field == "peer":
-        return f"region{colon}{rest}", told.allowed
-    allowed = told.allowed.replace(http_paths.DWCP_TRANSFERS, http_paths.API_REPLICATIONS)
-    return told.error, allowed.replace(http_paths.DWCP_POINTS, http_paths.API_VMS)
+        return f"region{colon}{rest}", problem.allowed
+    allowed = problem.allowed.replace(http_paths.DWCP_TRANSFERS, http_paths.API_REPLICATIONS)
+    return problem.error, allowed.replace(http_paths.DWCP_RECOVERY_POINTS, http_paths.API_VMS)

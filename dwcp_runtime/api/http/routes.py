@@ -21,7 +21,7 @@ from dwcp_runtime.process.http_error import HttpError, bad_request, not_found
 Handler = Callable[..., Awaitable[web.StreamResponse]]
 _Handler = TypeVar("_Handler", bound=Handler)
 BINARY: Final = "application/octet-stream"
-_FLAGS: Final = dict.fromkeys(("yes", "y", "on", "t"), "true") | dict.fromkeys(
+_BOOLEAN_ALIASES: Final = dict.fromkeys(("yes", "y", "on", "t"), "true") | dict.fromkeys(
     ("no", "n", "off", "f"), "false"
 )
 """What clients write for the two as well."""
@@ -29,19 +29,19 @@ _FLAGS: Final = dict.fromkeys(("yes", "y", "on", "t"), "true") | dict.fromkeys(
 MAX_ID_BYTES: Final = 256
 """An ID in a path becomes part of an etcd key, whose length is limited."""
 
-_PART: Final = re.compile(r"\\{(\w+)(:any)?\\}")
+_PATH_PARAMETER: Final = re.compile(r"\\{(\w+)(:any)?\\}")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Answer:
+class ResponseSpec:
     """What a route answers: `of` as JSON, and other `kinds` of content."""
 
-    of: type[Struct] | None = None
-    kinds: tuple[str, ...] = ()
-    words: str = "Successful Response"
+    model: type[Struct] | None = None
+    media_types: tuple[str, ...] = ()
+    description: str = "Successful Response"
 
 
-GONE: Final = {HTTPStatus.NO_CONTENT: Answer()}
+NO_CONTENT: Final = {HTTPStatus.NO_CONTENT: ResponseSpec()}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -53,7 +53,7 @@ class Route:
     path: str
     """As in `http_paths.API_ROUTES`."""
     handler: Handler
-    answers: Mapping[HTTPStatus, Answer]
+    responses: Mapping[HTTPStatus, ResponseSpec]
     query: type[Struct] | None = None
     headers: type[Struct] | None = None
     body: type[Struct] | str | None = None
@@ -61,74 +61,87 @@ class Route:
 
     @cached_property
     def pattern(self) -> re.Pattern[str]:
-        found = _PART.sub(lambda part: f"(?P<{part[1]}>{'.+' if part[2] else '[^/]+'})", re.escape(self.path))
-        return re.compile(found, re.DOTALL)
+        regex = _PATH_PARAMETER.sub(
+            lambda match: f"(?P<{match[1]}>{'.+' if match[2] else '[^/]+'})", re.escape(self.path)
+        )
+        return re.compile(regex, re.DOTALL)
 
-    async def asked(self, request: web.BaseRequest, parts: Mapping[str, str]) -> web.StreamResponse:
+    async def handle(
+        self, request: web.BaseRequest, path_parameters: Mapping[str, str]
+    ) -> web.StreamResponse:
         """Raises HttpError. `parts`: those of the path."""
-        if len(parts.get("id", "").encode(errors="replace")) > MAX_ID_BYTES:
+        if len(path_parameters.get("id", "").encode(errors="replace")) > MAX_ID_BYTES:
             raise not_found("this ID is too long to exist", "an ID that this API returned")
-        said: dict[str, Any] = {}
+        arguments: dict[str, Any] = {}
         if self.query is not None:
-            said["query"] = _fields(dict(request.query.items()), self.query)
+            arguments["query"] = _parse_fields(dict(request.query.items()), self.query)
         if self.headers is not None:
-            said["headers"] = _fields(
+            arguments["headers"] = _parse_fields(
                 {name.lower(): value for name, value in request.headers.items()}, self.headers
             )
         if isinstance(self.body, type):
-            said["body"] = await bodies.read(request, self.body)
-        return await self.handler(request, **parts, **said)
+            arguments["body"] = await bodies.read_json(request, self.body)
+        return await self.handler(request, **path_parameters, **arguments)
 
 
-def _fields(said: Mapping[str, str], of: type[Struct]) -> Struct:
-    flags = {each.encode_name for each in msgspec.structs.fields(of) if each.type is bool}
-    plain = {key: _FLAGS.get(value.lower(), value) if key in flags else value for key, value in said.items()}
+def _parse_fields(values: Mapping[str, str], model: type[Struct]) -> Struct:
+    flags = {each.encode_name for each in msgspec.structs.fields(model) if each.type is bool}
+    normalized = {
+        key: _BOOLEAN_ALIASES.get(value.lower(), value) if key in flags else value
+        for key, value in values.items()
+    }
     try:
-        return msgspec.convert(plain, of, strict=False)
+        return msgspec.convert(normalized, model, strict=False)
     except msgspec.ValidationError as error:
-        raise bad_request(bodies.wrong(error), f"the values described in {http_paths.API_SCHEMA}") from None
+        raise bad_request(
+            bodies.format_decode_error(error), f"the values described in {http_paths.API_SCHEMA}"
+        ) from None
 
 
 class Routes:
     def __init__(self) -> None:
-        self._all: list[Route] = []
+        self._routes: list[Route] = []
 
     def __iter__(self) -> Iterator[Route]:
-        return iter(self._all)
+        return iter(self._routes)
 
     def add(
         self,
         method: str,
         path: str,
-        answers: Answer | Mapping[HTTPStatus, Answer],
+        responses: ResponseSpec | Mapping[HTTPStatus, ResponseSpec],
         *,
         head: bool = False,
-        **takes: Any,
+        **request_models: Any,
     ) -> Callable[[_Handler], _Handler]:
         """A decorator of the handler. One answer is that of 200. `head`: whether the handler knows HEAD, too.
         `takes` is what else `Route` has."""
-        assert http_paths.api_rights(re.sub(r"{.*?}", "x", path)), (
+        assert http_paths.required_roles(re.sub(r"{.*?}", "x", path)), (
             f"{path} needs a row in http_paths.API_ROUTES, or nobody gets there"
         )
-        by_status = {HTTPStatus.OK: answers} if isinstance(answers, Answer) else answers
+        by_status = {HTTPStatus.OK: responses} if isinstance(responses, ResponseSpec) else responses
 
-        def added(handler: _Handler) -> _Handler:
-            for each in (method, "HEAD") if head else (method,):
-                self._all.append(Route(method=each, path=path, handler=handler, answers=by_status, **takes))
+        def register(handler: _Handler) -> _Handler:
+            for route_method in (method, "HEAD") if head else (method,):
+                self._routes.append(
+                    Route(
+                        method=route_method, path=path, handler=handler, responses=by_status, **request_models
+                    )
+                )
             return handler
 
-        return added
+        return register
 
     def find(self, method: str, path: str) -> tuple[Route, dict[str, str]]:
         """The first one, and the parts of the path by name. Raises HttpError."""
         allowed = []
-        for route in self._all:
-            if found := route.pattern.fullmatch(path):
+        for route in self._routes:
+            if match := route.pattern.fullmatch(path):
                 if route.method == method:
-                    return route, found.groupdict()
+                    return route, match.groupdict()
                 allowed.append(route.method)
         if not allowed:
             raise not_found("no such path", f"the paths in {http_paths.API_SCHEMA}")
         methods = ", ".join(dict.fromkeys(allowed))
-        words = f"method {method[:20]} is not allowed for this path"
-        raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, words, methods, headers={"Allow": methods})
+        message = f"method {method[:20]} is not allowed for this path"
+        raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, message, methods, headers={"Allow": methods})

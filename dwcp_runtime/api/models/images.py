@@ -134,8 +134,8 @@ class StoredTransfers(Struct, frozen=True, kw_only=True):
     transfers: tuple[Replication, ...]
 
 
-def for_the_store(order: Order, replaces: str | None = None) -> dict[str, str]:
+def transfer_request(request: Order, replaces: str | None = None) -> dict[str, str]:
     """The order as an agent takes it. `replaces`: what the copy may take the place of, if the client says."""
-    asked = {"path": order.image, "name": order.name or order.image, "peer": order.region}
-    also = {"baseline": order.baseline, "replaces": replaces}
-    return {**asked, **{key: value for key, value in also.items() if value is not None}}
+    required = {"path": request.image, "name": request.name or request.image, "peer": request.region}
+    optional = {"baseline": request.baseline, "replaces": replaces}
+    return {**required, **{key: value for key, value in optional.items() if value is not None}}

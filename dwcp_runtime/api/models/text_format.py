@@ -8,7 +8,7 @@ from typing import Final
 from urllib.parse import quote, urlencode
 
 from charts_py.contract.access import http_paths
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.api.models.images import Images, Replications
 from dwcp_runtime.api.models.recovery import Drill, Machine, Recovery
 from dwcp_runtime.api.models.region_status import Agents, Consensus, Link, RegionNow, Transfers
@@ -17,23 +17,23 @@ from dwcp_runtime.vms.recovery_points.capacity import RetentionCost
 from dwcp_runtime.vms.recovery_points.store_layout import AWAITS_VERIFICATION
 
 _UNKNOWN: Final = "-"
-_TIMES: Final = ((1, "s"), (60, "min"), (3600, "h"), (86400, "days"))
-_UNITS: Final = ("B", "KiB", "MiB", "GiB", "TiB")
-_WHEN: Final = "%Y-%m-%dT%H:%M:%SZ"
+_DURATION_UNITS: Final = ((1, "s"), (60, "min"), (3600, "h"), (86400, "days"))
+_SIZE_UNITS: Final = ("B", "KiB", "MiB", "GiB", "TiB")
+_TIME_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
 
 
-def region(now: RegionNow) -> str:
+def format_region(status: RegionNow) -> str:
     sections = [
         [
-            f"{now.region} in {now.environment}, {now.seen_at:{_WHEN}}",
-            *([f"! {each}" for each in now.problems] or ["No known problems"]),
+            f"{status.region} in {status.environment}, {status.seen_at:{_TIME_FORMAT}}",
+            *([f"! {each}" for each in status.problems] or ["No known problems"]),
         ],
-        _consensus(now.consensus),
-        _agents(now.agents),
-        _links(now.links),
-        _transfers(now.transfers),
+        _consensus(status.consensus),
+        _agents(status.agents),
+        _links(status.links),
+        _transfers(status.transfers),
     ]
-    return "\n\n".join("\n".join(map(line, lines)) for lines in sections) + "\n"
+    return "\n\n".join("\n".join(map(escape_line, lines)) for lines in sections) + "\n"
 
 
 def _consensus(consensus: Consensus) -> Iterator[str]:
@@ -47,12 +47,12 @@ def _consensus(consensus: Consensus) -> Iterator[str]:
         )
     rows = [
         (
-            each.name or "(not started)",
-            "learner" if each.learner else "leader" if each.name == consensus.leader else "voter",
-            "reachable" if each.reachable else "unreachable",
-            _number(each.lag),
+            member.name or "(not started)",
+            "learner" if member.learner else "leader" if member.name == consensus.leader else "voter",
+            "reachable" if member.reachable else "unreachable",
+            _number(member.lag),
         )
-        for each in consensus.members
+        for member in consensus.members
     ]
     yield from _table(("MEMBER", "ROLE", "STATE", "LAG"), rows)
 
@@ -64,23 +64,23 @@ def _agents(agents: Agents | None) -> Iterator[str]:
         yield f"Agents: {agents.error}"
     else:
         yield f"Agents: {agents.reachable} of {len(agents.each)} reachable"
-        away = [(each.address, each.error) for each in agents.each if each.error is not None]
-        yield from _table(("UNREACHABLE", "REASON"), away)
+        unreachable = [(each.address, each.error) for each in agents.each if each.error is not None]
+        yield from _table(("UNREACHABLE", "REASON"), unreachable)
 
 
 def _links(links: Sequence[Link]) -> Iterator[str]:
     yield f"Links: {len(links)}"
     rows = [
         (
-            each.region,
-            each.endpoint,
-            str(each.transfers),
-            str(each.streams),
-            None if each.rtt is None else f"{each.rtt * 1000:.1f} ms",
-            None if each.loss is None else f"{each.loss:.2%}",
-            _number(each.path_mtu),
+            link.region,
+            link.endpoint,
+            str(link.transfers),
+            str(link.streams),
+            None if link.rtt is None else f"{link.rtt * 1000:.1f} ms",
+            None if link.loss is None else f"{link.loss:.2%}",
+            _number(link.path_mtu),
         )
-        for each in links
+        for link in links
     ]
     yield from _table(("REGION", "ENDPOINT", "TRANSFERS", "STREAMS", "ROUND TRIP", "LOSS", "MTU"), rows)
 
@@ -89,117 +89,122 @@ def _transfers(transfers: Transfers) -> Iterator[str]:
     yield f"Active transfers: {transfers.running}"
     rows = [
         (
-            each.name,
-            _direction(each.direction, each.peer),
-            done(each.durable, each.size),
-            f"{_size(each.rate)}/s",
-            each.error or each.limit,
+            transfer.name,
+            _direction(transfer.direction, transfer.peer),
+            format_progress(transfer.durable, transfer.size),
+            f"{_size(transfer.rate)}/s",
+            transfer.error or transfer.limit,
         )
-        for each in transfers.each
+        for transfer in transfers.each
     ]
     yield from _table(("FILE", "PEER", "DONE", "RATE", "LIMITED BY"), rows)
 
 
-def images(found: Images, also: Mapping[str, str]) -> str:
+def format_images(page: Images, filters: Mapping[str, str]) -> str:
     """`also`: what else was asked for than where to go on."""
     rows = [
         (
-            each.name,
-            _size(each.size),
-            f"{each.modified:{_WHEN}}",
-            None if each.source is None else each.source.region,
+            image.name,
+            _size(image.size),
+            f"{image.modified:{_TIME_FORMAT}}",
+            None if image.source is None else image.source.region,
         )
-        for each in found.images
+        for image in page.images
     ]
-    lines = [f"Images: {len(rows)}{' and more' if found.next else ''}"]
+    lines = [f"Images: {len(rows)}{' and more' if page.next else ''}"]
     lines += _table(("NAME", "SIZE", "MODIFIED", "SOURCE REGION"), rows)
-    if found.next:
-        query = urlencode({**also, "after": found.next}, quote_via=quote, safe="")
+    if page.next:
+        query = urlencode({**filters, "after": page.next}, quote_via=quote, safe="")
         lines.append(f"Next page: GET {http_paths.API_IMAGES}?{query}")
     return "\n".join(lines) + "\n"
 
 
-def replications(found: Replications) -> str:
+def format_replications(listing: Replications) -> str:
     rows = [
         (
-            each.id,
-            each.name,
-            _direction(each.direction, each.region),
-            each.state,
-            done(each.durable, each.size),
-            f"{_size(each.rate)}/s",
-            each.error or each.limit,
+            job.id,
+            job.name,
+            _direction(job.direction, job.region),
+            job.state,
+            format_progress(job.durable, job.size),
+            f"{_size(job.rate)}/s",
+            job.error or job.limit,
         )
-        for each in found.replications
+        for job in listing.replications
     ]
-    head = ("ID", "IMAGE", "REGION", "STATE", "DONE", "RATE", "REASON")
-    missing = [] if found.error is None else [f"Queued jobs are not shown: {found.error}"]
-    return "\n".join((f"Replications: {len(rows)}", *missing, *_table(head, rows))) + "\n"
+    headings = ("ID", "IMAGE", "REGION", "STATE", "DONE", "RATE", "REASON")
+    missing = [] if listing.error is None else [f"Queued jobs are not shown: {listing.error}"]
+    return "\n".join((f"Replications: {len(rows)}", *missing, *_table(headings, rows))) + "\n"
 
 
-def vms(found: Vms) -> str:
+def format_vms(page: Vms) -> str:
     rows = [
-        (each.name, *_newest(each), _sender(each), each.region, "; ".join(remarks(each)))
-        for each in found.vms
+        (each.name, *_latest_point_cells(each), _source_host(each), each.region, "; ".join(remarks(each)))
+        for each in page.vms
     ]
-    lines = [f"VMs: {len(found.vms)}{' and more' if found.next else ''}"]
+    lines = [f"VMs: {len(page.vms)}{' and more' if page.next else ''}"]
     lines += _table(
         ("NAME", "LATEST RECOVERY POINT", "AGE", "TARGET RPO", "QUIESCED", "SOURCE", "REGION", "NOTES"), rows
     )
-    lines += _capacity(found.capacity)
-    if found.next:
-        lines.append(f"Next page: GET {http_paths.API_VMS}?after={quote(found.next, safe='')}")
-    if found.drill is not None:
-        lines.append(_drill(found.drill))
+    lines += _capacity(page.capacity)
+    if page.next:
+        lines.append(f"Next page: GET {http_paths.API_VMS}?after={quote(page.next, safe='')}")
+    if page.drill is not None:
+        lines.append(_drill(page.drill))
     return "\n".join(lines) + "\n"
 
 
-def recovery(found: Recovery) -> str:
+def format_boot_order(boot_order: Recovery) -> str:
     rows = [
         (
-            str(each.group),
-            each.name,
-            each.point,
-            None if each.age is None else duration(each.age),
-            "; ".join(_order_remarks(each)),
+            str(entry.group),
+            entry.name,
+            entry.point,
+            None if entry.age is None else format_duration(entry.age),
+            "; ".join(_boot_order_remarks(entry)),
         )
-        for each in found.machines
+        for entry in boot_order.machines
     ]
     lines = [f"VMs in boot order: {len(rows)}"]
     lines += _table(("GROUP", "NAME", "LATEST RECOVERY POINT", "AGE", "NOTES"), rows)
-    lines.append("No test failover has run yet" if found.drill is None else _drill(found.drill))
+    lines.append("No test failover has run yet" if boot_order.drill is None else _drill(boot_order.drill))
     return "\n".join(lines) + "\n"
 
 
-def _order_remarks(found: Machine) -> Iterator[str]:
-    if found.takeover is not None:
-        yield f"failed over at {found.takeover.at:{_WHEN}} by {found.takeover.by}"
-    if found.why:
-        yield found.why
+def _boot_order_remarks(entry: Machine) -> Iterator[str]:
+    if entry.takeover is not None:
+        yield f"failed over at {entry.takeover.at:{_TIME_FORMAT}} by {entry.takeover.by}"
+    if entry.why:
+        yield entry.why
 
 
 def _drill(last: Drill) -> str:
-    ended = f"Last test failover: {last.at:{_WHEN}}, {last.answered} of {last.machines} VMs booted"
+    summary = f"Last test failover: {last.at:{_TIME_FORMAT}}, {last.answered} of {last.machines} VMs booted"
     if last.answered == last.machines:
-        return f"{ended} within {duration(last.seconds)}"
-    return f"{ended}; " + (
-        "no test has passed yet" if last.held is None else f"last passed at {last.held:{_WHEN}}"
+        return f"{summary} within {format_duration(last.seconds)}"
+    return f"{summary}; " + (
+        "no test has passed yet" if last.held is None else f"last passed at {last.held:{_TIME_FORMAT}}"
     )
 
 
-def _sender(found: Vm) -> str | None:
-    return found.owner or (found.newest.host if found.newest else None)
+def _source_host(vm: Vm) -> str | None:
+    return vm.owner or (vm.newest.host if vm.newest else None)
 
 
-def _newest(found: Vm) -> tuple[str | None, ...]:
-    newest = found.newest
+def _latest_point_cells(vm: Vm) -> tuple[str | None, ...]:
+    newest = vm.newest
     if newest is None:
         return None, None, None, None
-    return f"{newest.instant:{_WHEN}}", duration(newest.age), _target_rpo(newest), _frozen(newest)
+    return (
+        f"{newest.instant:{_TIME_FORMAT}}",
+        format_duration(newest.age),
+        _target_rpo(newest),
+        _quiesced(newest),
+    )
 
 
 def _target_rpo(newest: Point) -> str | None:
-    return None if newest.every is None or newest.stopped else duration(newest.every)
+    return None if newest.every is None or newest.stopped else format_duration(newest.every)
 
 
 def _capacity(capacity: Capacity | None) -> Iterator[str]:
@@ -212,85 +217,87 @@ def retention_summary(retention: Retention) -> str:
     return cost.describe(_size)
 
 
-def vm(found: VmWithPoints) -> str:
-    newest = found.newest
-    copies = (
-        "no recovery point" if newest is None else f"the latest recovery point is {duration(newest.age)} old"
+def format_vm(vm: VmWithPoints) -> str:
+    newest = vm.newest
+    summary = (
+        "no recovery point"
+        if newest is None
+        else f"the latest recovery point is {format_duration(newest.age)} old"
     )
     if newest is not None and (target := _target_rpo(newest)):
-        copies += f" (target RPO: {target})"
-    lines = [f"{found.name} in {found.region}: {copies}", *remarks(found)]
-    lines.append(f"Last verified: {_verified(found.verified)}")
-    if found.retention is not None and found.retention.fits:
-        lines.append(found.retention.summary)
-    lines += _capacity(found.capacity)
+        summary += f" (target RPO: {target})"
+    lines = [f"{vm.name} in {vm.region}: {summary}", *remarks(vm)]
+    lines.append(f"Last verified: {_verified(vm.verified)}")
+    if vm.retention is not None and vm.retention.fits:
+        lines.append(vm.retention.summary)
+    lines += _capacity(vm.capacity)
     lines += [
-        f"{'unavailable' if why.endswith(AWAITS_VERIFICATION) else 'damaged'}: {point}: {why}"
-        for point, why in found.damaged.items()
+        f"{'unavailable' if reason.endswith(AWAITS_VERIFICATION) else 'damaged'}: {point}: {reason}"
+        for point, reason in vm.damaged.items()
     ]
     rows = [
         (
-            each.point,
-            duration(each.age),
-            _frozen(each),
-            " ".join(f"{disk.name}:{_size(disk.size).replace(' ', '')}" for disk in each.disks),
-            each.host,
-            _verified(each.verified),
-            _state(each),
+            recovery_point.point,
+            format_duration(recovery_point.age),
+            _quiesced(recovery_point),
+            " ".join(f"{disk.name}:{_size(disk.size).replace(' ', '')}" for disk in recovery_point.disks),
+            recovery_point.host,
+            _verified(recovery_point.verified),
+            _point_notes(recovery_point),
         )
-        for each in reversed(found.points)
+        for recovery_point in reversed(vm.points)
     ]
     lines += _table(("RECOVERY POINT", "AGE", "QUIESCED", "DISKS", "SOURCE", "VERIFIED", "NOTES"), rows)
     if newest is not None:
-        path = f"{http_paths.API_VMS}/{quote(found.name, safe='')}/start"
+        path = f"{http_paths.API_VMS}/{quote(vm.name, safe='')}/start"
         lines.append(f"Failover script: GET {path}?for={newest.hypervisor}")
-    return "\n".join(map(line, lines)) + "\n"
+    return "\n".join(map(escape_line, lines)) + "\n"
 
 
 def _verified(at: datetime | None) -> str:
-    return "not yet" if at is None else f"{at:{_WHEN}}"
+    return "not yet" if at is None else f"{at:{_TIME_FORMAT}}"
 
 
-def _frozen(point: Point) -> str:
+def _quiesced(point: Point) -> str:
     return "yes" if point.frozen else "no"
 
 
-def _state(point: Point) -> str:
-    why = [] if point.frozen or not point.not_frozen_why else [f"not quiesced: {point.not_frozen_why}"]
-    without = [f"excludes {', '.join(point.left_out)}"] if point.left_out else []
-    return "; ".join([*(["diverged (sent by the old source)"] if point.late else []), *without, *why])
+def _point_notes(point: Point) -> str:
+    reason = [] if point.frozen or not point.not_frozen_why else [f"not quiesced: {point.not_frozen_why}"]
+    excluded = [f"excludes {', '.join(point.left_out)}"] if point.left_out else []
+    return "; ".join([*(["diverged (sent by the old source)"] if point.late else []), *excluded, *reason])
 
 
-def remarks(found: Vm) -> Iterator[str]:
+def remarks(vm: Vm) -> Iterator[str]:
     """What a person has to know of it."""
-    if found.called not in (None, found.name):
-        yield f"named {found.called} on its host" + (f", with the UUID {found.uuid}" if found.uuid else "")
-    taken = found.takeover
-    if taken is not None:
-        yield f"failed over at {taken.at:{_WHEN}} by {taken.by}"
-    if found.damaged_points:
-        yield f"damaged recovery points: {found.damaged_points}"
-    if found.late:
-        yield f"diverged recovery points from the old source: {found.late}"
-    if found.newest and (encrypted := [disk.name for disk in found.newest.disks if disk.encrypted]):
+    if vm.called not in (None, vm.name):
+        yield f"named {vm.called} on its host" + (f", with the UUID {vm.uuid}" if vm.uuid else "")
+    failover = vm.takeover
+    if failover is not None:
+        yield f"failed over at {failover.at:{_TIME_FORMAT}} by {failover.by}"
+    if vm.damaged_points:
+        yield f"damaged recovery points: {vm.damaged_points}"
+    if vm.late:
+        yield f"diverged recovery points from the old source: {vm.late}"
+    if vm.newest and (encrypted := [disk.name for disk in vm.newest.disks if disk.encrypted]):
         yield f"encrypted on the source host but NOT encrypted here: {', '.join(encrypted)}"
-    if found.newest is not None and found.newest.left_out:
-        yield f"disks that are not replicated: {', '.join(found.newest.left_out)}"
-    if found.newest is not None and found.newest.stopped and taken is None:
+    if vm.newest is not None and vm.newest.left_out:
+        yield f"disks that are not replicated: {', '.join(vm.newest.left_out)}"
+    if vm.newest is not None and vm.newest.stopped and failover is None:
         yield "stopped on its host, so no further recovery point is due"
-    if found.retention is not None and not found.retention.fits:
-        yield found.retention.summary
-    if found.why:
-        yield found.why
+    if vm.retention is not None and not vm.retention.fits:
+        yield vm.retention.summary
+    if vm.why:
+        yield vm.why
 
 
-def _table(head: Sequence[str], rows: Iterable[Sequence[str | None]]) -> Iterator[str]:
+def _table(headings: Sequence[str], rows: Iterable[Sequence[str | None]]) -> Iterator[str]:
     """Columns below each other, or nothing without a row."""
-    cells = [[line(cell or _UNKNOWN) for cell in row] for row in rows]
+    cells = [[escape_line(cell or _UNKNOWN) for cell in row] for row in rows]
     if not cells:
         return
-    widths = [max(len(row[column]) for row in (head, *cells)) for column in range(len(head))]
-    for row in (head, *cells):
+    widths = [max(len(row[column]) for row in (headings, *cells)) for column in range(len(headings))]
+    for row in (headings, *cells):
         yield "  " + "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
 
 
@@ -298,25 +305,27 @@ def _number(value: int | None) -> str | None:
     return None if value is None else str(value)
 
 
-def done(durable: int, whole: int) -> str:
+def format_progress(durable: int, total: int) -> str:
     """How much of a file has arrived."""
-    return f"{100 * durable // whole}% of {_size(whole)}" if whole else _UNKNOWN
+    return f"{100 * durable // total}% of {_size(total)}" if total else _UNKNOWN
 
 
-def _direction(way: str, peer: str) -> str:
-    return f"{'to' if way == 'out' else 'from'} {peer}"
+def _direction(direction: str, peer: str) -> str:
+    return f"{'to' if direction == 'out' else 'from'} {peer}"
 
 
 def _size(count: float) -> str:
     """Bytes in the unit that leaves few digits."""
-    for unit in _UNITS:
-        if count < 1000 or unit == _UNITS[-1]:
+    for unit in _SIZE_UNITS:
+        if count < 1000 or unit == _SIZE_UNITS[-1]:
             break
         count /= 1024
     return f"{count:.0f} {unit}" if unit == "B" or count >= 100 else f"{count:.3g} {unit}"
 
 
-def duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """A time in the unit that leaves few digits, rounded down: what is 119 minutes old is no 2 hours old."""
-    length, unit = max((each for each in _TIMES if 2 * each[0] <= seconds), default=_TIMES[0])
+    length, unit = max(
+        (each for each in _DURATION_UNITS if 2 * each[0] <= seconds), default=_DURATION_UNITS[0]
+    )
     return f"{int(seconds / length)} {unit}"

@@ -16,9 +16,9 @@ from dwcp_runtime.api.models.region_status import (
     Transfer,
     Transfers,
 )
-from dwcp_runtime.api.models.text_format import done, region, replications
+from dwcp_runtime.api.models.text_format import format_progress, format_region, format_replications
 
-MOVE = Transfer(
+TRANSFER = Transfer(
     agent="10.0.0.1",
     id="1",
     name="disk.img",
@@ -30,7 +30,7 @@ MOVE = Transfer(
     rate=25e6,
     limit="link",
 )
-NOW = RegionNow(
+STATUS = RegionNow(
     region="lab-1",
     environment="lab",
     seen_at=datetime(2030, 1, 2, 3, 4, 5, tzinfo=UTC),
@@ -52,10 +52,10 @@ NOW = RegionNow(
             region="lab-2", endpoint="two:8888", transfers=1, streams=8, rtt=0.15, loss=0.001, path_mtu=1500
         ),
     ),
-    transfers=Transfers(running=1, each=(MOVE,)),
+    transfers=Transfers(running=1, each=(TRANSFER,)),
 )
 
-PAGE = """\
+STATUS_TEXT = """\
 lab-1 in lab, 2030-01-02T03:04:05Z
 ! agent 10.0.0.2 is unavailable: connection refused
 
@@ -78,16 +78,16 @@ Active transfers: 1
 """
 
 
-def test_the_page_tells_all_that_the_answer_has():
-    assert region(NOW) == PAGE
-    assert region(replace(NOW, problems=())).splitlines()[1] == "No known problems"
+def test_region_text_shows_every_section_of_the_status():
+    assert format_region(STATUS) == STATUS_TEXT
+    assert format_region(replace(STATUS, problems=())).splitlines()[1] == "No known problems"
 
 
-def test_a_files_name_can_neither_forge_a_line_nor_steer_a_terminal():
-    forged = replace(MOVE, name="a\n! all is lost\x1b[2J")
-    text = region(replace(NOW, transfers=Transfers(running=1, each=(forged,))))
+def test_file_name_cannot_inject_lines_or_terminal_escapes():
+    forged = replace(TRANSFER, name="a\n! all is lost\x1b[2J")
+    text = format_region(replace(STATUS, transfers=Transfers(running=1, each=(forged,))))
     assert "a\\n! all is lost\\x1b[2J" in text
-    assert len(text.splitlines()) == len(PAGE.splitlines())
+    assert len(text.splitlines()) == len(STATUS_TEXT.splitlines())
 
 
 REPLICATIONS = """\
@@ -98,19 +98,23 @@ Replications: 2
 """
 
 
-def told(**values):
+def agent_transfer(**values):
     """A transfer as an agent tells of it, with more than is asked for."""
     return {"name": "disk.img", "size": 0, "durable": 0, "rate": 0.0, "wire": 7, "blocks": {}, **values}
 
 
-def test_the_page_tells_what_goes_out_and_comes_in_and_why_it_failed_or_is_slow():
-    failed = told(id="1", region="lab-2", direction="out", state="failed", error="connection refused")
-    coming = told(id="2", region="lab-3", direction="in", state="running", size=2048, durable=1024)
-    coming |= {"rate": 10240.0, "limit": "link"}
-    found = from_json(json.dumps({"replications": [failed, coming]}).encode(), Replications)
-    assert replications(found) == REPLICATIONS
+def test_replications_text_shows_direction_and_error_or_bottleneck():
+    failed = agent_transfer(
+        id="1", region="lab-2", direction="out", state="failed", error="connection refused"
+    )
+    incoming = agent_transfer(
+        id="2", region="lab-3", direction="in", state="running", size=2048, durable=1024
+    )
+    incoming |= {"rate": 10240.0, "limit": "link"}
+    listing = from_json(json.dumps({"replications": [failed, incoming]}).encode(), Replications)
+    assert format_replications(listing) == REPLICATIONS
 
 
-def test_a_copy_of_which_something_is_missing_is_never_at_100_percent():
-    assert done(durable=2**40 - 1, whole=2**40) == "99% of 1 TiB"
-    assert done(durable=2**40, whole=2**40) == "100% of 1 TiB"
+def test_incomplete_transfer_never_shows_100_percent():
+    assert format_progress(durable=2**40 - 1, total=2**40) == "99% of 1 TiB"
+    assert format_progress(durable=2**40, total=2**40) == "100% of 1 TiB"

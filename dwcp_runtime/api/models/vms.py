@@ -10,9 +10,9 @@ from msgspec import Meta, Struct
 
 from dwcp_runtime.api.http.bodies import Time
 from dwcp_runtime.api.models.recovery import Drill
-from dwcp_runtime.vms.recovery_points.vm_config import PATTERN
+from dwcp_runtime.vms.recovery_points.vm_config import FAILOVER_ID_PATTERN
 
-PLACE: Final = r"\d{8}T\d{6}\.\d{3}Z"
+POINT_NAME_PATTERN: Final = r"\d{8}T\d{6}\.\d{3}Z"
 
 
 class Disk(Struct, frozen=True, kw_only=True):
@@ -156,7 +156,7 @@ class VmWithPoints(Vm, frozen=True, kw_only=True):
     """The last test failover of all VMs. Null if none has run."""
 
 
-class Stored(Struct, frozen=True, kw_only=True):
+class StoredVms(Struct, frozen=True, kw_only=True):
     machines: tuple[Vm, ...]
     capacity: Capacity | None = None
     drill: Drill | None = None
@@ -177,8 +177,8 @@ class Vms(Struct, frozen=True, kw_only=True):
 class Started(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A request to commit a failover."""
 
-    point: Annotated[str, Meta(pattern=PLACE)] | None = None
+    point: Annotated[str, Meta(pattern=POINT_NAME_PATTERN)] | None = None
     """The recovery point from which the VM was started. Defaults to the latest one."""
-    start: Annotated[str, Meta(pattern=rf"^{PATTERN}$")] | None = None
+    start: Annotated[str, Meta(pattern=rf"^{FAILOVER_ID_PATTERN}$")] | None = None
     """The failover ID that the failover script gave the VM. It identifies the new instance's recovery
     points."""

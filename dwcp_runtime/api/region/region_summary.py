@@ -26,39 +26,39 @@ from dwcp_runtime.api.models.region_status import (
     Transfer,
     Transfers,
 )
-from dwcp_runtime.consensus_client.status import GroupStatus
+from dwcp_runtime.consensus_client.status import ClusterStatus
 
-MOST_TRANSFERS: Final = 1000
+MAX_LISTED_TRANSFERS: Final = 1000
 """How many transfers are listed; all are counted."""
 
-_UNDER_WAY: Final = frozenset({"connecting", "running"})
+_ACTIVE_STATES: Final = frozenset({"connecting", "running"})
 
 
 @dataclass(frozen=True, kw_only=True)
-class NoAnswer:
+class QueryFailure:
     reason: str
 
 
-class AgentAnswer(Struct, frozen=True, kw_only=True):
+class AgentStatus(Struct, frozen=True, kw_only=True):
     links: tuple[Link, ...] = ()
     transfers: tuple[AgentTransfer, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
-class Answers:
-    consensus: GroupStatus | NoAnswer
-    agents: Mapping[str, AgentAnswer | NoAnswer] | NoAnswer | None = field(default_factory=dict)
+class ComponentStatuses:
+    consensus: ClusterStatus | QueryFailure
+    agents: Mapping[str, AgentStatus | QueryFailure] | QueryFailure | None = field(default_factory=dict)
     """By address. NoAnswer: nobody knows the addresses. None: the region is to have no agents."""
 
 
-def summary(answers: Answers, *, region: str, environment: str, seen_at: datetime) -> RegionNow:
+def summarize(statuses: ComponentStatuses, *, region: str, environment: str, seen_at: datetime) -> RegionNow:
     """The answer of `GET /v1/region`."""
-    told = answers.agents if isinstance(answers.agents, Mapping) else {}
-    by_agent = {address: each for address, each in told.items() if isinstance(each, AgentAnswer)}
-    agents = _agents(answers.agents)
+    agent_results = statuses.agents if isinstance(statuses.agents, Mapping) else {}
+    by_agent = {address: each for address, each in agent_results.items() if isinstance(each, AgentStatus)}
+    agents = _agents(statuses.agents)
     problems = {
-        **dict.fromkeys(_quorum_problems(answers.consensus), "consensus-quorum-lost"),
-        **dict.fromkeys(_member_problems(answers.consensus), "consensus-member-away"),
+        **dict.fromkeys(_quorum_problems(statuses.consensus), "consensus-quorum-lost"),
+        **dict.fromkeys(_member_problems(statuses.consensus), "consensus-member-away"),
         **dict.fromkeys(_agent_problems(agents), "dwcp-down"),
         **dict.fromkeys(
             _connection_problems(each for agent in by_agent.values() for each in agent.transfers),
@@ -70,32 +70,36 @@ def summary(answers: Answers, *, region: str, environment: str, seen_at: datetim
         environment=environment,
         seen_at=seen_at,
         problems=tuple(problems),
-        runbooks={problem: runbook(page) for problem, page in problems.items()},
-        consensus=_consensus(answers.consensus),
+        runbooks={problem: runbook_url(runbook_name) for problem, runbook_name in problems.items()},
+        consensus=_consensus(statuses.consensus),
         agents=agents,
         links=_links(link for each in by_agent.values() for link in each.links),
         transfers=_transfers(by_agent),
     )
 
 
-def runbook(page: str) -> str:
+def runbook_url(runbook_name: str) -> str:
     """Where the page is that an alert of this name has."""
-    return f"{names.RUNBOOKS}/{names.PRODUCT}-{page}.md"
+    return f"{names.RUNBOOKS}/{names.PRODUCT}-{runbook_name}.md"
 
 
-def _quorum_problems(group: GroupStatus | NoAnswer) -> Iterator[str]:
-    if isinstance(group, NoAnswer):
-        yield f"consensus status is unavailable: {group.reason}"
-    elif not group.held:
-        why = f"{group.name} is {group.phase}"
-        for each in group.conditions:
-            if each.type == "QuorumHeld":
-                why = f"{each.message}; see {each.runbook}" if each.runbook else each.message
-        yield f"consensus has no quorum: {why}"
+def _quorum_problems(cluster: ClusterStatus | QueryFailure) -> Iterator[str]:
+    if isinstance(cluster, QueryFailure):
+        yield f"consensus status is unavailable: {cluster.reason}"
+    elif not cluster.has_quorum:
+        reason = f"{cluster.name} is {cluster.phase}"
+        for condition in cluster.conditions:
+            if condition.type == "QuorumHeld":
+                reason = (
+                    f"{condition.message}; see {condition.runbook}"
+                    if condition.runbook
+                    else condition.message
+                )
+        yield f"consensus has no quorum: {reason}"
 
 
-def _member_problems(group: GroupStatus | NoAnswer) -> Iterator[str]:
-    for member in () if isinstance(group, NoAnswer) else group.members:
+def _member_problems(cluster: ClusterStatus | QueryFailure) -> Iterator[str]:
+    for member in () if isinstance(cluster, QueryFailure) else cluster.members:
         if not member.reachable:
             name = (
                 f"consensus member {member.name}" if member.name else "a consensus member that never started"
@@ -107,41 +111,41 @@ def _agent_problems(agents: Agents | None) -> Iterator[str]:
     if agents is not None and agents.error is not None:
         yield f"cannot discover the agents: {agents.error}"
     elif agents is not None:
-        away = (each for each in agents.each if each.error is not None)
-        yield from (f"agent {each.address} is unavailable: {each.error}" for each in away)
+        unavailable = (each for each in agents.each if each.error is not None)
+        yield from (f"agent {each.address} is unavailable: {each.error}" for each in unavailable)
 
 
 def _connection_problems(transfers: Iterable[AgentTransfer]) -> Iterator[str]:
     """One for each other end: all files on their way there wait for the same."""
     waiting: dict[str, list[str]] = {}
-    for each in transfers:
-        if each.state == "connecting" and each.error is not None:
-            waiting.setdefault(each.peer, []).append(each.error)
+    for transfer in transfers:
+        if transfer.state == "connecting" and transfer.error is not None:
+            waiting.setdefault(transfer.peer, []).append(transfer.error)
     for peer, errors in sorted(waiting.items()):
-        files = "1 transfer is waiting" if len(errors) == 1 else f"{len(errors)} transfers are waiting"
-        yield f"{files} for a connection to {peer}: {errors[0]}"
+        subject = "1 transfer is waiting" if len(errors) == 1 else f"{len(errors)} transfers are waiting"
+        yield f"{subject} for a connection to {peer}: {errors[0]}"
 
 
-def _consensus(group: GroupStatus | NoAnswer) -> Consensus:
-    if isinstance(group, NoAnswer):
-        return Consensus(error=group.reason)
+def _consensus(cluster: ClusterStatus | QueryFailure) -> Consensus:
+    if isinstance(cluster, QueryFailure):
+        return Consensus(error=cluster.reason)
     return Consensus(
-        leader=group.leader,
-        quorum=None if group.quorum is None else Quorum(**vars(group.quorum)),
+        leader=cluster.leader,
+        quorum=None if cluster.quorum is None else Quorum(**vars(cluster.quorum)),
         members=tuple(
             Member(name=each.name, learner=each.learner, reachable=each.reachable, lag=each.lag)
-            for each in group.members
+            for each in cluster.members
         ),
     )
 
 
-def _agents(agents: Mapping[str, AgentAnswer | NoAnswer] | NoAnswer | None) -> Agents | None:
+def _agents(agents: Mapping[str, AgentStatus | QueryFailure] | QueryFailure | None) -> Agents | None:
     if agents is None:
         return None
-    if isinstance(agents, NoAnswer):
+    if isinstance(agents, QueryFailure):
         return Agents(error=agents.reason)
     listed = [
-        Agent(address=address, error=each.reason if isinstance(each, NoAnswer) else None)
+        Agent(address=address, error=each.reason if isinstance(each, QueryFailure) else None)
         for address, each in agents.items()
     ]
     return Agents(
@@ -153,29 +157,29 @@ def _agents(agents: Mapping[str, AgentAnswer | NoAnswer] | NoAnswer | None) -> A
 def _links(links: Iterable[Link]) -> tuple[Link, ...]:
     """What all agents together know of each region."""
     by_region: dict[str, list[Link]] = {}
-    for each in links:
-        by_region.setdefault(each.region, []).append(each)
+    for link in links:
+        by_region.setdefault(link.region, []).append(link)
     return tuple(
         Link(
             region=region,
             endpoint=entries[0].endpoint,
-            transfers=sum(each.transfers for each in entries),
-            streams=sum(each.streams for each in entries),
-            rtt=max((each.rtt for each in entries if each.rtt is not None), default=None),
-            loss=max((each.loss for each in entries if each.loss is not None), default=None),
-            path_mtu=min((each.path_mtu for each in entries if each.path_mtu is not None), default=None),
-            reached=min((each.reached for each in entries if each.reached is not None), default=None),
-            reached_reason=next((each.reached_reason for each in entries if each.reached is False), None),
+            transfers=sum(link.transfers for link in entries),
+            streams=sum(link.streams for link in entries),
+            rtt=max((link.rtt for link in entries if link.rtt is not None), default=None),
+            loss=max((link.loss for link in entries if link.loss is not None), default=None),
+            path_mtu=min((link.path_mtu for link in entries if link.path_mtu is not None), default=None),
+            reached=min((link.reached for link in entries if link.reached is not None), default=None),
+            reached_reason=next((link.reached_reason for link in entries if link.reached is False), None),
         )
         for region, entries in sorted(by_region.items())
     )
 
 
-def _transfers(by_agent: Mapping[str, AgentAnswer]) -> Transfers:
+def _transfers(by_agent: Mapping[str, AgentStatus]) -> Transfers:
     running = [
         Transfer(agent=address, **structs.asdict(each))
         for address, agent in by_agent.items()
         for each in agent.transfers
-        if each.state in _UNDER_WAY
+        if each.state in _ACTIVE_STATES
     ]
-    return Transfers(running=len(running), each=tuple(running[:MOST_TRANSFERS]))
+    return Transfers(running=len(running), each=tuple(running[:MAX_LISTED_TRANSFERS]))

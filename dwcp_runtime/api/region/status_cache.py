@@ -9,79 +9,79 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from dwcp_runtime.api.http.bodies import Forms
+from dwcp_runtime.api.http.bodies import Representations
 from dwcp_runtime.api.models import text_format
-from dwcp_runtime.api.region.region_summary import Answers, NoAnswer, runbook, summary
-from dwcp_runtime.api.region.status_collector import PART_SECONDS
-from dwcp_runtime.api.replication.job_state import KeptReplication, problems
+from dwcp_runtime.api.region.region_summary import ComponentStatuses, QueryFailure, runbook_url, summarize
+from dwcp_runtime.api.region.status_collector import COMPONENT_TIMEOUT_SECONDS
+from dwcp_runtime.api.replication.job_state import JobRecord, describe_failures
 from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.http_error import HttpError
 
-SHARED_SECONDS: Final = 2.0
+CACHE_TTL_SECONDS: Final = 2.0
 """How long one answer serves. Every process of every pod asks the parts for itself, and only while it is
 asked."""
 
 
-class RegionAnswer:
+class RegionStatusCache:
     """`ask` asks the parts, and `orders` consensus. `clocks` are those that were heard of."""
 
     def __init__(
         self,
-        ask: Callable[[], Awaitable[Answers]],
-        orders: Callable[[], Awaitable[Iterable[KeptReplication]]],
+        collect: Callable[[], Awaitable[ComponentStatuses]],
+        list_jobs: Callable[[], Awaitable[Iterable[JobRecord]]],
         *,
         region: str,
         environment: str,
         clocks: Clocks,
     ) -> None:
-        self._ask = ask
-        self._orders = orders
+        self._collect = collect
+        self._list_jobs = list_jobs
         self._clocks = clocks
         self._region = region
         self._environment = environment
-        self._last: Forms | None = None
-        self._until = 0.0
-        self._asking: asyncio.Task[Forms] | None = None
+        self._cached: Representations | None = None
+        self._expires_at = 0.0
+        self._refresh_task: asyncio.Task[Representations] | None = None
 
-    async def get(self) -> Forms:
+    async def get(self) -> Representations:
         """The last one, or the next; whoever comes while that is made waits for it."""
-        if self._last is not None and time.monotonic() < self._until:
-            return self._last
-        if self._asking is None:
-            self._asking = asyncio.create_task(self._renew())
+        if self._cached is not None and time.monotonic() < self._expires_at:
+            return self._cached
+        if self._refresh_task is None:
+            self._refresh_task = asyncio.create_task(self._refresh())
         # Whoever no longer waits must not end it for the others.
-        return await asyncio.shield(self._asking)
+        return await asyncio.shield(self._refresh_task)
 
-    async def _renew(self) -> Forms:
+    async def _refresh(self) -> Representations:
         try:
-            self._last = await self._make()
-            self._until = time.monotonic() + SHARED_SECONDS
-            return self._last
+            self._cached = await self._build()
+            self._expires_at = time.monotonic() + CACHE_TTL_SECONDS
+            return self._cached
         finally:
-            self._asking = None
+            self._refresh_task = None
 
-    async def _make(self) -> Forms:
-        seen_at = self._clocks.moment().replace(microsecond=0)
-        reading = asyncio.create_task(self._known_orders())
+    async def _build(self) -> Representations:
+        seen_at = self._clocks.now_datetime().replace(microsecond=0)
+        jobs_task = asyncio.create_task(self._jobs_or_empty())
         try:
-            answers = await self._ask()
+            statuses = await self._collect()
             # Whoever asks about a region in trouble doesn't wait for orders that nobody can tell.
-            orders = () if isinstance(answers.consensus, NoAnswer) else await reading
+            jobs = () if isinstance(statuses.consensus, QueryFailure) else await jobs_task
         finally:
-            reading.cancel()
-        now = summary(answers, region=self._region, environment=self._environment, seen_at=seen_at)
-        failing = dict.fromkeys(problems(orders), runbook("copies-fail"))
-        now = replace(
-            now,
-            problems=(*now.problems, *failing, *self._clocks.problems()),
-            runbooks={**now.runbooks, **failing},
+            jobs_task.cancel()
+        status = summarize(statuses, region=self._region, environment=self._environment, seen_at=seen_at)
+        failing = dict.fromkeys(describe_failures(jobs), runbook_url("copies-fail"))
+        status = replace(
+            status,
+            problems=(*status.problems, *failing, *self._clocks.problems()),
+            runbooks={**status.runbooks, **failing},
         )
-        return Forms(now, text_format.region(now))
+        return Representations(status, text_format.format_region(status))
 
-    async def _known_orders(self) -> Iterable[KeptReplication]:
+    async def _jobs_or_empty(self) -> Iterable[JobRecord]:
         try:
-            async with asyncio.timeout(PART_SECONDS):
-                return await self._orders()
+            async with asyncio.timeout(COMPONENT_TIMEOUT_SECONDS):
+                return await self._list_jobs()
         except (HttpError, TimeoutError):
             # Consensus is away, which is a problem of its own.
             return ()

@@ -3,67 +3,69 @@ import asyncio
 import pytest
 
 from dwcp_runtime.api.region import status_cache
-from dwcp_runtime.api.region.region_summary import Answers, NoAnswer
-from dwcp_runtime.api.region.status_cache import RegionAnswer
+from dwcp_runtime.api.region.region_summary import ComponentStatuses, QueryFailure
+from dwcp_runtime.api.region.status_cache import RegionStatusCache
 from dwcp_runtime.process.clocks import Clocks
 
-AWAY = Answers(consensus=NoAnswer(reason="connection refused"))
+CONSENSUS_DOWN = ComponentStatuses(consensus=QueryFailure(reason="connection refused"))
 
 
-class Asking:
+class FakeRegion:
     """Counts how often the parts are asked. Each time waits until it is let go, and may fail."""
 
     def __init__(self):
         self.count = 0
-        self.go = asyncio.Event()
+        self.release = asyncio.Event()
         self.fails = False
         self.clocks = Clocks("this server")
-        self.region = self.answer()
+        self.cache = self.new_cache()
 
-    def answer(self):
-        return RegionAnswer(self.ask, self.orders, region="lab-1", environment="lab", clocks=self.clocks)
+    def new_cache(self):
+        return RegionStatusCache(
+            self.collect, self.list_jobs, region="lab-1", environment="lab", clocks=self.clocks
+        )
 
-    async def ask(self):
+    async def collect(self):
         self.count += 1
-        await self.go.wait()
+        await self.release.wait()
         if self.fails:
             raise OSError("broken")
-        return AWAY
+        return CONSENSUS_DOWN
 
-    async def orders(self):
+    async def list_jobs(self):
         # Without consensus nobody can tell them, and nobody waits for that.
         await asyncio.Event().wait()
 
 
-async def test_all_who_ask_at_about_the_same_time_get_one_answer(monkeypatch):
-    asking = Asking()
-    first, *others = [asyncio.create_task(asking.region.get()) for _ in range(100)]
+async def test_concurrent_requests_share_one_cached_status(monkeypatch):
+    region = FakeRegion()
+    first, *others = [asyncio.create_task(region.cache.get()) for _ in range(100)]
     await asyncio.sleep(0)
     first.cancel()
     await asyncio.sleep(0)
-    asking.go.set()
-    (answer,) = set(await asyncio.gather(*others))
-    assert b"connection refused" in answer.json
-    assert (await asking.region.get(), asking.count) == (answer, 1)
-    monkeypatch.setattr(status_cache, "SHARED_SECONDS", 0.0)
-    asking.region = asking.answer()
-    await asking.region.get()
-    await asking.region.get()
-    assert asking.count == 3
+    region.release.set()
+    (response,) = set(await asyncio.gather(*others))
+    assert b"connection refused" in response.json
+    assert (await region.cache.get(), region.count) == (response, 1)
+    monkeypatch.setattr(status_cache, "CACHE_TTL_SECONDS", 0.0)
+    region.cache = region.new_cache()
+    await region.cache.get()
+    await region.cache.get()
+    assert region.count == 3
 
 
-async def test_a_fault_is_not_remembered():
-    asking = Asking()
-    asking.go.set()
-    asking.fails = True
+async def test_failed_refresh_is_not_cached():
+    region = FakeRegion()
+    region.release.set()
+    region.fails = True
     with pytest.raises(OSError, match="broken"):
-        await asking.region.get()
-    asking.fails = False
-    assert await asking.region.get()
+        await region.cache.get()
+    region.fails = False
+    assert await region.cache.get()
 
 
-async def test_a_clock_that_differs_is_a_problem_of_the_region():
-    asking = Asking()
-    asking.go.set()
-    asking.clocks.hear("consensus", {"Date": "Thu, 24 Dec 2020 08:00:00 GMT"})
-    assert "the clocks of this server and consensus differ by " in (await asking.region.get()).text.decode()
+async def test_clock_skew_is_reported_as_a_region_problem():
+    region = FakeRegion()
+    region.release.set()
+    region.clocks.observe("consensus", {"Date": "Thu, 24 Dec 2020 08:00:00 GMT"})
+    assert "the clocks of this server and consensus differ by " in (await region.cache.get()).text.decode()

@@ -19,26 +19,26 @@ from charts_py.contract.access import http_paths, ports
 from charts_py.contract.processes import commands
 from dwcp_runtime.api.http import client_response
 from dwcp_runtime.api.http.bodies import from_json
-from dwcp_runtime.api.http.client_response import TooLongError
+from dwcp_runtime.api.http.client_response import ResponseTooLargeError
 from dwcp_runtime.api.models.region_status import AgentTransfer, Link
-from dwcp_runtime.api.region.region_summary import AgentAnswer, Answers, NoAnswer
-from dwcp_runtime.consensus_client.status import GroupStatus, read_status
+from dwcp_runtime.api.region.region_summary import AgentStatus, ComponentStatuses, QueryFailure
+from dwcp_runtime.consensus_client.status import ClusterStatus, read_status
 from dwcp_runtime.process import traces
 from dwcp_runtime.process.options import Address
 
-PART_SECONDS: Final = 2.0
+COMPONENT_TIMEOUT_SECONDS: Final = 2.0
 """How long one part may take to answer. The mesh gives a request 10 s in all, and consensus is asked twice
 where no member is ready."""
 
-SILENT_SECONDS: Final = 0.4
+UNRESPONSIVE_TIMEOUT_SECONDS: Final = 0.4
 """The same for a part that said nothing lately: one node that is gone would else slow down every
 look."""
 
-AGAIN_SECONDS: Final = 300.0
+FULL_TIMEOUT_INTERVAL_SECONDS: Final = 300.0
 """After so long it is given the whole time again. One that is only slow would else never be heard again. More
 often, one that is gone would make more than 5 % of the answers slow, and an alert fire."""
 
-MOST_ASKED: Final = 1000
+MAX_CONCURRENT_AGENTS: Final = 1000
 """Agents that are asked at the same time. In the largest cluster a zone has twice as many, and may go
 away."""
 
@@ -59,7 +59,7 @@ _AGENTS: Final = Address(host=names.DWCP, port=ports.DWCP_ADMIN.number)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Places:
+class ComponentAddresses:
     """Where the parts of the region are. The API runs in their namespace, so the names of their Services
     do."""
 
@@ -72,15 +72,17 @@ class Places:
     store: Address | None = None
 
 
-class Asker:
+class StatusCollector:
     """Asks. Close it."""
 
-    def __init__(self, places: Places, *, part_seconds: float = PART_SECONDS) -> None:
-        self._places = places
-        self._seconds = part_seconds
-        self._silent: dict[Address, float] = {}
+    def __init__(
+        self, components: ComponentAddresses, *, timeout_seconds: float = COMPONENT_TIMEOUT_SECONDS
+    ) -> None:
+        self._components = components
+        self._timeout_seconds = timeout_seconds
+        self._unresponsive_until: dict[Address, float] = {}
         """Until when each is given less time, by the monotonic clock."""
-        self._slots = asyncio.Semaphore(MOST_ASKED)
+        self._slots = asyncio.Semaphore(MAX_CONCURRENT_AGENTS)
         # Agents serve 256 connections at a time, and their probes need some: none of them is kept.
         self._session = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(force_close=True, limit=0),
@@ -91,109 +93,122 @@ class Asker:
     async def close(self) -> None:
         await self._session.close()
 
-    async def ask(self) -> Answers:
+    async def collect(self) -> ComponentStatuses:
         """What the parts say now. It takes at most three times as long as one part may."""
-        consensus, agents = await asyncio.gather(self._consensus(), self._agents())
-        return Answers(consensus=consensus, agents=agents)
+        consensus, agents = await asyncio.gather(self._query_consensus(), self._query_agents())
+        return ComponentStatuses(consensus=consensus, agents=agents)
 
-    async def _consensus(self) -> GroupStatus | NoAnswer:
-        place = self._places.consensus
-        answer = await self._get(place, place, http_paths.CONSENSUS_STATUS, read_status)
-        if not isinstance(answer, NoAnswer) or self._places.members is None:
-            return answer
-        each = await self._addresses(self._places.members)
-        if isinstance(each, NoAnswer):
-            return answer
-        members = self._places.members
-        answers = await asyncio.gather(
-            *(self._get(one, members, http_paths.CONSENSUS_STATUS, read_status) for one in each)
+    async def _query_consensus(self) -> ClusterStatus | QueryFailure:
+        service = self._components.consensus
+        response = await self._get(service, service, http_paths.CONSENSUS_STATUS, read_status)
+        if not isinstance(response, QueryFailure) or self._components.members is None:
+            return response
+        addresses = await self._resolve(self._components.members)
+        if isinstance(addresses, QueryFailure):
+            return response
+        members = self._components.members
+        responses = await asyncio.gather(
+            *(self._get(address, members, http_paths.CONSENSUS_STATUS, read_status) for address in addresses)
         )
-        told = [answer for answer in answers if isinstance(answer, GroupStatus)]
+        statuses = [response for response in responses if isinstance(response, ClusterStatus)]
         # A member that takes part knows more than one that waits, and the latest term is the group's.
-        return max(told, key=lambda one: (one.quorum is not None, one.term or 0), default=answer)
+        return max(
+            statuses, key=lambda address: (address.quorum is not None, address.term or 0), default=response
+        )
 
-    async def _agents(self) -> dict[str, AgentAnswer | NoAnswer] | NoAnswer | None:
-        store = self._places.store
-        places = self._places.agents if store is None else (*self._places.agents, store)
-        found = await asyncio.gather(*(self._addresses(place) for place in places))
-        known_as: dict[Address, Address] = {}
-        away: dict[str, NoAnswer] = {}
-        for place, each in zip(places, found, strict=True):
-            if isinstance(each, NoAnswer):
-                away[_shown(place)] = each
+    async def _query_agents(self) -> dict[str, AgentStatus | QueryFailure] | QueryFailure | None:
+        store = self._components.store
+        services = self._components.agents if store is None else (*self._components.agents, store)
+        resolved = await asyncio.gather(*(self._resolve(service) for service in services))
+        service_by_address: dict[Address, Address] = {}
+        unresolved: dict[str, QueryFailure] = {}
+        for service, addresses in zip(services, resolved, strict=True):
+            if isinstance(addresses, QueryFailure):
+                unresolved[_display_name(service)] = addresses
             else:
-                known_as |= dict.fromkeys(each, place)
-        if not known_as:
-            return next(iter(away.values()), None)
-        answers = await asyncio.gather(*(self._agent(one, place) for one, place in known_as.items()))
-        return {**away, **dict(zip(map(_shown, known_as), answers, strict=True))}
+                service_by_address |= dict.fromkeys(addresses, service)
+        if not service_by_address:
+            return next(iter(unresolved.values()), None)
+        responses = await asyncio.gather(
+            *(self._query_agent(address, service) for address, service in service_by_address.items())
+        )
+        return {**unresolved, **dict(zip(map(_display_name, service_by_address), responses, strict=True))}
 
-    async def _agent(self, one: Address, known_as: Address) -> AgentAnswer | NoAnswer:
+    async def _query_agent(self, address: Address, service: Address) -> AgentStatus | QueryFailure:
         async with self._slots:
             links, transfers = await asyncio.gather(
-                self._get(one, known_as, http_paths.DWCP_LINKS, partial(from_json, of=_Links)),
-                self._get(one, known_as, http_paths.DWCP_TRANSFERS, partial(from_json, of=_Transfers)),
+                self._get(address, service, http_paths.DWCP_LINKS, partial(from_json, model=_Links)),
+                self._get(address, service, http_paths.DWCP_TRANSFERS, partial(from_json, model=_Transfers)),
             )
-        if isinstance(links, NoAnswer):
+        if isinstance(links, QueryFailure):
             return links
-        if isinstance(transfers, NoAnswer):
+        if isinstance(transfers, QueryFailure):
             return transfers
-        return AgentAnswer(links=links.links, transfers=transfers.transfers)
+        return AgentStatus(links=links.links, transfers=transfers.transfers)
 
-    async def _addresses(self, place: Address) -> list[Address] | NoAnswer:
+    async def _resolve(self, service: Address) -> list[Address] | QueryFailure:
         try:
-            async with asyncio.timeout(self._seconds):
-                found = await asyncio.get_running_loop().getaddrinfo(
-                    place.host, place.port, type=socket.SOCK_STREAM
+            async with asyncio.timeout(self._timeout_seconds):
+                entries = await asyncio.get_running_loop().getaddrinfo(
+                    service.host, service.port, type=socket.SOCK_STREAM
                 )
         except TimeoutError:
-            return NoAnswer(reason=f"the DNS lookup of {place.host} timed out after {self._seconds:g} s")
+            return QueryFailure(
+                reason=f"the DNS lookup of {service.host} timed out after {self._timeout_seconds:g} s"
+            )
         except OSError as error:
-            return NoAnswer(reason=f"{place.host}: {(error.strerror or str(error)).lower()}")
-        return [Address(host=host, port=place.port) for host in _in_order(entry[4][0] for entry in found)]
+            return QueryFailure(reason=f"{service.host}: {(error.strerror or str(error)).lower()}")
+        return [
+            Address(host=host, port=service.port)
+            for host in _sorted_addresses(entry[4][0] for entry in entries)
+        ]
 
     async def _get(
-        self, where: Address, known_as: Address, path: str, read: Callable[[bytes], _T]
-    ) -> _T | NoAnswer:
+        self, address: Address, service: Address, path: str, parse: Callable[[bytes], _T]
+    ) -> _T | QueryFailure:
         # A mesh knows a Service by the name in `Host`, also where one of its pods is meant.
-        headers = {"Host": str(known_as)}
+        headers = {"Host": str(service)}
         start = time.monotonic()
-        silent = start < self._silent.get(where, 0.0)
-        seconds = min(SILENT_SECONDS, self._seconds) if silent else self._seconds
+        unresponsive = start < self._unresponsive_until.get(address, 0.0)
+        timeout_seconds = (
+            min(UNRESPONSIVE_TIMEOUT_SECONDS, self._timeout_seconds)
+            if unresponsive
+            else self._timeout_seconds
+        )
         try:
-            with traces.span(f"GET {path}", {"server.address": where.host, "server.port": where.port}):
+            with traces.span(f"GET {path}", {"server.address": address.host, "server.port": address.port}):
                 async with (
-                    asyncio.timeout(seconds),
+                    asyncio.timeout(timeout_seconds),
                     self._session.get(
-                        f"http://{where}{path}",
+                        f"http://{address}{path}",
                         headers={**headers, **traces.headers()},
                         allow_redirects=False,
-                    ) as answer,
+                    ) as response,
                 ):
-                    if answer.status != 200:
-                        return NoAnswer(reason=f"{path} returned HTTP {answer.status}")
-                    body = await client_response.body(answer)
+                    if response.status != 200:
+                        return QueryFailure(reason=f"{path} returned HTTP {response.status}")
+                    body = await client_response.read_body(response)
         except TimeoutError:
-            if not silent:
-                self._silent[where] = start + AGAIN_SECONDS
-            return NoAnswer(reason=f"no response within {seconds:g} s")
-        except TooLongError as error:
-            return NoAnswer(reason=f"the response to {path} has {error}")
+            if not unresponsive:
+                self._unresponsive_until[address] = start + FULL_TIMEOUT_INTERVAL_SECONDS
+            return QueryFailure(reason=f"no response within {timeout_seconds:g} s")
+        except ResponseTooLargeError as error:
+            return QueryFailure(reason=f"the response to {path} has {error}")
         except (aiohttp.ClientError, OSError) as error:
-            return NoAnswer(reason=client_response.why(error))
-        self._silent.pop(where, None)
+            return QueryFailure(reason=client_response.describe_network_error(error))
+        self._unresponsive_until.pop(address, None)
         try:
-            return read(body)
+            return parse(body)
         except ValueError as error:
-            return NoAnswer(reason=f"cannot parse the response to {path}: {error}")
+            return QueryFailure(reason=f"cannot parse the response to {path}: {error}")
 
 
-def _in_order(hosts: Iterable[Any]) -> list[str]:
+def _sorted_addresses(hosts: Iterable[Any]) -> list[str]:
     """The addresses of one family: `localhost` and machines with both have one of each, and are one place."""
-    found = {ipaddress.ip_address(str(host)) for host in hosts}
-    family = min(each.version for each in found)
-    return [str(each) for each in sorted(found, key=int) if each.version == family]
+    addresses = {ipaddress.ip_address(str(host)) for host in hosts}
+    family = min(each.version for each in addresses)
+    return [str(each) for each in sorted(addresses, key=int) if each.version == family]
 
 
-def _shown(place: Address) -> str:
-    return place.host if place.port == ports.DWCP_ADMIN.number else str(place)
+def _display_name(address: Address) -> str:
+    return address.host if address.port == ports.DWCP_ADMIN.number else str(address)

@@ -14,26 +14,26 @@ from msgspec.structs import replace
 
 from dwcp_runtime.api.http.bodies import to_json
 from dwcp_runtime.api.models.images import Order, Replication
-from dwcp_runtime.process.clocks import DIFFER_SECONDS
-from dwcp_runtime.transport.wire.errors import RETRYABLE
+from dwcp_runtime.process.clocks import MAX_SKEW_SECONDS
+from dwcp_runtime.transport.wire.errors import RETRYABLE_CODES
 
-ENDED: Final = frozenset({"done", "failed", "cancelled"})
-LASTS: Final = timedelta(days=1)
+FINAL_STATES: Final = frozenset({"done", "failed", "cancelled"})
+DEFAULT_JOB_TIMEOUT: Final = timedelta(days=1)
 """How long an order is tried when it says nothing."""
 
-AGAIN: Final = timedelta(seconds=10)
+RETRY_DELAY: Final = timedelta(seconds=10)
 """After a try that failed. The store itself tries for a minute."""
 
-MOST_OF_A_REGION: Final = 16
+MAX_ATTEMPTS_PER_REGION: Final = 16
 """Copies to one region at a time: one that is away keeps no place of the others."""
 
-_CUT: Final = "shutdown"
+_SHUTDOWN_CODE: Final = "shutdown"
 """The code of a transfer that the store's next process goes on with."""
 
-_RETRIED: Final = frozenset(code.label for code in RETRYABLE)
+_RETRYABLE_CODES: Final = frozenset(code.label for code in RETRYABLE_CODES)
 
 
-class KeptReplication(Struct, frozen=True, kw_only=True):
+class JobRecord(Struct, frozen=True, kw_only=True):
     id: str
     order: Order
     by: str
@@ -58,14 +58,12 @@ class KeptReplication(Struct, frozen=True, kw_only=True):
     ended: Replication | None = None
 
     @property
-    def first(self) -> KeptReplication:
+    def initial(self) -> JobRecord:
         """As it was when it was given."""
-        return KeptReplication(
-            id=self.id, order=self.order, by=self.by, ordered=self.ordered, until=self.until
-        )
+        return JobRecord(id=self.id, order=self.order, by=self.by, ordered=self.ordered, until=self.until)
 
     @property
-    def transfer(self) -> str:
+    def transfer_id(self) -> str:
         """The id of the newest try at the store."""
         return f"{self.id}-{self.tries}"
 
@@ -75,139 +73,139 @@ class KeptReplication(Struct, frozen=True, kw_only=True):
         return self.order.region, self.order.name or self.order.image
 
 
-def digest(order: Order, replaces: str | None) -> str:
+def request_digest(request: Order, replaces: str | None) -> str:
     """Tells whether two orders say the same."""
-    return hashlib.sha256(to_json(order) + (replaces or "").encode()).hexdigest()
+    return hashlib.sha256(to_json(request) + (replaces or "").encode()).hexdigest()
 
 
-def of_transfer(id: str) -> str:
+def job_id_of(id: str) -> str:
     """The order that the store's transfer belongs to; its own id for one that was not ordered here."""
     return id.partition("-")[0]
 
 
-def replication(kept: KeptReplication, newest: Replication | None = None) -> Replication:
+def to_response(job: JobRecord, attempt: Replication | None = None) -> Replication:
     """The copy as clients see it. `newest` is what the store tells of its newest try."""
-    found = kept.ended or _open(kept, newest)
-    if kept.ended is None and found.state in ENDED:
+    response = job.ended or _open_job_response(job, attempt)
+    if job.ended is None and response.state in FINAL_STATES:
         # It is over when the place is free for the next order.
-        return replace(found, state="running", error=None, code=None, ended=None)
-    return found
+        return replace(response, state="running", error=None, code=None, ended=None)
+    return response
 
 
-def _open(kept: KeptReplication, newest: Replication | None) -> Replication:
-    region, name = kept.target
-    if newest is None or not kept.trying:
-        newest = Replication(
-            id=kept.id,
+def _open_job_response(job: JobRecord, attempt: Replication | None) -> Replication:
+    region, name = job.target
+    if attempt is None or not job.trying:
+        attempt = Replication(
+            id=job.id,
             name=name,
             region=region,
             direction="out",
             state="connecting",
-            error=kept.error,
-            code=kept.code,
+            error=job.error,
+            code=job.code,
         )
     return replace(
-        newest,
-        id=kept.id,
+        attempt,
+        id=job.id,
         region=region,
-        state="connecting" if _goes_on(kept, newest) else newest.state,
-        image=kept.order.image,
-        baseline=kept.order.baseline,
-        ordered=kept.ordered,
-        until=kept.until,
+        state="connecting" if _will_continue(job, attempt) else attempt.state,
+        image=job.order.image,
+        baseline=job.order.baseline,
+        ordered=job.ordered,
+        until=job.until,
     )
 
 
-def _goes_on(kept: KeptReplication, newest: Replication) -> bool:
+def _will_continue(job: JobRecord, attempt: Replication) -> bool:
     """Whether the order is open though its try has ended."""
-    if newest.code == _CUT:
+    if attempt.code == _SHUTDOWN_CODE:
         return True
-    return newest.state == "failed" and newest.code in _RETRIED and not kept.cancelled
+    return attempt.state == "failed" and attempt.code in _RETRYABLE_CODES and not job.cancelled
 
 
-def redated(kept: KeptReplication, now: datetime) -> KeptReplication:
+def correct_clock_skew(job: JobRecord, now: datetime) -> JobRecord:
     """The order as if it were given now, where a clock that was ahead has dated it."""
-    ahead = kept.ordered - now
-    if ahead <= timedelta(seconds=DIFFER_SECONDS):
-        return kept
-    return replace(kept, ordered=now, until=kept.order.until or kept.until - ahead, again=None)
+    ahead = job.ordered - now
+    if ahead <= timedelta(seconds=MAX_SKEW_SECONDS):
+        return job
+    return replace(job, ordered=now, until=job.order.until or job.until - ahead, again=None)
 
 
-class Step(Enum):
+class StoreAction(Enum):
     START = "the newest try, which may be there"
     CANCEL = "the end of the newest try, which may never have begun"
 
 
-def new_tries(orders: Iterable[KeptReplication], now: datetime) -> Iterator[KeptReplication]:
+def due_attempts(jobs: Iterable[JobRecord], now: datetime) -> Iterator[JobRecord]:
     """The orders whose next try begins now, as they are to be written before: the oldest first."""
-    orders = sorted(orders, key=lambda kept: kept.ordered)
-    running = Counter(kept.order.region for kept in orders if kept.trying)
-    for kept in orders:
-        waits = now >= kept.until or (kept.again is not None and now < kept.again)
-        if kept.trying or kept.cancelled or waits or running[kept.order.region] >= MOST_OF_A_REGION:
+    jobs = sorted(jobs, key=lambda job: job.ordered)
+    running = Counter(job.order.region for job in jobs if job.trying)
+    for job in jobs:
+        not_due = now >= job.until or (job.again is not None and now < job.again)
+        if job.trying or job.cancelled or not_due or running[job.order.region] >= MAX_ATTEMPTS_PER_REGION:
             continue
-        running[kept.order.region] += 1
-        yield replace(kept, tries=kept.tries + 1, trying=True, again=None)
+        running[job.order.region] += 1
+        yield replace(job, tries=job.tries + 1, trying=True, again=None)
 
 
-def next_step(kept: KeptReplication, newest: Replication | None) -> Step | None:
+def next_action(job: JobRecord, attempt: Replication | None) -> StoreAction | None:
     """What the store is asked for an order that it may have."""
-    if newest is not None and newest.state in ENDED:
+    if attempt is not None and attempt.state in FINAL_STATES:
         return None
-    if kept.cancelled:
-        return Step.CANCEL
-    return Step.START if newest is None else None
+    if job.cancelled:
+        return StoreAction.CANCEL
+    return StoreAction.START if attempt is None else None
 
 
-def advanced(kept: KeptReplication, newest: Replication | None, now: datetime) -> KeptReplication:
+def advance_job(job: JobRecord, attempt: Replication | None, now: datetime) -> JobRecord:
     """The order as it is to be written after what the store said, or the same one. `ended` is set when
     nothing more is done for it."""
-    if not kept.trying:
-        if kept.cancelled:
-            return _over(kept, "cancelled", "cancelled", "cancelled", now)
-        if now >= kept.until:
-            why = kept.error or "the transfer could not start"
-            over = f"{why}; the deadline passed at {kept.until.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}"
-            return _over(kept, "failed", over, "deadline", now)
-        return kept
-    if newest is None or newest.state not in ENDED or newest.code == _CUT:
-        return kept
-    if _goes_on(kept, newest):
-        return replace(kept, trying=False, again=now + AGAIN, error=newest.error, code=newest.code)
-    return replace(kept, ended=replace(_open(kept, newest), ended=now))
+    if not job.trying:
+        if job.cancelled:
+            return _finish(job, "cancelled", "cancelled", "cancelled", now)
+        if now >= job.until:
+            reason = job.error or "the transfer could not start"
+            message = f"{reason}; the deadline passed at {job.until.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}"
+            return _finish(job, "failed", message, "deadline", now)
+        return job
+    if attempt is None or attempt.state not in FINAL_STATES or attempt.code == _SHUTDOWN_CODE:
+        return job
+    if _will_continue(job, attempt):
+        return replace(job, trying=False, again=now + RETRY_DELAY, error=attempt.error, code=attempt.code)
+    return replace(job, ended=replace(_open_job_response(job, attempt), ended=now))
 
 
-def refused(kept: KeptReplication, error: str, now: datetime) -> KeptReplication:
+def reject_job(job: JobRecord, error: str, now: datetime) -> JobRecord:
     """The order after the store has said that it can't be done."""
-    return _over(kept, "failed", error, "refused", now)
+    return _finish(job, "failed", error, "refused", now)
 
 
-def _over(kept: KeptReplication, state: str, error: str, code: str, now: datetime) -> KeptReplication:
-    last = replication(replace(kept, trying=False))
-    return replace(kept, ended=replace(last, state=state, error=error, code=code, ended=now))
+def _finish(job: JobRecord, state: str, error: str, code: str, now: datetime) -> JobRecord:
+    last = to_response(replace(job, trying=False))
+    return replace(job, ended=replace(last, state=state, error=error, code=code, ended=now))
 
 
-def failing(orders: Iterable[KeptReplication]) -> list[KeptReplication]:
+def failing_jobs(jobs: Iterable[JobRecord]) -> list[JobRecord]:
     """Those whose last try failed, the newest of each place or schedule: what was ordered again since doesn't
     count."""
-    newest = {kept.schedule or kept.target: kept for kept in sorted(orders, key=lambda kept: kept.ordered)}
+    latest = {job.schedule or job.target: job for job in sorted(jobs, key=lambda job: job.ordered)}
     return [
-        kept
-        for kept in newest.values()
-        if (kept.error is not None if kept.ended is None else kept.ended.state == "failed")
+        job
+        for job in latest.values()
+        if (job.error is not None if job.ended is None else job.ended.state == "failed")
     ]
 
 
-def problems(orders: Iterable[KeptReplication]) -> Iterator[str]:
+def describe_failures(jobs: Iterable[JobRecord]) -> Iterator[str]:
     """A sentence for each region that copies don't reach."""
     by_region: dict[str, list[str]] = {}
-    for kept in failing(orders):
-        error = replication(kept).error or "unknown reason"
-        by_region.setdefault(kept.order.region, []).append(error)
+    for job in failing_jobs(jobs):
+        error = to_response(job).error or "unknown reason"
+        by_region.setdefault(job.order.region, []).append(error)
     for region, errors in sorted(by_region.items()):
-        copies = (
+        subject = (
             "1 replication job is failing"
             if len(errors) == 1
             else f"{len(errors)} replication jobs are failing"
         )
-        yield f"{copies} for destination {region}: {errors[-1]}"
+        yield f"{subject} for destination {region}: {errors[-1]}"

@@ -16,9 +16,9 @@ from msgspec.structs import replace
 from charts_py.contract.access import http_paths
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.api.http.bodies import from_json, to_json
-from dwcp_runtime.api.http.problem import StoreAwayError
-from dwcp_runtime.api.replication.job_state import KeptReplication, digest
-from dwcp_runtime.api.replication.schedules import KeptSchedule
+from dwcp_runtime.api.http.problem import StoreUnavailableError
+from dwcp_runtime.api.replication.job_state import JobRecord, request_digest
+from dwcp_runtime.api.replication.schedules import ScheduleRecord
 from dwcp_runtime.consensus_client import (
     ABSENT,
     ConflictError,
@@ -33,38 +33,38 @@ from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.http_error import HttpError, conflict
 from dwcp_runtime.process.options import Address
 
-PREFIX: Final = "api/"
+KEY_PREFIX: Final = "api/"
 """Of every key of the API: new regions give its certificate the right to these."""
 
-OPEN: Final = f"{PREFIX}orders/open/"
-ENDED: Final = f"{PREFIX}orders/ended/"
-_TARGETS: Final = f"{PREFIX}orders/targets/"
+OPEN_PREFIX: Final = f"{KEY_PREFIX}orders/open/"
+ENDED_PREFIX: Final = f"{KEY_PREFIX}orders/ended/"
+_TARGETS_PREFIX: Final = f"{KEY_PREFIX}orders/targets/"
 """Which open order copies to a place."""
-_ONCE: Final = f"{PREFIX}orders/once/"
+_IDEMPOTENCY_PREFIX: Final = f"{KEY_PREFIX}orders/once/"
 """Which order an `Idempotency-Key` made."""
-SCHEDULES: Final = f"{PREFIX}schedules/"
+SCHEDULES_PREFIX: Final = f"{KEY_PREFIX}schedules/"
 
-REQUEST_SECONDS: Final = 4.0
+REQUEST_TIMEOUT_SECONDS: Final = 4.0
 """How long one request may take, with all that is tried again. The mesh gives a client's 10 s in all."""
 
-_MOST_TRIES: Final = 5
+_MAX_WRITE_ATTEMPTS: Final = 5
 """Of a change that others come before."""
 
 _T = TypeVar("_T")
 
 
-class ReplicationStore:
+class JobStore:
     """Belongs to one event loop. Close it. `tls`: the folder with the API's certificate; where there is none,
     as in a mesh, members are asked over plain HTTP. What clients ask for raises HttpError where consensus
     is away."""
 
     def __init__(
-        self, place: Address, *, tls: Path, clocks: Clocks, seconds: float = REQUEST_SECONDS
+        self, address: Address, *, tls: Path, clocks: Clocks, timeout_seconds: float = REQUEST_TIMEOUT_SECONDS
     ) -> None:
-        self._place = place
+        self._address = address
         self._tls = tls
         self._clocks = clocks
-        self._seconds = seconds
+        self._timeout_seconds = timeout_seconds
         self._client: ConsensusClient | None = None
 
     def client(self) -> ConsensusClient:
@@ -74,10 +74,10 @@ class ReplicationStore:
             scheme = "http" if tls is None else "https"
             try:
                 self._client = ConsensusClient(
-                    [f"{scheme}://{self._place}"],
+                    [f"{scheme}://{self._address}"],
                     tls=tls,
-                    seconds=self._seconds,
-                    heard=partial(self._clocks.hear, "consensus"),
+                    seconds=self._timeout_seconds,
+                    heard=partial(self._clocks.observe, "consensus"),
                 )
             except UserError as error:
                 raise NotDoneError(str(error)) from None
@@ -90,170 +90,170 @@ class ReplicationStore:
     async def now(self) -> datetime:
         """The time of an order. Whoever does it may have another clock than this server."""
         if self._clocks.now() is None:
-            async with _asking():
-                await self.client().get(OPEN)
-        return self._clocks.moment()
+            async with _translate_errors():
+                await self.client().get(OPEN_PREFIX)
+        return self._clocks.now_datetime()
 
-    async def repeated(self, once: str, said: str) -> KeptReplication | None:
+    async def find_duplicate(self, etcd_key: str, expected_digest: str) -> JobRecord | None:
         """The order that was given with this key before. Raises HttpError if its digest is not `said`."""
-        async with _asking():
-            found = await self.client().get(once)
-            if found is None:
+        async with _translate_errors():
+            entry = await self.client().get(etcd_key)
+            if entry is None:
                 return None
-            made = from_json(found.value, dict[str, str])
-            if made["digest"] != said:
+            saved = from_json(entry.value, dict[str, str])
+            if saved["digest"] != expected_digest:
                 raise HttpError(
                     HTTPStatus.UNPROCESSABLE_ENTITY,
                     "Idempotency-Key: this key was already used for a different request",
                     "a new key for each new request",
                 )
-            return await self.get(made["id"])
+            return await self.get(saved["id"])
 
-    async def place(self, kept: KeptReplication) -> KeptReplication:
+    async def create(self, job: JobRecord) -> JobRecord:
         """Keep an order: from then on it is done. Returns the one that was kept with its `once` before, if
         there is one. Raises HttpError if one for the same place is open."""
-        writes = opening(kept)
-        if kept.once is not None:
-            made = {"id": kept.id, "digest": digest(kept.order, kept.replaces)}
-            writes.append(Put(kept.once, to_json(made)))
-        async with _asking(perhaps_done=True):
+        writes = creation_writes(job)
+        if job.once is not None:
+            saved = {"id": job.id, "digest": request_digest(job.order, job.replaces)}
+            writes.append(Put(job.once, to_json(saved)))
+        async with _translate_errors(may_have_succeeded=True):
             try:
-                await self._commit(writes, OPEN + kept.id)
+                await self._create_keys(writes, OPEN_PREFIX + job.id)
             except ConflictError as error:
-                if kept.once is not None and error.revisions.get(kept.once):
-                    before = await self.repeated(kept.once, digest(kept.order, kept.replaces))
-                    if before is None:
-                        raise _not_now("the original job has just expired") from None
-                    return before
-                first = await self.client().get(target(kept))
-                path = http_paths.API_REPLICATIONS + ("" if first is None else f"/{first.value.decode()}")
+                if job.once is not None and error.revisions.get(job.once):
+                    duplicate = await self.find_duplicate(job.once, request_digest(job.order, job.replaces))
+                    if duplicate is None:
+                        raise _unavailable("the original job has just expired") from None
+                    return duplicate
+                holder = await self.client().get(target_key(job))
+                path = http_paths.API_REPLICATIONS + ("" if holder is None else f"/{holder.value.decode()}")
                 raise conflict(
-                    f"{kept.target[1]!r} is already being replicated to {kept.target[0]}",
+                    f"{job.target[1]!r} is already being replicated to {job.target[0]}",
                     f"another name, or GET {path}",
                 ) from None
-        return kept
+        return job
 
-    async def get(self, id: str) -> KeptReplication | None:
+    async def get(self, id: str) -> JobRecord | None:
         """One order, open or ended."""
-        async with _asking():
+        async with _translate_errors():
             client = self.client()
             # An open one may end between the two looks, and an ended one never opens again.
-            found = await client.get(OPEN + id) or await client.get(ENDED + id)
-            return None if found is None else from_json(found.value, KeptReplication)
+            entry = await client.get(OPEN_PREFIX + id) or await client.get(ENDED_PREFIX + id)
+            return None if entry is None else from_json(entry.value, JobRecord)
 
-    async def all(self) -> list[KeptReplication]:
+    async def list_jobs(self) -> list[JobRecord]:
         """In the order in which they were given."""
-        async with _asking():
+        async with _translate_errors():
             # Open ones first: one that ends meanwhile is then there twice, and not missing.
-            found = [*await self.client().list(OPEN), *await self.client().list(ENDED)]
-        known = {kept.id: kept for kept, _ in readable(found, KeptReplication)}
-        return sorted(known.values(), key=lambda kept: kept.ordered)
+            entries = [*await self.client().list(OPEN_PREFIX), *await self.client().list(ENDED_PREFIX)]
+        jobs = {job.id: job for job, _ in decode_entries(entries, JobRecord)}
+        return sorted(jobs.values(), key=lambda job: job.ordered)
 
-    async def cancel(self, id: str) -> KeptReplication | None:
+    async def cancel(self, id: str) -> JobRecord | None:
         """Ask for the end of an order; None: there is none with this id."""
-        async with _asking():
-            for _ in range(_MOST_TRIES):
-                found = await self.client().get(OPEN + id)
-                if found is None:
+        async with _translate_errors():
+            for _ in range(_MAX_WRITE_ATTEMPTS):
+                entry = await self.client().get(OPEN_PREFIX + id)
+                if entry is None:
                     return await self.get(id)
-                kept = replace(from_json(found.value, KeptReplication), cancelled=True)
+                job = replace(from_json(entry.value, JobRecord), cancelled=True)
                 with suppress(ConflictError):
-                    await self.client().put(OPEN + id, to_json(kept), if_revision=found.revision)
-                    return kept
-        raise _not_now("the job is being modified concurrently")
+                    await self.client().put(OPEN_PREFIX + id, to_json(job), if_revision=entry.revision)
+                    return job
+        raise _unavailable("the job is being modified concurrently")
 
-    async def _commit(self, writes: list[Put], own: str) -> None:
+    async def _create_keys(self, writes: list[Put], job_key: str) -> None:
         """Several times where nobody knows whether it was done: its own key tells."""
         absent = {write.key: ABSENT for write in writes}
-        for tries in range(_MOST_TRIES):
+        for attempt in range(_MAX_WRITE_ATTEMPTS):
             try:
                 await self.client().commit(writes, absent)
             except UnknownOutcomeError:
-                if tries == _MOST_TRIES - 1:
+                if attempt == _MAX_WRITE_ATTEMPTS - 1:
                     raise
             except ConflictError as error:
-                if error.revisions.get(own):
+                if error.revisions.get(job_key):
                     return
                 raise
             else:
                 return
 
-    async def add_schedule(self, kept: KeptSchedule) -> None:
+    async def add_schedule(self, schedule: ScheduleRecord) -> None:
         """Raises HttpError if there is one for the same place."""
-        async with _asking(perhaps_done=True):
+        async with _translate_errors(may_have_succeeded=True):
             try:
-                await self.client().put(SCHEDULES + kept.id, to_json(kept), if_revision=ABSENT)
+                await self.client().put(SCHEDULES_PREFIX + schedule.id, to_json(schedule), if_revision=ABSENT)
             except ConflictError:
-                path = f"{http_paths.API_SCHEDULES}/{kept.id}"
-                words = "a schedule for this destination already exists"
-                raise conflict(words, f"another name, or DELETE {path} first") from None
+                path = f"{http_paths.API_SCHEDULES}/{schedule.id}"
+                message = "a schedule for this destination already exists"
+                raise conflict(message, f"another name, or DELETE {path} first") from None
 
-    async def schedules(self) -> list[KeptSchedule]:
+    async def list_schedules(self) -> list[ScheduleRecord]:
         """By the time of their next run."""
-        async with _asking():
-            found = readable(await self.client().list(SCHEDULES), KeptSchedule)
-            return sorted((kept for kept, _ in found), key=lambda kept: kept.next)
+        async with _translate_errors():
+            decoded = decode_entries(await self.client().list(SCHEDULES_PREFIX), ScheduleRecord)
+            return sorted((schedule for schedule, _ in decoded), key=lambda schedule: schedule.next)
 
-    async def schedule(self, id: str) -> KeptSchedule | None:
-        async with _asking():
-            found = await self.client().get(SCHEDULES + id)
-            return None if found is None else from_json(found.value, KeptSchedule)
+    async def get_schedule(self, id: str) -> ScheduleRecord | None:
+        async with _translate_errors():
+            entry = await self.client().get(SCHEDULES_PREFIX + id)
+            return None if entry is None else from_json(entry.value, ScheduleRecord)
 
-    async def end_schedule(self, id: str) -> bool:
+    async def delete_schedule(self, id: str) -> bool:
         """Whether it was there."""
-        async with _asking(perhaps_done=True):
-            return await self.client().delete(SCHEDULES + id)
+        async with _translate_errors(may_have_succeeded=True):
+            return await self.client().delete(SCHEDULES_PREFIX + id)
 
 
-def readable(entries: Iterable[Entry], of: type[_T]) -> Iterator[tuple[_T, Entry]]:
+def decode_entries(entries: Iterable[Entry], model: type[_T]) -> Iterator[tuple[_T, Entry]]:
     """What a listing has. An entry that a later version has written otherwise is left to its servers."""
     for entry in entries:
         with suppress(ValueError):
-            yield from_json(entry.value, of), entry
+            yield from_json(entry.value, model), entry
 
 
-def opening(kept: KeptReplication) -> list[Put]:
+def creation_writes(job: JobRecord) -> list[Put]:
     """What keeps a new order, if none of these keys is there."""
-    return [Put(OPEN + kept.id, to_json(kept)), Put(target(kept), kept.id.encode())]
+    return [Put(OPEN_PREFIX + job.id, to_json(job)), Put(target_key(job), job.id.encode())]
 
 
-def target(kept: KeptReplication) -> str:
+def target_key(job: JobRecord) -> str:
     """The key that only one open order for the same place can have."""
-    return _TARGETS + _hashed(*kept.target)
+    return _TARGETS_PREFIX + _hash(*job.target)
 
 
-def once(by: str, key: str) -> str:
+def idempotency_etcd_key(by: str, key: str) -> str:
     """The key that keeps an `Idempotency-Key` of somebody."""
-    return _ONCE + _hashed(by, key)
+    return _IDEMPOTENCY_PREFIX + _hash(by, key)
 
 
 def schedule_id(region: str, name: str) -> str:
     """One for each place that is copied to."""
-    return _hashed(region, name)[:16]
+    return _hash(region, name)[:16]
 
 
-def _hashed(*words: str) -> str:
+def _hash(*parts: str) -> str:
     """Words of any length and kind as a part of a key."""
-    return hashlib.sha256(to_json(words)).hexdigest()
+    return hashlib.sha256(to_json(parts)).hexdigest()
 
 
 @asynccontextmanager
-async def _asking(*, perhaps_done: bool = False) -> AsyncIterator[None]:
+async def _translate_errors(*, may_have_succeeded: bool = False) -> AsyncIterator[None]:
     """Tells clients that consensus doesn't answer."""
     try:
         yield
     except ConsensusError as error:
-        unknown = perhaps_done and isinstance(error, UnknownOutcomeError)
-        raise _not_now(str(error), perhaps_done=unknown) from None
+        unknown = may_have_succeeded and isinstance(error, UnknownOutcomeError)
+        raise _unavailable(str(error), may_have_succeeded=unknown) from None
 
 
-def _not_now(why: str, *, perhaps_done: bool = False) -> StoreAwayError:
-    first = (
+def _unavailable(reason: str, *, may_have_succeeded: bool = False) -> StoreUnavailableError:
+    check_first = (
         f"a retry after you check GET {http_paths.API_REPLICATIONS}, because the request may have succeeded"
     )
-    return StoreAwayError(
+    return StoreUnavailableError(
         HTTPStatus.SERVICE_UNAVAILABLE,
-        f"the region's consensus cluster cannot store replication jobs right now: {why}",
-        first if perhaps_done else "a retry",
+        f"the region's consensus cluster cannot store replication jobs right now: {reason}",
+        check_first if may_have_succeeded else "a retry",
         headers={"Retry-After": "5"},
     )

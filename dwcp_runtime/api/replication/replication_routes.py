@@ -16,21 +16,21 @@ from msgspec.structs import replace
 
 from charts_py.contract.access import http_paths
 from dwcp_runtime.api.auth.guard import CALLER
-from dwcp_runtime.api.http.bodies import TEXT, Forms, as_json
-from dwcp_runtime.api.http.routes import GONE, Answer, Routes
+from dwcp_runtime.api.http.bodies import TEXT, Representations, json_response
+from dwcp_runtime.api.http.routes import NO_CONTENT, ResponseSpec, Routes
 from dwcp_runtime.api.models import text_format
-from dwcp_runtime.api.models.images import Order, Replication, Replications, StoredTransfers, for_the_store
-from dwcp_runtime.api.replica_store import Store, below
+from dwcp_runtime.api.models.images import Order, Replication, Replications, StoredTransfers, transfer_request
+from dwcp_runtime.api.replica_store import ReplicaStoreClient, child_path
 from dwcp_runtime.api.replication import job_state, job_store, schedules
-from dwcp_runtime.api.replication.job_state import LASTS, KeptReplication, digest, of_transfer
-from dwcp_runtime.api.replication.job_store import ReplicationStore, schedule_id
-from dwcp_runtime.api.replication.schedules import KeptSchedule, Schedule, Schedules, Wish
+from dwcp_runtime.api.replication.job_state import DEFAULT_JOB_TIMEOUT, JobRecord, job_id_of, request_digest
+from dwcp_runtime.api.replication.job_store import JobStore, schedule_id
+from dwcp_runtime.api.replication.schedules import Schedule, ScheduleRecord, Schedules, Wish
 from dwcp_runtime.process import logs, traces
 from dwcp_runtime.process.http_error import HttpError, bad_request, not_found
 from dwcp_runtime.transport.file_version import ANYTHING, NOTHING, TAG
 
-_ONE: Final = http_paths.API_REPLICATIONS + "/{id}"
-_SCHEDULE: Final = http_paths.API_SCHEDULES + "/{id}"
+_JOB_PATH: Final = http_paths.API_REPLICATIONS + "/{id}"
+_SCHEDULE_PATH: Final = http_paths.API_SCHEDULES + "/{id}"
 
 _T = TypeVar("_T")
 _log = logs.logger("api")
@@ -49,37 +49,42 @@ class Guards(Struct, frozen=True, kw_only=True, rename="kebab"):
         if self.if_match is None and str(self.if_none_match).strip() == "*":
             return NOTHING
         if self.if_none_match is None:
-            wanted = str(self.if_match).strip()
-            if wanted == "*":
+            tag = str(self.if_match).strip()
+            if tag == "*":
                 return ANYTHING
-            if wanted[:1] == wanted[-1:] == '"' and TAG.fullmatch(wanted[1:-1]):
-                return wanted[1:-1]
+            if tag[:1] == tag[-1:] == '"' and TAG.fullmatch(tag[1:-1]):
+                return tag[1:-1]
         raise bad_request(
             "invalid value or combination of If-None-Match and If-Match",
             'one of If-None-Match: *, If-Match: *, or If-Match: "TAG" with the tag of the destination image',
         )
 
 
-def add(routes: Routes, store: Store, orders: ReplicationStore) -> None:
-    _add_replications(routes, store, orders)
-    _add_schedules(routes, store, orders)
+def add_routes(routes: Routes, store: ReplicaStoreClient, jobs: JobStore) -> None:
+    _add_replication_routes(routes, store, jobs)
+    _add_schedule_routes(routes, store, jobs)
 
 
-def _add_replications(routes: Routes, store: Store, orders: ReplicationStore) -> None:
-    @routes.add("GET", http_paths.API_REPLICATIONS, Answer(of=Replications, kinds=(TEXT,)))
+def _add_replication_routes(routes: Routes, store: ReplicaStoreClient, jobs: JobStore) -> None:
+    @routes.add("GET", http_paths.API_REPLICATIONS, ResponseSpec(model=Replications, media_types=(TEXT,)))
     async def replications(request: web.BaseRequest) -> web.Response:
         """List active and recent replication jobs. Both outgoing and incoming jobs are included."""
-        (_, told), kept = await asyncio.gather(
-            store.ask("GET", http_paths.DWCP_TRANSFERS, StoredTransfers), _unless_away(orders.all())
+        (_, stored), records_or_error = await asyncio.gather(
+            store.request("GET", http_paths.DWCP_TRANSFERS, StoredTransfers),
+            _result_or_error(jobs.list_jobs()),
         )
-        known, error = ([], str(kept)) if isinstance(kept, HttpError) else (kept, None)
-        found = Replications(replications=_merged(known, told.transfers), error=error)
-        return Forms(found, text_format.replications(found)).wanted(request)
+        records, error = (
+            ([], str(records_or_error))
+            if isinstance(records_or_error, HttpError)
+            else (records_or_error, None)
+        )
+        listing = Replications(replications=_merge(records, stored.transfers), error=error)
+        return Representations(listing, text_format.format_replications(listing)).negotiate(request)
 
     @routes.add(
         "POST",
         http_paths.API_REPLICATIONS,
-        {HTTPStatus.CREATED: Answer(of=Replication)},
+        {HTTPStatus.CREATED: ResponseSpec(model=Replication)},
         headers=Guards,
         body=Order,
     )
@@ -89,133 +94,148 @@ def _add_replications(routes: Routes, store: Store, orders: ReplicationStore) ->
         `If-None-Match: *` and `If-Match` are checked against the destination image at the moment when it
         would be replaced."""
         replaces, by, key = headers.replaces, request[CALLER].name, headers.idempotency_key
-        once = None if key is None else job_store.once(by, key)
-        kept = None if once is None else await orders.repeated(once, digest(body, replaces))
-        if kept is None:
-            path = below(http_paths.DWCP_TRANSFERS, "check")
-            await store.ask("PUT", path, NoneType, query={"check": ""}, sent=for_the_store(body, replaces))
-            now = await orders.now()
+        etcd_key = None if key is None else job_store.idempotency_etcd_key(by, key)
+        job = (
+            None if etcd_key is None else await jobs.find_duplicate(etcd_key, request_digest(body, replaces))
+        )
+        if job is None:
+            path = child_path(http_paths.DWCP_TRANSFERS, "check")
+            await store.request(
+                "PUT", path, NoneType, query={"check": ""}, json_body=transfer_request(body, replaces)
+            )
+            now = await jobs.now()
             if body.until is not None and body.until <= now:
-                words = f"until: this time is in the past; the region's time is {now:%Y-%m-%dT%H:%M:%SZ}"
-                raise bad_request(words, "a time in the future")
-            until = body.until or now + LASTS
-            new = KeptReplication(
+                message = f"until: this time is in the past; the region's time is {now:%Y-%m-%dT%H:%M:%SZ}"
+                raise bad_request(message, "a time in the future")
+            until = body.until or now + DEFAULT_JOB_TIMEOUT
+            new_job = JobRecord(
                 id=token_hex(8),
                 order=body,
                 by=by,
                 ordered=now,
                 until=until,
                 replaces=replaces,
-                once=once,
-                trace=traces.headers().get(traces.PARENT),
+                once=etcd_key,
+                trace=traces.headers().get(traces.PARENT_HEADER),
             )
-            kept = await orders.place(new)
-            logs.event(_log, "replication-ordered", id=kept.id, image=body.image, region=body.region, by=by)
-        location = below(http_paths.API_REPLICATIONS, kept.id)
-        return as_json(job_state.replication(kept.first), HTTPStatus.CREATED, {"Location": location})
+            job = await jobs.create(new_job)
+            logs.event(_log, "replication-ordered", id=job.id, image=body.image, region=body.region, by=by)
+        location = child_path(http_paths.API_REPLICATIONS, job.id)
+        return json_response(job_state.to_response(job.initial), HTTPStatus.CREATED, {"Location": location})
 
-    @routes.add("GET", _ONE, Answer(of=Replication))
+    @routes.add("GET", _JOB_PATH, ResponseSpec(model=Replication))
     async def replication(_request: web.BaseRequest, id: str) -> web.Response:
         """Get the progress or result of a replication job."""
-        kept = await _unless_away(orders.get(of_transfer(id)))
-        if isinstance(kept, KeptReplication):
-            return as_json(job_state.replication(kept, await _newest_try(store, kept)))
-        return as_json(*await _not_ordered(store, "GET", id, kept))
+        job = await _result_or_error(jobs.get(job_id_of(id)))
+        if isinstance(job, JobRecord):
+            return json_response(job_state.to_response(job, await _latest_attempt(store, job)))
+        return json_response(*await _request_untracked_transfer(store, "GET", id, job))
 
     @routes.add(
         "DELETE",
-        _ONE,
+        _JOB_PATH,
         {
-            HTTPStatus.ACCEPTED: Answer(of=Replication),
-            HTTPStatus.OK: Answer(of=Replication, words="The job had already finished"),
+            HTTPStatus.ACCEPTED: ResponseSpec(model=Replication),
+            HTTPStatus.OK: ResponseSpec(model=Replication, description="The job had already finished"),
         },
     )
     async def cancel_replication(request: web.BaseRequest, id: str) -> web.Response:
         """Cancel an outgoing replication job. The destination region discards the partial image."""
-        kept = await _unless_away(orders.cancel(of_transfer(id)))
-        if isinstance(kept, KeptReplication):
-            status = int(HTTPStatus.ACCEPTED if kept.ended is None else HTTPStatus.OK)
-            found = job_state.replication(kept, await _newest_try(store, kept))
+        job = await _result_or_error(jobs.cancel(job_id_of(id)))
+        if isinstance(job, JobRecord):
+            status = int(HTTPStatus.ACCEPTED if job.ended is None else HTTPStatus.OK)
+            result = job_state.to_response(job, await _latest_attempt(store, job))
         else:
-            found, status = await _not_ordered(store, "DELETE", id, kept)
+            result, status = await _request_untracked_transfer(store, "DELETE", id, job)
         logs.event(_log, "replication-cancel-asked", id=id, by=request[CALLER].name)
-        return as_json(found, status)
+        return json_response(result, status)
 
 
-def _add_schedules(routes: Routes, store: Store, orders: ReplicationStore) -> None:
-    @routes.add("GET", http_paths.API_SCHEDULES, Answer(of=Schedules))
+def _add_schedule_routes(routes: Routes, store: ReplicaStoreClient, jobs: JobStore) -> None:
+    @routes.add("GET", http_paths.API_SCHEDULES, ResponseSpec(model=Schedules))
     async def list_schedules(_request: web.BaseRequest) -> web.Response:
         """List the replication schedules. Each one includes its next and its latest run."""
-        known = {each.id: each for each in await orders.all()}
-        found = (schedules.schedule(kept, known.get(kept.last or "")) for kept in await orders.schedules())
-        return as_json(Schedules(schedules=tuple(found)))
+        jobs_by_id = {each.id: each for each in await jobs.list_jobs()}
+        listed = (
+            schedules.schedule_response(stored, jobs_by_id.get(stored.last or ""))
+            for stored in await jobs.list_schedules()
+        )
+        return json_response(Schedules(schedules=tuple(listed)))
 
-    @routes.add("POST", http_paths.API_SCHEDULES, {HTTPStatus.CREATED: Answer(of=Schedule)}, body=Wish)
+    @routes.add(
+        "POST", http_paths.API_SCHEDULES, {HTTPStatus.CREATED: ResponseSpec(model=Schedule)}, body=Wish
+    )
     async def schedule(request: web.BaseRequest, body: Wish) -> web.Response:
         """Create a replication schedule. The first run starts immediately."""
         by = request[CALLER].name
-        path = below(http_paths.DWCP_TRANSFERS, "check")
-        first = for_the_store(schedules.order(body, body.keep - 1))
-        await store.ask("PUT", path, NoneType, query={"check": ""}, sent=first)
+        path = child_path(http_paths.DWCP_TRANSFERS, "check")
+        trial_request = transfer_request(schedules.job_request(body, body.keep - 1))
+        await store.request("PUT", path, NoneType, query={"check": ""}, json_body=trial_request)
         id = schedule_id(body.region, body.name or body.image)
-        kept = KeptSchedule(id=id, wish=body, by=by, next=await orders.now())
-        await orders.add_schedule(kept)
-        logs.event(_log, "schedule-made", id=kept.id, image=body.image, region=body.region, by=by)
-        headers = {"Location": below(http_paths.API_SCHEDULES, kept.id)}
-        return as_json(schedules.schedule(kept, None), HTTPStatus.CREATED, headers)
+        stored = ScheduleRecord(id=id, wish=body, by=by, next=await jobs.now())
+        await jobs.add_schedule(stored)
+        logs.event(_log, "schedule-made", id=stored.id, image=body.image, region=body.region, by=by)
+        headers = {"Location": child_path(http_paths.API_SCHEDULES, stored.id)}
+        return json_response(schedules.schedule_response(stored, None), HTTPStatus.CREATED, headers)
 
-    @routes.add("GET", _SCHEDULE, Answer(of=Schedule))
+    @routes.add("GET", _SCHEDULE_PATH, ResponseSpec(model=Schedule))
     async def one_schedule(_request: web.BaseRequest, id: str) -> web.Response:
         """Get a replication schedule. It includes the time of the next run and the result of the latest
         one."""
-        kept = await orders.schedule(id)
-        if kept is None:
-            raise _no_schedule(id)
-        last = None if kept.last is None else await orders.get(kept.last)
-        return as_json(schedules.schedule(kept, last))
+        stored = await jobs.get_schedule(id)
+        if stored is None:
+            raise _schedule_not_found(id)
+        last = None if stored.last is None else await jobs.get(stored.last)
+        return json_response(schedules.schedule_response(stored, last))
 
-    @routes.add("DELETE", _SCHEDULE, GONE)
+    @routes.add("DELETE", _SCHEDULE_PATH, NO_CONTENT)
     async def end_schedule(request: web.BaseRequest, id: str) -> web.Response:
         """Delete a replication schedule. A run in progress continues, and existing replicas are kept."""
-        if not await orders.end_schedule(id):
-            raise _no_schedule(id)
+        if not await jobs.delete_schedule(id):
+            raise _schedule_not_found(id)
         logs.event(_log, "schedule-ended", id=id, by=request[CALLER].name)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
 
-def _no_schedule(id: str) -> HttpError:
+def _schedule_not_found(id: str) -> HttpError:
     return not_found(
         f"schedule {id[:64]!r} not found", f"a schedule listed by GET {http_paths.API_SCHEDULES}"
     )
 
 
-async def _not_ordered(store: Store, method: str, id: str, away: HttpError | None) -> tuple[Replication, int]:
+async def _request_untracked_transfer(
+    store: ReplicaStoreClient, method: str, id: str, lookup_error: HttpError | None
+) -> tuple[Replication, int]:
     """Ask the store for a copy that was ordered elsewhere. `away`: why nobody knows whether it was."""
     try:
-        status, found = await store.ask(method, below(http_paths.DWCP_TRANSFERS, id), Replication)
+        status, transfer = await store.request(method, child_path(http_paths.DWCP_TRANSFERS, id), Replication)
     except HttpError as error:
-        raise (away or error) from None
-    return found, status
+        raise (lookup_error or error) from None
+    return transfer, status
 
 
-async def _newest_try(store: Store, kept: KeptReplication) -> Replication | None:
+async def _latest_attempt(store: ReplicaStoreClient, job: JobRecord) -> Replication | None:
     """What the store tells of it, if it can."""
-    if kept.ended is not None or not kept.trying:
+    if job.ended is not None or not job.trying:
         return None
-    found = await _unless_away(store.ask("GET", below(http_paths.DWCP_TRANSFERS, kept.transfer), Replication))
-    return None if isinstance(found, HttpError) else found[1]
+    result = await _result_or_error(
+        store.request("GET", child_path(http_paths.DWCP_TRANSFERS, job.transfer_id), Replication)
+    )
+    return None if isinstance(result, HttpError) else result[1]
 
 
-async def _unless_away(asked: Coroutine[Any, Any, _T]) -> _T | HttpError:
+async def _result_or_error(coroutine: Coroutine[Any, Any, _T]) -> _T | HttpError:
     try:
-        return await asked
+        return await coroutine
     except HttpError as error:
         return error
 
 
-def _merged(orders: Iterable[KeptReplication], told: Iterable[Replication]) -> tuple[Replication, ...]:
+def _merge(jobs: Iterable[JobRecord], transfers: Iterable[Replication]) -> tuple[Replication, ...]:
     """The orders with what the store tells of them, then what else it sends and receives."""
-    by_id = {each.id: each for each in told}
-    own = {kept.id: job_state.replication(kept, by_id.get(kept.transfer)) for kept in orders}
-    rest = [replace(each, id=of_transfer(id)) for id, each in by_id.items() if of_transfer(id) not in own]
-    return (*own.values(), *rest)
+    by_id = {each.id: each for each in transfers}
+    tracked = {job.id: job_state.to_response(job, by_id.get(job.transfer_id)) for job in jobs}
+    untracked = [
+        replace(each, id=job_id_of(id)) for id, each in by_id.items() if job_id_of(id) not in tracked
+    ]
+    return (*tracked.values(), *untracked)

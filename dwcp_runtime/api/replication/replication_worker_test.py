@@ -7,163 +7,168 @@ from types import SimpleNamespace
 import pytest
 
 from dwcp_runtime.api.replication import replication_worker
-from dwcp_runtime.api.replication.job_store import ReplicationStore
-from dwcp_runtime.api.replication.replication_worker import LEADER, ReplicationWorker
+from dwcp_runtime.api.replication.job_store import JobStore
+from dwcp_runtime.api.replication.replication_worker import LEADER_KEY, ReplicationWorker
 from dwcp_runtime.consensus_client import ConflictError, NotDoneError
 from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.transport.progress import State
 from tests.fakes.consensus_api import serving
 from tests.fakes.region_services import node_agent
-from tests.fakes.regional_api import ADMIN, NOWHERE, opened, region
+from tests.fakes.regional_api import ADMIN, NOWHERE, running_api, running_region
 from tests.fakes.transfer_engine import FakeEngine
 
-ORDERS, KILLS = 30, 100
+JOBS, KILLS = 30, 100
 
 
 class KilledError(Exception):
     """Nothing more is done by this worker."""
 
 
-class Mortal:
+class CrashingProxy:
     """Something of which one request, the `left`th, is the death of who asks: before it is sent, or after it
     took effect."""
 
-    def __init__(self, of, life):
-        self._of, self._life = of, life
+    def __init__(self, target, life):
+        self._target, self._life = target, life
 
     def __getattr__(self, name):
-        async def call(*words, **more):
+        async def call(*args, **kwargs):
             self._life.left -= 1
             if self._life.left == 0 and self._life.before:
                 raise KilledError
-            found = await getattr(self._of, name)(*words, **more)
+            result = await getattr(self._target, name)(*args, **kwargs)
             if self._life.left == 0:
                 raise KilledError
-            return found
+            return result
 
         return call
 
 
 @pytest.mark.long(seconds=20)
-async def test_workers_that_are_killed_at_random_points_lose_no_order_and_do_none_twice(tmp_path, etcd):
-    chance = random.Random(7)
-    for number in range(ORDERS):
+async def test_randomly_killed_workers_run_every_job_exactly_once(tmp_path, etcd):
+    rng = random.Random(7)
+    for number in range(JOBS):
         (tmp_path / f"{number}.img").touch()
     engine = FakeEngine()
     # It takes orders and does none.
-    async with region(tmp_path, etcd, engine, works=False) as place:
+    async with running_region(tmp_path, etcd, engine, run_worker=False) as api:
 
         async def lead(left=-1, *, before=True):
             """A worker that has so many requests left, and its token."""
             life = SimpleNamespace(left=left, before=before)
-            client, store = Mortal(place.orders.client(), life), Mortal(place.store, life)
-            token = await place.orders.client().put(LEADER, b"")
+            client, store = CrashingProxy(api.orders.client(), life), CrashingProxy(api.store, life)
+            token = await api.orders.client().put(LEADER_KEY, b"")
             return ReplicationWorker(
-                SimpleNamespace(client=lambda: client), store, place.clocks, name=""
+                SimpleNamespace(client=lambda: client), store, api.clocks, name=""
             ), token
 
-        paused, old = await lead()
+        paused, stale_token = await lead()
         ended: set[int] = set()
         for kill in range(KILLS):
-            if kill < ORDERS:
-                order = {"image": f"{kill}.img", "region": "lab-2"}
-                assert (await place.ask("/v1/replications", "POST", ADMIN.token, order))[0] == 201
-            worker, token = await lead(chance.randint(1, 12), before=chance.random() < 0.5)
+            if kill < JOBS:
+                request = {"image": f"{kill}.img", "region": "lab-2"}
+                assert (await api.request("/v1/replications", "POST", ADMIN.token, request))[0] == 201
+            worker, token = await lead(rng.randint(1, 12), before=rng.random() < 0.5)
             with suppress(KilledError):
                 await worker.advance(token)
             with suppress(ConflictError):
-                await paused.advance(old)
-            if chance.random() < 0.2:
-                paused, old = await lead()
+                await paused.advance(stale_token)
+            if rng.random() < 0.2:
+                paused, stale_token = await lead()
             for number, sent in enumerate(engine.sent):
-                if number not in ended and chance.random() < 0.3:
+                if number not in ended and rng.random() < 0.3:
                     ended.add(number)
                     sent.end()
             await asyncio.sleep(0)
         last, token = await lead()
         while any(
-            each["state"] != "done" for each in (await place.ask("/v1/replications"))[2]["replications"]
+            each["state"] != "done" for each in (await api.request("/v1/replications"))[2]["replications"]
         ):
             for sent in engine.sent:
                 sent.end()
             await last.advance(token)
-        assert sorted(sent.order.name for sent in engine.sent) == sorted(
-            f"{number}.img" for number in range(ORDERS)
+        assert sorted(sent.request.name for sent in engine.sent) == sorted(
+            f"{number}.img" for number in range(JOBS)
         )
-        assert len((await place.ask("/v1/replications"))[2]["replications"]) == ORDERS
+        assert len((await api.request("/v1/replications"))[2]["replications"]) == JOBS
 
 
-async def test_a_server_that_ends_leaves_the_orders_to_the_next_at_once(tmp_path, etcd):
+async def test_leadership_passes_to_the_next_server_immediately_on_shutdown(tmp_path, etcd):
     (tmp_path / "disk.img").touch()
     engine = FakeEngine()
     async with serving(etcd.client_url) as member, node_agent(tmp_path, engine=engine) as store:
-        async with opened(store, member=member.port), opened(store, member=member.port) as second:
+        async with running_api(store, member=member.port), running_api(store, member=member.port) as second:
             # Who does the orders is known.
-            while await second.orders.client().get(LEADER) is None:
+            while await second.orders.client().get(LEADER_KEY) is None:
                 await asyncio.sleep(0.02)
         # Less than the lease of one that is gone without a word would last.
-        async with opened(store, member=member.port) as third, asyncio.timeout(14):
-            order = {"image": "disk.img", "region": "lab-2"}
-            _, headers, _ = await third.ask("/v1/replications", "POST", ADMIN.token, order)
+        async with running_api(store, member=member.port) as third, asyncio.timeout(14):
+            request = {"image": "disk.img", "region": "lab-2"}
+            _, headers, _ = await third.request("/v1/replications", "POST", ADMIN.token, request)
             while not engine.sent:
                 await asyncio.sleep(0.02)
             engine.sent[0].end()
-            while (await third.ask(headers["Location"]))[2]["state"] != "done":
+            while (await third.request(headers["Location"]))[2]["state"] != "done":
                 await asyncio.sleep(0.02)
 
 
-@pytest.mark.parametrize("wrong", ["gives", "does"])
-async def test_an_order_is_done_though_one_api_server_has_another_day(tmp_path, etcd, wrong):
+@pytest.mark.parametrize("skewed", ["gives", "does"])
+async def test_jobs_run_although_one_api_server_has_a_skewed_clock(tmp_path, etcd, skewed):
     (tmp_path / "disk.img").touch()
     engine = FakeEngine()
-    order = {"image": "disk.img", "region": "lab-2"}
-    days = {"gives": (-500, 0), "does": (0, 500)}[wrong]
-    given, does = (86400.0 * each for each in days)
+    request = {"image": "disk.img", "region": "lab-2"}
+    days = {"gives": (-500, 0), "does": (0, 500)}[skewed]
+    creator_skew, worker_skew = (86400.0 * each for each in days)
     async with (
         serving(etcd.client_url) as member,
         node_agent(tmp_path, engine=engine) as store,
-        opened(store, member=member.port, works=False, ahead=given) as first,
-        opened(store, member=member.port, ahead=does) as second,
+        running_api(store, member=member.port, run_worker=False, clock_offset=creator_skew) as first,
+        running_api(store, member=member.port, clock_offset=worker_skew) as second,
     ):
-        _, headers, _ = await first.ask("/v1/replications", "POST", ADMIN.token, order)
-        _, _, schedule = await first.ask(
-            "/v1/schedules", "POST", ADMIN.token, {**order, "name": "nightly", "every": 3600}
+        _, headers, _ = await first.request("/v1/replications", "POST", ADMIN.token, request)
+        _, _, schedule = await first.request(
+            "/v1/schedules", "POST", ADMIN.token, {**request, "name": "nightly", "every": 3600}
         )
         async with asyncio.timeout(20):
             while len(engine.sent) < 2:
-                assert (await second.ask(headers["Location"]))[2]["state"] != "failed"
+                assert (await second.request(headers["Location"]))[2]["state"] != "failed"
                 await asyncio.sleep(0.02)
-        _, _, after_it = await second.ask(f"/v1/schedules/{schedule['id']}")
-        assert datetime.fromisoformat(after_it["next"]) - datetime.now(UTC) <= timedelta(hours=1)
-        (problem,) = (first if wrong == "gives" else second).clocks.problems()
+        _, _, updated = await second.request(f"/v1/schedules/{schedule['id']}")
+        assert datetime.fromisoformat(updated["next"]) - datetime.now(UTC) <= timedelta(hours=1)
+        (problem,) = (first if skewed == "gives" else second).clocks.problems()
         assert "500 days" in problem
 
 
-async def test_orders_that_ended_long_ago_are_forgotten_with_their_keys(tmp_path, etcd, monkeypatch):
-    engine, told = FakeEngine(), list[int]()
-    async with region(tmp_path, etcd, engine, works=False) as place:
-        order = {"image": "disk.img", "region": "lab-2"}
-        once = {"Idempotency-Key": "a"}
-        await place.ask("/v1/replications", "POST", ADMIN.token, order, **once)
-        later = await place.orders.client().put("api/orders/open/f", b'{"of": "a later version"}')
-        worker = ReplicationWorker(place.orders, place.store, place.clocks, name="", failing=told.append)
-        token = await place.orders.client().put(LEADER, b"")
+async def test_cleanup_deletes_old_finished_jobs_and_their_idempotency_keys(tmp_path, etcd, monkeypatch):
+    engine, failing_counts = FakeEngine(), list[int]()
+    async with running_region(tmp_path, etcd, engine, run_worker=False) as api:
+        request = {"image": "disk.img", "region": "lab-2"}
+        headers = {"Idempotency-Key": "a"}
+        await api.request("/v1/replications", "POST", ADMIN.token, request, **headers)
+        later = await api.orders.client().put("api/orders/open/f", b'{"of": "a later version"}')
+        worker = ReplicationWorker(
+            api.orders, api.store, api.clocks, name="", report_failing=failing_counts.append
+        )
+        token = await api.orders.client().put(LEADER_KEY, b"")
         await worker.advance(token)
         engine.sent[0].end(State.FAILED, code="no-space")
         await asyncio.sleep(0.1)
         await worker.advance(token)
         await worker.clean_up(token)
-        monkeypatch.setattr(replication_worker, "KEPT_FOR", timedelta())
+        monkeypatch.setattr(replication_worker, "FINISHED_JOB_RETENTION", timedelta())
         await worker.clean_up(token)
         await worker.clean_up(token)
-        assert told == [1, 1, 0]
-        left = (await place.orders.client().list("api/")).entries
-        assert {key: left[key].revision for key in left} == {LEADER: token, "api/orders/open/f": later}
+        assert failing_counts == [1, 1, 0]
+        remaining = (await api.orders.client().list("api/")).entries
+        assert {key: remaining[key].revision for key in remaining} == {
+            LEADER_KEY: token,
+            "api/orders/open/f": later,
+        }
 
 
-def test_without_its_certificate_the_group_is_away(tmp_path):
-    group = ReplicationStore(Address(host="127.0.0.1", port=1), tls=tmp_path, clocks=Clocks(""))
+def test_consensus_is_unavailable_until_the_certificate_exists(tmp_path):
+    job_store = JobStore(Address(host="127.0.0.1", port=1), tls=tmp_path, clocks=Clocks(""))
     with pytest.raises(NotDoneError, match=r"tls\.crt"):
-        group.client()
-    assert ReplicationStore(Address(host="127.0.0.1", port=1), tls=NOWHERE, clocks=Clocks("")).client()
+        job_store.client()
+    assert JobStore(Address(host="127.0.0.1", port=1), tls=NOWHERE, clocks=Clocks("")).client()

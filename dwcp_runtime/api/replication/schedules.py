@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from dwcp_runtime.api.http.bodies import Time
 from dwcp_runtime.api.models.images import Order, Replication
-from dwcp_runtime.api.replication.job_state import KeptReplication, replication
-from dwcp_runtime.process.clocks import DIFFER_SECONDS
+from dwcp_runtime.api.replication.job_state import JobRecord, to_response
+from dwcp_runtime.process.clocks import MAX_SKEW_SECONDS
 
 
 class Wish(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -58,7 +58,7 @@ class Schedules(Struct, frozen=True, kw_only=True):
     schedules: tuple[Schedule, ...]
 
 
-class KeptSchedule(Struct, frozen=True, kw_only=True):
+class ScheduleRecord(Struct, frozen=True, kw_only=True):
     id: str
     wish: Wish
     by: str
@@ -67,40 +67,45 @@ class KeptSchedule(Struct, frozen=True, kw_only=True):
     last: str | None = None
 
 
-def order(wish: Wish, run: int) -> Order:
+def job_request(spec: Wish, run_index: int) -> Order:
     """What run number `run`, from 0, copies where."""
-    name = wish.name or wish.image
-    slot = f"{name}.{run % wish.keep + 1}" if wish.keep > 1 else name
-    return Order(image=wish.image, region=wish.region, name=slot)
+    name = spec.name or spec.image
+    slot = f"{name}.{run_index % spec.keep + 1}" if spec.keep > 1 else name
+    return Order(image=spec.image, region=spec.region, name=slot)
 
 
-def due(kept: KeptSchedule, now: datetime) -> bool:
+def is_due(record: ScheduleRecord, now: datetime) -> bool:
     """Whether a run begins now. One that is further away than the next was dated by a wrong clock."""
-    return not now < kept.next <= now + timedelta(seconds=kept.wish.every + DIFFER_SECONDS)
+    return not now < record.next <= now + timedelta(seconds=record.wish.every + MAX_SKEW_SECONDS)
 
 
-def run(kept: KeptSchedule, now: datetime, id: str) -> tuple[KeptSchedule, KeptReplication]:
+def start_run(record: ScheduleRecord, now: datetime, id: str) -> tuple[ScheduleRecord, JobRecord]:
     """The schedule after a run that begins now, and its order `id`. One that is not done when the next begins
     is given up: it would copy what is older."""
-    every = timedelta(seconds=kept.wish.every)
+    interval = timedelta(seconds=record.wish.every)
     # Those that nobody could begin in time are left out.
-    following = kept.next + every * ((now - kept.next) // every + 1)
-    begun = KeptReplication(
-        id=id, order=order(kept.wish, kept.runs), by=kept.by, ordered=now, until=following, schedule=kept.id
+    next_run = record.next + interval * ((now - record.next) // interval + 1)
+    job = JobRecord(
+        id=id,
+        order=job_request(record.wish, record.runs),
+        by=record.by,
+        ordered=now,
+        until=next_run,
+        schedule=record.id,
     )
-    return replace(kept, next=following, runs=kept.runs + 1, last=id), begun
+    return replace(record, next=next_run, runs=record.runs + 1, last=id), job
 
 
-def schedule(kept: KeptSchedule, last: KeptReplication | None) -> Schedule:
-    wish = kept.wish
+def schedule_response(record: ScheduleRecord, last: JobRecord | None) -> Schedule:
+    spec = record.wish
     return Schedule(
-        id=kept.id,
-        image=wish.image,
-        region=wish.region,
-        name=wish.name or wish.image,
-        every=wish.every,
-        keep=wish.keep,
-        runs=kept.runs,
-        next=kept.next,
-        last=None if last is None else replication(last),
+        id=record.id,
+        image=spec.image,
+        region=spec.region,
+        name=spec.name or spec.image,
+        every=spec.every,
+        keep=spec.keep,
+        runs=record.runs,
+        next=record.next,
+        last=None if last is None else to_response(last),
     )

@@ -16,84 +16,88 @@ from aiohttp import web
 from charts_py.contract import names
 from charts_py.contract.access import ports
 from charts_py.contract.processes.commands import RUNTIME
-from dwcp_runtime.api.auth.guard import ROLE, UNTIL, Guard
+from dwcp_runtime.api.auth.guard import ROLE_HEADER, UNTIL_HEADER, Guard
 from dwcp_runtime.api.http import problem
-from dwcp_runtime.api.http.bodies import as_json
+from dwcp_runtime.api.http.bodies import json_response
 from dwcp_runtime.api.http.connection import Connection
-from dwcp_runtime.api.http.problem import StoreAwayError
+from dwcp_runtime.api.http.problem import StoreUnavailableError
 from dwcp_runtime.api.http.routes import Route, Routes
-from dwcp_runtime.api.serving.shared_metrics import Counts
+from dwcp_runtime.api.serving.shared_metrics import ProcessMetrics
 from dwcp_runtime.process import logs, traces
 from dwcp_runtime.process.http_error import HttpError
 
 _, LIVE, READY = ports.HEALTH_PATHS[names.API]
 
-_LEAVING: Final = HttpError(
+_SHUTTING_DOWN: Final = HttpError(
     HTTPStatus.SERVICE_UNAVAILABLE, "this server is shutting down", "a retry on another server"
 )
 _log = logs.logger("api")
 
 
-class Front:
+class Middleware:
     """`leaving` says whether the process is to end."""
 
-    def __init__(self, routes: Routes, guard: Guard, counts: Counts, leaving: Callable[[], bool]) -> None:
+    def __init__(
+        self, routes: Routes, guard: Guard, metrics: ProcessMetrics, is_shutting_down: Callable[[], bool]
+    ) -> None:
         self._routes = routes
         self._guard = guard
-        self._counts = counts
-        self._leaving = leaving
+        self._metrics = metrics
+        self._is_shutting_down = is_shutting_down
 
-    async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
-        leaving = self._leaving()
-        if request.path == LIVE or (request.path == READY and not leaving):
-            answer: web.StreamResponse = as_json({"status": "ok"})
+    async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
+        shutting_down = self._is_shutting_down()
+        if request.path == LIVE or (request.path == READY and not shutting_down):
+            response: web.StreamResponse = json_response({"status": "ok"})
         elif request.path == READY:
-            answer = problem.answer(_LEAVING)
+            response = problem.error_response(_SHUTTING_DOWN)
         else:
-            answer = await self._counted(request)
-        answer.headers["Server"] = RUNTIME
-        if leaving:
+            response = await self._dispatch(request)
+        response.headers["Server"] = RUNTIME
+        if shutting_down:
             # The client's next request finds another server.
-            answer.force_close()
-        return answer
+            response.force_close()
+        return response
 
-    async def _counted(self, request: web.BaseRequest) -> web.StreamResponse:
+    async def _dispatch(self, request: web.BaseRequest) -> web.StreamResponse:
         # How long a long body takes is the client's affair: it is sent after this.
         start = time.perf_counter()
-        away, caller = False, None
+        store_unavailable, caller = False, None
         try:
-            if (caller := self._guard.admit(request)) is not None:
-                cast(Connection, request.protocol).let_in()
-            route, parts = self._routes.find(request.method, request.path)
-        except HttpError as refused:
-            answer: web.StreamResponse = problem.answer(refused)
+            if (caller := self._guard.authorize(request)) is not None:
+                cast(Connection, request.protocol).mark_authenticated()
+            route, path_parameters = self._routes.find(request.method, request.path)
+        except HttpError as refusal:
+            response: web.StreamResponse = problem.error_response(refusal)
         else:
             attributes = {"http.request.method": request.method, "http.route": route.path}
-            parent = request.headers.get(traces.PARENT)
+            parent = request.headers.get(traces.PARENT_HEADER)
             with traces.span(f"{request.method} {route.path}", attributes, parent=parent):
-                answer, away = await _asked(route, request, parts)
-                failed = f"responded with HTTP {answer.status}" if answer.status >= 500 else None
-                traces.outcome({"http.response.status_code": answer.status}, failed=failed)
-        self._counts.answered(request.method, answer.status, time.perf_counter() - start, store_away=away)
+                response, store_unavailable = await _call_route(route, request, path_parameters)
+                failed = f"responded with HTTP {response.status}" if response.status >= 500 else None
+                traces.outcome({"http.response.status_code": response.status}, failed=failed)
+        self._metrics.record_response(
+            request.method, response.status, time.perf_counter() - start, store_unavailable=store_unavailable
+        )
         if caller is not None:
-            answer.headers[ROLE] = caller.kept.role
-            if caller.kept.until is not None:
-                answer.headers[UNTIL] = caller.kept.until.isoformat()
-        return answer
+            response.headers[ROLE_HEADER] = caller.record.role
+            if caller.record.until is not None:
+                response.headers[UNTIL_HEADER] = caller.record.until.isoformat()
+        return response
 
 
-async def _asked(
-    route: Route, request: web.BaseRequest, parts: Mapping[str, str]
+async def _call_route(
+    route: Route, request: web.BaseRequest, path_parameters: Mapping[str, str]
 ) -> tuple[web.StreamResponse, bool]:
     """The answer, whatever happens, and whether it was the store that was away."""
     try:
-        return await route.asked(request, parts), False
-    except HttpError as refused:
-        return problem.answer(refused), isinstance(refused, StoreAwayError)
+        return await route.handle(request, path_parameters), False
+    except HttpError as refusal:
+        return problem.error_response(refusal), isinstance(refusal, StoreUnavailableError)
     except ConnectionError:
         # The client has gone: nobody reads this answer.
         return web.Response(status=HTTPStatus.BAD_REQUEST), False
     except Exception as error:
         logs.fault(_log, "request-fault", error, method=request.method, path=request.path)
-        words = "internal server error; see the server's log"
-        return problem.answer(HttpError(HTTPStatus.INTERNAL_SERVER_ERROR, words, "a retry")), False
+        message = "internal server error; see the server's log"
+        return problem.error_response(HttpError(HTTPStatus.INTERNAL_SERVER_ERROR, message, "a retry")), False

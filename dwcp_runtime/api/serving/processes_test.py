@@ -9,19 +9,19 @@ import time
 import pytest
 
 from dwcp_runtime.api.serving import processes
-from dwcp_runtime.api.serving.processes import Ending, Processes
-from dwcp_runtime.api.serving.shared_metrics import Board
+from dwcp_runtime.api.serving.processes import ExitReason, ProcessSupervisor
+from dwcp_runtime.api.serving.shared_metrics import SharedMetrics
 
 
-def signalled(when, *signals):
+def send_signals_when(condition, *signals):
     """Signals for this thread alone, half a second apart."""
-    me = threading.get_ident()
+    thread_id = threading.get_ident()
 
     def send():
-        while not when():
+        while not condition():
             time.sleep(0.02)
-        for each in signals:
-            signal.pthread_kill(me, each)
+        for signum in signals:
+            signal.pthread_kill(thread_id, signum)
             time.sleep(0.5)
 
     thread = threading.Thread(target=send)
@@ -29,69 +29,76 @@ def signalled(when, *signals):
     return thread
 
 
-def test_a_server_that_cannot_start_ends_instead_of_trying_for_ever():
-    broken = Processes(lambda _: 1, count=2, alive=lambda _: 0.0, drain_seconds=1)
-    assert broken.supervise() is Ending.BROKEN
+def test_supervisor_exits_if_a_worker_fails_at_startup():
+    broken = ProcessSupervisor(lambda _: 1, count=2, last_heartbeat=lambda _: 0.0, drain_seconds=1)
+    assert broken.supervise() is ExitReason.STARTUP_FAILED
 
 
-def test_a_process_that_hangs_is_killed_and_started_anew(monkeypatch):
-    monkeypatch.setattr(processes, "HUNG_SECONDS", 1.0)
-    life = Board(1).part(0)
+def test_hung_worker_is_killed_and_restarted(monkeypatch):
+    monkeypatch.setattr(processes, "HEARTBEAT_TIMEOUT_SECONDS", 1.0)
+    metrics = SharedMetrics(1).for_process(0)
     starts = memoryview(mmap.mmap(-1, 4096)).cast("i")
 
     def hangs(number):
         starts[0] += 1
-        life.alive(time.monotonic())
+        metrics.heartbeat(time.monotonic())
         time.sleep(60)
         return 0
 
-    ending = signalled(lambda: starts[0] >= 2, signal.SIGTERM)
-    server = Processes(hangs, count=1, alive=lambda _: life.last_alive, drain_seconds=1)
-    assert server.supervise() is Ending.STOPPED
-    ending.join()
+    signaller = send_signals_when(lambda: starts[0] >= 2, signal.SIGTERM)
+    server = ProcessSupervisor(
+        hangs, count=1, last_heartbeat=lambda _: metrics.last_heartbeat, drain_seconds=1
+    )
+    assert server.supervise() is ExitReason.STOPPED
+    signaller.join()
 
 
-def test_what_does_not_end_in_time_is_cut_and_a_second_signal_does_not_wait(monkeypatch):
-    monkeypatch.setattr(processes, "LATE_SECONDS", 0)
-    own = memoryview(mmap.mmap(-1, 4096)).cast("i")
+def test_worker_is_killed_after_the_drain_timeout_or_on_a_second_signal(monkeypatch):
+    monkeypatch.setattr(processes, "EXIT_GRACE_SECONDS", 0)
+    worker_pid = memoryview(mmap.mmap(-1, 4096)).cast("i")
 
     def stubborn(number):
-        own[0] = os.getpid()
+        worker_pid[0] = os.getpid()
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        life.alive(time.monotonic())
+        metrics.heartbeat(time.monotonic())
         time.sleep(60)
         return 0
 
     for seconds, signals, outcome in (
-        (1.0, [signal.SIGTERM], Ending.CUT),
-        (60.0, [signal.SIGTERM, signal.SIGTERM], Ending.DROPPED),
+        (1.0, [signal.SIGTERM], ExitReason.TIMED_OUT),
+        (60.0, [signal.SIGTERM, signal.SIGTERM], ExitReason.FORCED),
     ):
-        life = Board(1).part(0)
-        ending = signalled(lambda life=life: life.last_alive > 0, *signals)
-        server = Processes(
-            stubborn, count=1, alive=lambda _, life=life: life.last_alive, drain_seconds=seconds
+        metrics = SharedMetrics(1).for_process(0)
+        signaller = send_signals_when(lambda metrics=metrics: metrics.last_heartbeat > 0, *signals)
+        server = ProcessSupervisor(
+            stubborn,
+            count=1,
+            last_heartbeat=lambda _, metrics=metrics: metrics.last_heartbeat,
+            drain_seconds=seconds,
         )
         assert server.supervise() is outcome
-        ending.join()
+        signaller.join()
         with pytest.raises(ProcessLookupError):
-            os.kill(own[0], 0)
+            os.kill(worker_pid[0], 0)
 
 
-def test_a_server_that_was_suspended_goes_on():
-    life = Board(1).part(0)
+def test_suspended_server_continues_after_sigcont():
+    metrics = SharedMetrics(1).for_process(0)
 
     def serves(number):
-        life.alive(time.monotonic())
+        metrics.heartbeat(time.monotonic())
         time.sleep(60)
         return 0
 
     if not (server := os.fork()):
-        ending = None
+        exit_reason = None
         try:
-            ending = Processes(serves, count=1, alive=lambda _: life.last_alive, drain_seconds=9).supervise()
+            exit_reason = ProcessSupervisor(
+                serves, count=1, last_heartbeat=lambda _: metrics.last_heartbeat, drain_seconds=9
+            ).supervise()
         finally:
-            os._exit(ending is not Ending.STOPPED)
-    while not life.last_alive:
+            os._exit(exit_reason is not ExitReason.STOPPED)
+    while not metrics.last_heartbeat:
         time.sleep(0.02)
     os.kill(server, signal.SIGSTOP)
     time.sleep(1.1)
@@ -101,41 +108,41 @@ def test_a_server_that_was_suspended_goes_on():
     assert os.waitpid(server, 0) == (server, 0)
 
 
-def test_all_sockets_of_a_server_have_one_port_and_get_connections():
-    listening = processes.listening("127.0.0.1", 0, 2)
-    (number,) = {each.getsockname()[1] for each in listening}
-    for each in listening:
-        each.setblocking(False)
-    clients = [socket.create_connection(("127.0.0.1", number)) for _ in range(64)]
+def test_sockets_share_one_port_and_each_gets_connections():
+    sockets = processes.listen_sockets("127.0.0.1", 0, 2)
+    (port,) = {sock.getsockname()[1] for sock in sockets}
+    for sock in sockets:
+        sock.setblocking(False)
+    clients = [socket.create_connection(("127.0.0.1", port)) for _ in range(64)]
     accepted = [0, 0]
-    for place, each in enumerate(listening):
+    for index, sock in enumerate(sockets):
         while True:
             try:
-                each.accept()[0].close()
+                sock.accept()[0].close()
             except BlockingIOError:
                 break
-            accepted[place] += 1
+            accepted[index] += 1
     assert sum(accepted) == 64
     assert min(accepted) > 8
-    for each in (*clients, *listening):
-        each.close()
+    for sock in (*clients, *sockets):
+        sock.close()
 
 
-def test_every_address_is_both_families():
-    (both,) = processes.listening("", 0, 1)
-    number = both.getsockname()[1]
+def test_empty_host_listens_on_ipv4_and_ipv6():
+    (listener,) = processes.listen_sockets("", 0, 1)
+    port = listener.getsockname()[1]
     for host in ("127.0.0.1", *(["::1"] if socket.has_dualstack_ipv6() else [])):
-        socket.create_connection((host, number)).close()
-    both.close()
+        socket.create_connection((host, port)).close()
+    listener.close()
 
 
-def test_more_files_are_allowed_and_never_fewer():
-    before = resource.getrlimit(resource.RLIMIT_NOFILE)
+def test_file_limit_is_raised_but_never_lowered():
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (256, before[1]))
-        processes.allow_files(300)
-        assert resource.getrlimit(resource.RLIMIT_NOFILE) == (300, before[1])
-        processes.allow_files(200)
-        assert resource.getrlimit(resource.RLIMIT_NOFILE) == (300, before[1])
+        resource.setrlimit(resource.RLIMIT_NOFILE, (256, limits[1]))
+        processes.raise_file_limit(300)
+        assert resource.getrlimit(resource.RLIMIT_NOFILE) == (300, limits[1])
+        processes.raise_file_limit(200)
+        assert resource.getrlimit(resource.RLIMIT_NOFILE) == (300, limits[1])
     finally:
-        resource.setrlimit(resource.RLIMIT_NOFILE, before)
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)

@@ -14,8 +14,8 @@ from prometheus_client.core import HistogramMetricFamily, Metric
 from prometheus_client.registry import Collector
 
 from charts_py.contract.processes import metrics as contract
-from dwcp_runtime.api.auth.refused_requests import Reason
-from dwcp_runtime.process.metrics import family
+from dwcp_runtime.api.auth.refused_requests import RefusalReason
+from dwcp_runtime.process.metrics import metric_family
 
 BUCKETS: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 """Upper bounds in seconds, up to what the mesh lets an answer take."""
@@ -25,70 +25,74 @@ METHODS: Final = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "o
 
 _CODES: Final = tuple((method, str(code)) for method in METHODS for code in range(100, 600))
 _BOUNDS: Final = (*map(str, BUCKETS), "+Inf")
-_AT: Final = {
-    name: at
-    for at, name in enumerate(
+_SLOTS: Final = {
+    name: index
+    for index, name in enumerate(
         [
             *_CODES,
             *((method, bound) for method in METHODS for bound in (*_BOUNDS, "seconds")),
-            *Reason,
+            *RefusalReason,
             *("alive", "store-away", "failing"),
         ]
     )
 }
 
 
-class Counts:
+class ProcessMetrics:
     """The part of one process."""
 
-    def __init__(self, numbers: memoryview[float]) -> None:
-        self._numbers = numbers
+    def __init__(self, values: memoryview[float]) -> None:
+        self._values = values
 
-    def answered(self, method: str, code: int, seconds: float, *, store_away: bool = False) -> None:
+    def record_response(
+        self, method: str, code: int, seconds: float, *, store_unavailable: bool = False
+    ) -> None:
         """store_away: whether it failed for that reason alone."""
         method = method if method in METHODS else "other"
-        self._numbers[_AT[method, str(code)]] += 1.0
-        self._numbers[_AT[method, _BOUNDS[bisect_left(BUCKETS, seconds)]]] += 1.0
-        self._numbers[_AT[method, "seconds"]] += seconds
-        self._numbers[_AT["store-away"]] += store_away
+        self._values[_SLOTS[method, str(code)]] += 1.0
+        self._values[_SLOTS[method, _BOUNDS[bisect_left(BUCKETS, seconds)]]] += 1.0
+        self._values[_SLOTS[method, "seconds"]] += seconds
+        self._values[_SLOTS["store-away"]] += store_unavailable
 
-    def refused(self, reason: Reason) -> None:
-        self._numbers[_AT[reason]] += 1.0
+    def record_refusal(self, reason: RefusalReason) -> None:
+        self._values[_SLOTS[reason]] += 1.0
 
-    def failing(self, copies: int) -> None:
+    def set_failing_jobs(self, count: int) -> None:
         """Say how many ordered copies fail."""
-        self._numbers[_AT["failing"]] = copies
+        self._values[_SLOTS["failing"]] = count
 
-    def alive(self, now: float) -> None:
+    def heartbeat(self, now: float) -> None:
         """Say that the process works. `now` is of the machine's monotonic clock."""
-        self._numbers[_AT["alive"]] = now
+        self._values[_SLOTS["alive"]] = now
 
     @property
-    def last_alive(self) -> float:
+    def last_heartbeat(self) -> float:
         """When it last said so; 0.0 before the first time."""
-        return float(self._numbers[_AT["alive"]])
+        return float(self._values[_SLOTS["alive"]])
 
 
-class Board(Collector):
+class SharedMetrics(Collector):
     """The parts of all processes. Make it before they are forked."""
 
     def __init__(self, processes: int) -> None:
-        memory = memoryview(mmap.mmap(-1, processes * len(_AT) * 8)).cast("d")
-        self._parts = [memory[at * len(_AT) : (at + 1) * len(_AT)] for at in range(processes)]
+        memory = memoryview(mmap.mmap(-1, processes * len(_SLOTS) * 8)).cast("d")
+        self._segments = [
+            memory[index * len(_SLOTS) : (index + 1) * len(_SLOTS)] for index in range(processes)
+        ]
 
-    def part(self, number: int) -> Counts:
+    def for_process(self, number: int) -> ProcessMetrics:
         """That of process `number`, from 0."""
-        return Counts(self._parts[number])
+        return ProcessMetrics(self._segments[number])
 
     def describe(self) -> Iterable[Metric]:
         """Names alone, so that registering does not collect."""
-        return [family(contract.HTTP_REQUESTS, [])]
+        return [metric_family(contract.HTTP_REQUESTS, [])]
 
     def collect(self) -> Iterator[Metric]:
-        sums = dict(zip(_AT, map(sum, zip(*self._parts, strict=True)), strict=True))
+        sums = dict(zip(_SLOTS, map(sum, zip(*self._segments, strict=True)), strict=True))
         # A series that is there from the beginning has a rate from the first request on.
         codes = [(labels, sums[labels]) for labels in _CODES if sums[labels] or labels == ("GET", "200")]
-        yield family(contract.HTTP_REQUESTS, codes)
+        yield metric_family(contract.HTTP_REQUESTS, codes)
         histogram = HistogramMetricFamily(
             contract.HTTP_DURATION.name, contract.HTTP_DURATION.help, labels=contract.HTTP_DURATION.labels
         )
@@ -98,6 +102,8 @@ class Board(Collector):
                 buckets = list(zip(_BOUNDS, totals, strict=True))
                 histogram.add_metric([method], buckets, sums[method, "seconds"])
         yield histogram
-        yield family(contract.STORE_AWAY, [((), sums["store-away"])])
-        yield family(contract.FAILING_COPIES, [((), sums["failing"])])
-        yield family(contract.REFUSED_REQUESTS, [((reason.value,), sums[reason]) for reason in Reason])
+        yield metric_family(contract.STORE_UNAVAILABLE, [((), sums["store-away"])])
+        yield metric_family(contract.FAILING_REPLICATIONS, [((), sums["failing"])])
+        yield metric_family(
+            contract.REFUSED_REQUESTS, [((reason.value,), sums[reason]) for reason in RefusalReason]
+        )

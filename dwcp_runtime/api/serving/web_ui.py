@@ -11,14 +11,14 @@ from typing import Final
 from aiohttp import web
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.api.http.routes import Answer, Routes
+from dwcp_runtime.api.http.routes import ResponseSpec, Routes
 
-_FOLDER: Final = Path(__file__).with_name("browser")
+_STATIC_DIR: Final = Path(__file__).with_name("browser")
 
 FILES: Final = {
-    http_paths.API_PAGE: ("index.html", "text/html; charset=utf-8"),
-    f"{http_paths.API_PAGE_PARTS}/page.css": ("page.css", "text/css; charset=utf-8"),
-    f"{http_paths.API_PAGE_PARTS}/page.js": ("page.js", "text/javascript; charset=utf-8"),
+    http_paths.API_WEB_UI: ("index.html", "text/html; charset=utf-8"),
+    f"{http_paths.API_WEB_UI_ASSETS}/page.css": ("page.css", "text/css; charset=utf-8"),
+    f"{http_paths.API_WEB_UI_ASSETS}/page.js": ("page.js", "text/javascript; charset=utf-8"),
 }
 """By path: the file, and what it is."""
 
@@ -34,16 +34,18 @@ HEADERS: Final = {
 }
 
 
-def add(routes: Routes, *, signs_on: bool) -> None:
+def add_routes(routes: Routes, *, sso_enabled: bool) -> None:
     """`signs_on`: a proxy may say who people are, so the page asks without a token first."""
-    for path, (name, kind) in FILES.items():
-        content = (_FOLDER / name).read_text()
-        if signs_on:
+    for path, (name, media_type) in FILES.items():
+        content = (_STATIC_DIR / name).read_text()
+        if sso_enabled:
             content = content.replace("<html ", "<html data-signs-on ", 1)
-        routes.add("GET", path, Answer())(
-            partial(_answered, content.encode(), {"Content-Type": kind, **HEADERS})
+        routes.add("GET", path, ResponseSpec())(
+            partial(_static_response, content.encode(), {"Content-Type": media_type, **HEADERS})
         )
 
 
-async def _answered(body: bytes, headers: Mapping[str, str], _request: web.BaseRequest) -> web.Response:
+async def _static_response(
+    body: bytes, headers: Mapping[str, str], _request: web.BaseRequest
+) -> web.Response:
     return web.Response(body=body, headers=headers)

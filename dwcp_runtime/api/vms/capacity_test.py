@@ -14,7 +14,7 @@ MIB = 1 << 20
 
 @pytest.fixture
 def store(tmp_path, monkeypatch):
-    monkeypatch.setattr(retention, "can_share", lambda directory: False)
+    monkeypatch.setattr(retention, "supports_reflinks", lambda directory: False)
     return PointStore(tmp_path)
 
 
@@ -23,26 +23,26 @@ def seal_now(store, vm, **fields):
     store.seal(vm=vm, disks={"vda": os.urandom(MIB)}, instant=now, every_seconds=300, **fields)
 
 
-async def test_list_and_vm_show_capacity_and_target_rpo(place, store):
+async def test_list_and_vm_show_capacity_and_target_rpo(api, store):
     seal_now(store, "web-1")
-    usage = shutil.disk_usage(store.folder)
+    usage = shutil.disk_usage(store.directory)
     for path, target in (("/v1/vms", r" \d+ s +5 min "), ("/v1/vms/web-1", r"old \(target RPO: 5 min\)")):
-        capacity = (await place.ask(path))[2]["capacity"]
+        capacity = (await api.request(path))[2]["capacity"]
         assert capacity["used"] + capacity["free"] == pytest.approx(usage.used + usage.free, rel=0.01)
-        _, _, text = await place.ask(path, Accept="text/plain")
+        _, _, text = await api.request(path, Accept="text/plain")
         assert re.search(r"^Replica store: .+B used, .+B free$", text, re.MULTILINE)
         assert re.search(target, text)
 
 
-async def test_retention_that_cannot_fit_is_a_problem_unless_the_vm_is_stopped(place, store, monkeypatch):
+async def test_retention_that_cannot_fit_is_a_problem_unless_the_vm_is_stopped(api, store, monkeypatch):
     usage = VolumeUsage(used=3 * MIB, free=10 * MIB)
     monkeypatch.setattr("dwcp_runtime.vms.recovery_points.capacity.volume_usage", lambda path: usage)
     seal_now(store, "fits", keep=3)
     seal_now(store, "large", keep=24)
     seal_now(store, "stopped", keep=24, stopped=True)
-    fits, large, stopped = (await place.ask("/v1/vms"))[2]["vms"]
+    fits, large, stopped = (await api.request("/v1/vms"))[2]["vms"]
     assert (fits["retention"]["required_bytes"] // MIB, fits["remarks"], fits["runbook"]) == (4, [], None)
-    assert "retaining 3 needs up to 4" in (await place.ask("/v1/vms/fits", Accept="text/plain"))[2]
+    assert "retaining 3 needs up to 4" in (await api.request("/v1/vms/fits", Accept="text/plain"))[2]
     assert large["remarks"] == [large["retention"]["summary"]]
     assert re.match("retention does not fit: .* use `--keep 9` or lower", large["remarks"][0])
     assert large["runbook"].endswith("novacron-volume-space.md")

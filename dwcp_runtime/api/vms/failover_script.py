@@ -9,23 +9,23 @@ from typing import Annotated, Any, Final
 from aiohttp import web
 from msgspec import Meta, Struct
 
-from charts_py.contract.program.terminal import line
-from dwcp_runtime.api.auth.guard import COPY_RIGHT
-from dwcp_runtime.api.auth.scoped_token import CopyRight
-from dwcp_runtime.api.http.bodies import Forms, Time
-from dwcp_runtime.api.models.text_format import duration
+from charts_py.contract.program.terminal import escape_line
+from dwcp_runtime.api.auth.guard import ISSUE_SCOPED_TOKEN
+from dwcp_runtime.api.auth.scoped_token import RecoveryPointToken
+from dwcp_runtime.api.http.bodies import Representations, Time
+from dwcp_runtime.api.models.text_format import format_duration
 from dwcp_runtime.process.http_error import bad_request, conflict
-from dwcp_runtime.vms.hardware import DefinitionError, Difference, Wishes
+from dwcp_runtime.vms.hardware import DefinitionError, Difference, StartOverrides
 from dwcp_runtime.vms.recovery_points import record
 from dwcp_runtime.vms.recovery_points.record import RecordError
-from dwcp_runtime.vms.recovery_points.vm_config import with_new
-from dwcp_runtime.vms.start.start_script import Copy
-from dwcp_runtime.vms.start.targets import Place, recipe
+from dwcp_runtime.vms.recovery_points.vm_config import append_new_failover_id
+from dwcp_runtime.vms.start.start_script import RemotePoint
+from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script
 
-PLACES: Final = tuple(Place)
+TARGETS: Final = tuple(Hypervisor)
 
-_WISH: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._/@-]{0,99}")
-_HOST: Final = re.compile(r"[A-Za-z0-9._-]+(:\d+)?|\[[0-9a-fA-F:]+\](:\d+)?")
+_OVERRIDE_PATTERN: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._/@-]{0,99}")
+_HOST_PATTERN: Final = re.compile(r"[A-Za-z0-9._-]+(:\d+)?|\[[0-9a-fA-F:]+\](:\d+)?")
 
 
 class StoredPoint(Struct, frozen=True, kw_only=True):
@@ -67,7 +67,7 @@ class Asked(
     kw_only=True,
     rename={"wanted": "for", "at_once": "atOnce", "boot_stopped": "bootStopped"},
 ):
-    wanted: Annotated[str, Meta(extra_json_schema={"enum": list(PLACES)})] = ""
+    wanted: Annotated[str, Meta(extra_json_schema={"enum": list(TARGETS)})] = ""
     point: str | None = None
     network: str | None = None
     storage: str | None = None
@@ -76,94 +76,101 @@ class Asked(
     at_once: bool = False
     boot_stopped: bool = False
 
-    def wishes(self) -> Wishes:
+    def overrides(self) -> StartOverrides:
         """Raises HttpError."""
-        for key, wish in (("network", self.network), ("storage", self.storage), ("cpu", self.cpu)):
-            if wish is not None and not _WISH.fullmatch(wish):
-                words = f"{key}: {wish[:80]!r} is not a valid name"
-                raise bad_request(words, "a letter or digit, followed by letters, digits and . _ / @ -")
-        folder = self.folder
-        if folder is not None and not (folder.startswith("/") and folder.isprintable()):
-            raise bad_request(f"folder: {folder[:80]!r} is not a valid directory", "an absolute path")
-        return Wishes(
+        for key, value in (("network", self.network), ("storage", self.storage), ("cpu", self.cpu)):
+            if value is not None and not _OVERRIDE_PATTERN.fullmatch(value):
+                message = f"{key}: {value[:80]!r} is not a valid name"
+                raise bad_request(message, "a letter or digit, followed by letters, digits and . _ / @ -")
+        directory = self.folder
+        if directory is not None and not (directory.startswith("/") and directory.isprintable()):
+            raise bad_request(f"folder: {directory[:80]!r} is not a valid directory", "an absolute path")
+        return StartOverrides(
             network=self.network,
             storage=self.storage,
-            processor=self.cpu,
-            folder=folder,
-            at_once=self.at_once,
+            cpu_model=self.cpu,
+            directory=directory,
+            instant_recovery=self.at_once,
         )
 
-    def place(self, hypervisor: str) -> Place:
+    def target(self, hypervisor: str) -> Hypervisor:
         """What is to run the machine; without a wish the same as before. Raises HttpError."""
         try:
-            return Place(self.wanted or hypervisor)
+            return Hypervisor(self.wanted or hypervisor)
         except ValueError:
             raise bad_request(
-                f"for: {self.wanted[:80]!r} is not a supported target", ", ".join(PLACES)
+                f"for: {self.wanted[:80]!r} is not a supported target", ", ".join(TARGETS)
             ) from None
 
 
-def own_url(request: web.BaseRequest) -> str:
+def external_url(request: web.BaseRequest) -> str:
     """Where the client reached this server, as far as it says so."""
     # Whoever asks writes both, and gets a script of his own: nobody keeps it for others.
     host = request.headers.get("Host", "")
     scheme = "https" if request.headers.get("X-Forwarded-Proto") == "https" else "http"
-    return f"{scheme}://{host}" if _HOST.fullmatch(host) else "http://localhost:8080"
+    return f"{scheme}://{host}" if _HOST_PATTERN.fullmatch(host) else "http://localhost:8080"
 
 
-def answer(request: web.BaseRequest, name: str, found: StoredPoint, asked: Asked) -> web.Response:
+def script_response(request: web.BaseRequest, name: str, point: StoredPoint, query: Asked) -> web.Response:
     """For JSON and for people. The machine has this `name` in our paths. Raises HttpError."""
-    right = request[COPY_RIGHT](name, found.point)
-    response = Forms(*_told(name, found, asked, own_url(request), right)).wanted(request)
+    scoped = request[ISSUE_SCOPED_TOKEN](name, point.point)
+    response = Representations(*_build_script(name, point, query, external_url(request), scoped)).negotiate(
+        request
+    )
     response.headers["Cache-Control"] = "no-store"
     return response
 
 
-def _told(name: str, found: StoredPoint, asked: Asked, url: str, right: CopyRight) -> tuple[Start, str]:
+def _build_script(
+    name: str, point: StoredPoint, query: Asked, url: str, scoped: RecoveryPointToken
+) -> tuple[Start, str]:
     """The answer, and the same as a script that explains itself. Raises HttpError."""
     try:
-        of = record.read(json.dumps(found.record).encode())
-        if found.damage:
-            disk, words = next(iter(found.damage.items()))
-            raise conflict(f"recovery point {of.place} is damaged: {disk}: {words}", "another recovery point")
-        place = asked.place(of.hypervisor)
+        point_record = record.read(json.dumps(point.record).encode())
+        if point.damage:
+            disk, message = next(iter(point.damage.items()))
+            raise conflict(
+                f"recovery point {point_record.point_name} is damaged: {disk}: {message}",
+                "another recovery point",
+            )
+        target = query.target(point_record.hypervisor)
         # A standalone QEMU has no VM to define, and instant recovery streams the disks through a running VM.
-        boots = asked.boot_stopped or asked.at_once or place is Place.QEMU
-        copy = Copy(
-            record=of,
+        boots = query.boot_stopped or query.at_once or target is Hypervisor.QEMU
+        source = RemotePoint(
+            record=point_record,
             vm=name,
             api=url,
-            right=right.token,
-            starts=with_new(found.starts),
-            stays_off=of.stopped and not boots,
+            token=scoped.token,
+            failover_ids=append_new_failover_id(point.starts),
+            stays_off=point_record.stopped and not boots,
         )
-        if asked.at_once and place is not Place.LIBVIRT:
-            words = f"atOnce: instant recovery is not supported for {place}"
-            raise bad_request(words, "for=libvirt, or a request without atOnce")
-        recipe_found = recipe(place, copy, asked.wishes())
+        if query.at_once and target is not Hypervisor.LIBVIRT:
+            message = f"atOnce: instant recovery is not supported for {target}"
+            raise bad_request(message, "for=libvirt, or a request without atOnce")
+        script = generate_start_script(target, source, query.overrides())
     except (RecordError, DefinitionError) as error:
         raise conflict(str(error), "a manual failover: download the disks and create a VM for them") from None
-    vm, host = line(of.vm), line(of.host)
-    state = "shut off" if of.stopped else "running"
-    first = (
-        f"{vm} must be off on its source host, {host}, where it was {state} {duration(found.age)} ago. Two "
+    vm, host = escape_line(point_record.vm), escape_line(point_record.host)
+    state = "shut off" if point_record.stopped else "running"
+    precondition = (
+        f"{vm} must be off on its source host, {host}, where it was {state} {format_duration(point.age)} ago. Two "
         "running instances use the same network addresses, and neither sees the other's writes. If you "
         f"cannot reach {host}, disconnect it from power or from the network."
     )
-    if copy.stays_off:
-        recipe_found.differs(
-            "power state", was="shut off", now="defined but not started", change="&bootStopped=1"
+    if source.stays_off:
+        script.add_difference(
+            "power state", source="shut off", target="defined but not started", hint="&bootStopped=1"
         )
-    told = Start(
-        point=of.place,
-        age=found.age,
-        first=first,
-        differences=tuple(recipe_found.differences),
-        needs=tuple(recipe_found.needs),
-        lost=tuple(recipe_found.lost),
-        commands="\n".join(recipe_found.commands) + "\n",
-        until=right.until,
-        start=copy.starts[-1],
-        stays_off=copy.stays_off,
+    response_body = Start(
+        point=point_record.point_name,
+        age=point.age,
+        first=precondition,
+        differences=tuple(script.differences),
+        needs=tuple(script.prerequisites),
+        lost=tuple(script.lost),
+        commands="\n".join(script.commands) + "\n",
+        until=scoped.until,
+        start=source.failover_ids[-1],
+        stays_off=source.stays_off,
     )
-    return told, recipe_found.text(first)
+    return response_body, script.render(precondition)

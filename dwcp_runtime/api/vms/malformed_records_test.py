@@ -9,15 +9,15 @@ from datetime import timedelta
 
 import pytest
 
-from dwcp_runtime.api.http.client_response import MOST_BYTES
-from dwcp_runtime.node_agent.recovery_point_watcher import CopyWatch
+from dwcp_runtime.api.http.client_response import MAX_RESPONSE_BYTES
+from dwcp_runtime.node_agent.recovery_point_watcher import RecoveryPointWatcher
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.vms.recovery_points import store_layout
-from dwcp_runtime.vms.recovery_points.store_layout import RECORD, SEALED
+from dwcp_runtime.vms.recovery_points.store_layout import RECORD_FILE, SEAL_FILE
 from tests.fakes.point_store import FIRST, PointStore
 from tests.fakes.record_sender import RecordSender
 from tests.fakes.region_services import node_agent
-from tests.fakes.regional_api import ADMIN, opened
+from tests.fakes.regional_api import ADMIN, running_api
 from tests.fakes.transfer_ends import receiving
 
 EXAMPLES = 25
@@ -71,10 +71,10 @@ def mutated(record, rng):
         target = rng.choice((record, record, record, disk))
         target[rng.choice([*target, "unknown"])] = rng.choice(ODD_VALUES)
     text = json.dumps(record).encode()
-    at = rng.randrange(len(text))
+    offset = rng.randrange(len(text))
     damaged = (
-        text[: at + 1],
-        text[:at] + rng.randbytes(1) + text[at + 1 :],
+        text[: offset + 1],
+        text[:offset] + rng.randbytes(1) + text[offset + 1 :],
         text[:-1] + f', "unknown": {DEEP}{"]" * len(DEEP)}}}'.encode(),
     )
     return rng.choice(damaged) if rng.random() < 0.15 else text
@@ -82,32 +82,35 @@ def mutated(record, rng):
 
 def store_record(point, **fields):
     """Replace fields of a stored record, as a release that checked less could have stored them."""
-    rewrite(point, json.dumps(json.loads((point / RECORD).read_bytes()) | fields).encode())
+    rewrite(point, json.dumps(json.loads((point / RECORD_FILE).read_bytes()) | fields).encode())
 
 
 def rewrite(point, text):
-    (point / RECORD).write_bytes(text)
+    (point / RECORD_FILE).write_bytes(text)
     # The store reads a recovery point again when this file changes.
-    os.utime(point / SEALED, ns=(0, time.time_ns()))
+    os.utime(point / SEAL_FILE, ns=(0, time.time_ns()))
 
 
-async def check_confined(place, root, vm="odd"):
+async def check_confined(api, root, vm="odd"):
     """Check all views of the store, and return the entry of `vm` in the VM list."""
-    one = f"/v1/vms/{vm}"
-    for path in ("/v1/vms", "/v1/recovery", one, f"{one}/start?for=libvirt"):
-        status, _, text = await place.ask(path, token=ADMIN.token, Accept="text/plain")
+    vm_path = f"/v1/vms/{vm}"
+    for path in ("/v1/vms", "/v1/recovery", vm_path, f"{vm_path}/start?for=libvirt"):
+        status, _, text = await api.request(path, token=ADMIN.token, Accept="text/plain")
         assert status in ((200, 409) if "/start" in path else (200,)), (path, text)
         assert "\nforged" not in str(text)
-    listed = {each["name"]: each for each in (await place.ask("/v1/vms"))[2]["vms"]}
-    order = {
-        each["name"]: each for each in (await place.ask("/v1/recovery", token=ADMIN.token))[2]["machines"]
+    listed = {each["name"]: each for each in (await api.request("/v1/vms"))[2]["vms"]}
+    boot_order = {
+        each["name"]: each for each in (await api.request("/v1/recovery", token=ADMIN.token))[2]["machines"]
     }
     assert (listed["good"]["complete"], listed["good"]["problem"]) == (1, None)
-    assert order["good"]["point"] == listed["good"]["newest"]["point"]
-    assert order[vm]["problem"] == listed[vm]["problem"]
-    watch = CopyWatch(root)
+    assert boot_order["good"]["point"] == listed["good"]["newest"]["point"]
+    assert boot_order[vm]["problem"] == listed[vm]["problem"]
+    watch = RecoveryPointWatcher(root)
     await watch.refresh()
-    assert {each.vm: each.copies for each in watch.figures} == {"good": 1, vm: listed[vm]["complete"]}
+    assert {each.vm: each.usable_points for each in watch.vm_metrics} == {
+        "good": 1,
+        vm: listed[vm]["complete"],
+    }
     return listed[vm]
 
 
@@ -130,49 +133,49 @@ def store(tmp_path):
         {"host": "a\nforged", "instant": "2999-01-01T00:00:00Z"},
     ],
 )
-async def test_stored_record_beyond_the_limits_still_opens(fields, place, store):
+async def test_stored_record_beyond_the_limits_still_opens(fields, api, store):
     store_record(store.seal(vm="odd"), **fields)
-    listed = await check_confined(place, store.folder)
+    listed = await check_confined(api, store.directory)
     assert (listed["complete"], listed["problem"]) == (1, None)
 
 
-async def test_unreadable_record_is_named_and_the_older_recovery_point_is_used(place, store):
+async def test_unreadable_record_is_named_and_the_older_recovery_point_is_used(api, store):
     older, newer = store.seal(0, "odd"), store.seal(1, "odd")
     rewrite(newer, b"{")
-    listed = await check_confined(place, store.folder)
+    listed = await check_confined(api, store.directory)
     assert listed["newest"]["point"] == older.name
     assert f"recovery point {newer.name} of VM 'odd' cannot be read" in listed["problem"]
     assert listed["problem"] in listed["why"]
 
 
-async def test_stored_record_with_the_name_of_another_vm_is_reported(place, store):
+async def test_stored_record_with_the_name_of_another_vm_is_reported(api, store):
     store_record(store.seal(vm="odd"), vm="good")
-    assert "VM 'odd' is named 'good'" in (await check_confined(place, store.folder))["problem"]
+    assert "VM 'odd' is named 'good'" in (await check_confined(api, store.directory))["problem"]
 
 
 @pytest.mark.parametrize("points", [1, 2])
-async def test_vm_that_cannot_be_loaded_is_named_overdue_and_can_be_deleted(points, place, store):
+async def test_vm_that_cannot_be_loaded_is_named_overdue_and_can_be_deleted(points, api, store):
     # A time without a zone cannot be compared: with two points loading fails, with one describing does.
-    note = [store.seal(minute, "odd", every_seconds=60) for minute in range(points)][-1] / SEALED
+    note = [store.seal(minute, "odd", every_seconds=60) for minute in range(points)][-1] / SEAL_FILE
     sealed = json.loads(note.read_bytes()) | {"at": "2025-01-01T00:00:00", "clock": None}
     note.unlink()
     note.write_text(json.dumps(sealed))
-    listed = await check_confined(place, store.folder)
+    listed = await check_confined(api, store.directory)
     assert (listed["newest"], listed["why"]) == (None, listed["problem"])
     assert "the stored data of VM 'odd' cannot be read" in listed["problem"]
-    watch = CopyWatch(store.folder)
+    watch = RecoveryPointWatcher(store.directory)
     await watch.refresh()
-    assert watch.figures[1].due <= time.time()
-    assert (await place.ask("/v1/vms/odd", "DELETE", ADMIN.token))[0] == 204
+    assert watch.vm_metrics[1].due <= time.time()
+    assert (await api.request("/v1/vms/odd", "DELETE", ADMIN.token))[0] == 204
 
 
 @pytest.mark.slow
-async def test_any_stored_record_leaves_the_other_vms_available(place, store):
+async def test_any_stored_record_leaves_the_other_vms_available(api, store):
     point = store.seal(vm="odd", disks={"vda": b"data"}, definition=QEMU, every_seconds=60)
-    valid = json.loads((point / RECORD).read_bytes())
+    valid = json.loads((point / RECORD_FILE).read_bytes())
     for seed in range(EXAMPLES):
         rewrite(point, mutated(valid, random.Random(seed)))
-        listed = await check_confined(place, store.folder)
+        listed = await check_confined(api, store.directory)
         assert listed["newest"] or listed["why"], seed
         assert "the stored data" not in (listed["problem"] or ""), "no record needs the last resort"
 
@@ -180,43 +183,43 @@ async def test_any_stored_record_leaves_the_other_vms_available(place, store):
 @pytest.mark.slow
 async def test_any_arriving_record_is_stored_or_refused_without_an_internal_error(tmp_path):
     root, states = tmp_path / "store", set()
-    async with receiving(root) as ends, node_agent(root) as port, opened(port) as place:
+    async with receiving(root) as ends, node_agent(root) as port, running_api(port) as api:
         PointStore(root).seal(vm="good")
         sender = RecordSender(ends, tmp_path / "host")
         for seed in range(EXAMPLES):
             text = mutated(await sender.send_disk("odd"), random.Random(seed))
             result = await sender.send_record("odd", text)
             assert result.state is State.DONE or result.code == "root-mismatch", (seed, result.error)
-            assert (await check_confined(place, root))["problem"] is None, seed
+            assert (await check_confined(api, root))["problem"] is None, seed
             states.add(result.state)
     assert states == {State.DONE, State.FAILED}
 
 
 @pytest.mark.long(seconds=60)
-async def test_vm_with_12000_recovery_points_can_be_shown_and_started(place, store):
+async def test_vm_with_12000_recovery_points_can_be_shown_and_started(api, store):
     first = store.seal(vm="odd", disks={"vda": b"data"}, definition=QEMU, not_frozen_why="x" * 100)
-    record = json.loads((first / RECORD).read_bytes())
+    record = json.loads((first / RECORD_FILE).read_bytes())
     for minute in range(1, 12_000):
         instant = FIRST - timedelta(minutes=minute)
         point = first.with_name(f"{instant:%Y%m%dT%H%M%S}.123Z")
         point.mkdir()
-        for name in ("vda.raw", SEALED):
+        for name in ("vda.raw", SEAL_FILE):
             (point / name).hardlink_to(first / name)
-        (point / RECORD).write_text(json.dumps(record | {"instant": instant.isoformat()}))
+        (point / RECORD_FILE).write_text(json.dumps(record | {"instant": instant.isoformat()}))
     # The store has read them when it started.
-    store_layout.points(store.folder, "odd")
-    status, headers, vm = await place.ask("/v1/vms/odd")
+    store_layout.list_points(store.directory, "odd")
+    status, headers, vm = await api.request("/v1/vms/odd")
     assert (status, len(vm["points"])) == (200, 12_000)
-    assert int(headers["Content-Length"]) > MOST_BYTES
-    assert (await place.ask("/v1/vms/odd/start", token=ADMIN.token))[0] == 200
+    assert int(headers["Content-Length"]) > MAX_RESPONSE_BYTES
+    assert (await api.request("/v1/vms/odd/start", token=ADMIN.token))[0] == 200
 
 
 @pytest.mark.long(seconds=15)
-async def test_boot_order_of_more_than_4_mib_is_served(place, store):
+async def test_boot_order_of_more_than_4_mib_is_served(api, store):
     # The reason why such a VM is overdue quotes its host, which takes 12 bytes per character in JSON.
     first = store.seal(-(10**6), "odd", {"vda": b"data"}, every_seconds=1, host="\U0001f600" * 255).parent
     for number in range(1400):
         shutil.copytree(first, first.with_name(f"vm-{number}"), copy_function=os.link)
-    status, _, order = await place.ask("/v1/recovery", token=ADMIN.token)
-    assert (status, len(order["machines"])) == (200, 1402)
-    assert len(json.dumps(order)) > MOST_BYTES
+    status, _, boot_order = await api.request("/v1/recovery", token=ADMIN.token)
+    assert (status, len(boot_order["machines"])) == (200, 1402)
+    assert len(json.dumps(boot_order)) > MAX_RESPONSE_BYTES

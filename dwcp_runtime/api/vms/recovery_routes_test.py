@@ -5,49 +5,49 @@ import pytest
 from charts_py.contract.settings.dwcp import Recovery, RecoveryGroup
 from tests.fakes.point_store import PointStore
 from tests.fakes.region_services import node_agent
-from tests.fakes.regional_api import ADMIN, opened
+from tests.fakes.regional_api import ADMIN, running_api
 
-ORDER = Recovery(order=(RecoveryGroup(machines=("db",)),))
+BOOT_ORDER = Recovery(order=(RecoveryGroup(machines=("db",)),))
 
 
 @pytest.fixture
 @asynccontextmanager
-async def place(tmp_path):
-    async with node_agent(tmp_path, recovery=ORDER) as store, opened(store) as found:
-        yield found
+async def api(tmp_path):
+    async with node_agent(tmp_path, recovery=BOOT_ORDER) as store, running_api(store) as server:
+        yield server
 
 
-async def test_the_region_tells_in_which_order_its_machines_are_started(tmp_path, place):
+async def test_boot_order_lists_vms_by_group_and_requires_admin(tmp_path, api):
     store = PointStore(tmp_path)
     for vm in ("a", "db"):
         store.seal(vm=vm)
-    store.bring(vm="recovery")
-    _, _, told = await place.ask("/v1/recovery", token=ADMIN.token)
-    assert [(each["group"], each["name"]) for each in told["machines"]] == [
+    store.stage(vm="recovery")
+    _, _, body = await api.request("/v1/recovery", token=ADMIN.token)
+    assert [(each["group"], each["name"]) for each in body["machines"]] == [
         (1, "db"),
         (2, "a"),
         (2, "recovery"),
     ]
-    _, _, page = await place.ask("/v1/recovery", token=ADMIN.token, Accept="text/plain")
-    assert page.splitlines()[0] == "VMs in boot order: 3"
+    _, _, text = await api.request("/v1/recovery", token=ADMIN.token, Accept="text/plain")
+    assert text.splitlines()[0] == "VMs in boot order: 3"
     # The marks of starts are for nobody who may only look.
-    assert (await place.ask("/v1/recovery"))[0] == 403
+    assert (await api.request("/v1/recovery"))[0] == 403
 
 
-async def test_the_region_tells_of_the_last_drill_and_of_the_last_that_held(place):
-    async def ended(answered):
-        order = {"machines": 3, "answered": answered, "seconds": 90}
-        status, _, told = await place.ask("/v1/recovery/drill", "POST", ADMIN.token, order)
-        assert (status, told["by"], told["answered"]) == (200, "ann", answered)
-        _, _, page = await place.ask("/v1/vms", Accept="text/plain")
-        return told, page.splitlines()[-1]
+async def test_drill_result_shows_the_last_run_and_the_last_pass(api):
+    async def report_drill(booted):
+        result = {"machines": 3, "answered": booted, "seconds": 90}
+        status, _, body = await api.request("/v1/recovery/drill", "POST", ADMIN.token, result)
+        assert (status, body["by"], body["answered"]) == (200, "ann", booted)
+        _, _, text = await api.request("/v1/vms", Accept="text/plain")
+        return body, text.splitlines()[-1]
 
-    _, page = await ended(2)
-    assert page.endswith(", 2 of 3 VMs booted; no test has passed yet")
-    held, page = await ended(3)
-    assert held["held"] == held["at"]
-    assert page.endswith(", 3 of 3 VMs booted within 90 s")
-    told, page = await ended(1)
-    assert (told["held"], (await place.ask("/v1/vms"))[2]["drill"]) == (held["at"], told)
-    for wrong in ({}, {"machines": -1, "answered": 0, "seconds": 1}, []):
-        assert (await place.ask("/v1/recovery/drill", "POST", ADMIN.token, wrong))[0] == 400
+    _, text = await report_drill(2)
+    assert text.endswith(", 2 of 3 VMs booted; no test has passed yet")
+    passed, text = await report_drill(3)
+    assert passed["held"] == passed["at"]
+    assert text.endswith(", 3 of 3 VMs booted within 90 s")
+    body, text = await report_drill(1)
+    assert (body["held"], (await api.request("/v1/vms"))[2]["drill"]) == (passed["at"], body)
+    for invalid in ({}, {"machines": -1, "answered": 0, "seconds": 1}, []):
+        assert (await api.request("/v1/recovery/drill", "POST", ADMIN.token, invalid))[0] == 400

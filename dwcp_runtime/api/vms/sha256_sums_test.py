@@ -17,29 +17,29 @@ GRACE_SECONDS = 2.0
 
 @pytest.mark.slow
 async def test_checksum_computation_runs_while_the_client_waits_and_stops_when_it_leaves(
-    place, tmp_path, monkeypatch
+    api, tmp_path, monkeypatch
 ):
     point = PointStore(tmp_path).seal(disks=DISKS)
-    read_disk, finish, stopped = disk_checksums.read_disk, threading.Event(), []
+    read_disk, finish, stopped = disk_checksums.verify_disk, threading.Event(), []
 
-    def endless(folder, stored, disk, *, sha256, on_progress):
+    def endless(directory, stored, disk, *, sha256, on_progress):
         def stall(done):
             while not finish.wait(0.01):
                 on_progress(done)
 
         try:
-            return read_disk(folder, stored, disk, sha256=sha256, on_progress=stall)
+            return read_disk(directory, stored, disk, sha256=sha256, on_progress=stall)
         finally:
             stopped.append(disk.name)
 
-    monkeypatch.setattr(disk_checksums, "read_disk", endless)
-    monkeypatch.setattr(disk_checksums, "ABANDONED_SECONDS", GRACE_SECONDS)
-    monkeypatch.setattr(sha256_sums, "LOOK_SECONDS", 0.05)
+    monkeypatch.setattr(disk_checksums, "verify_disk", endless)
+    monkeypatch.setattr(disk_checksums, "ABANDON_AFTER_SECONDS", GRACE_SECONDS)
+    monkeypatch.setattr(sha256_sums, "POLL_INTERVAL_SECONDS", 0.05)
     path = f"/v1/vms/web-1/points/{point.name}/SHA256SUMS.txt"
     try:
         async with (
             aiohttp.ClientSession(headers={"Authorization": f"Bearer {ADMIN.token}"}) as session,
-            session.get(place.base + path) as response,
+            session.get(api.base + path) as response,
         ):
             deadline = time.monotonic() + 1.5 * GRACE_SECONDS
             while time.monotonic() < deadline:
@@ -51,6 +51,6 @@ async def test_checksum_computation_runs_while_the_client_waits_and_stops_when_i
     finally:
         finish.set()
 
-    _, _, sums = await place.ask(path, token=ADMIN.token)
+    _, _, sums = await api.request(path, token=ADMIN.token)
     for name, content in DISKS.items():
         assert f"{hashlib.sha256(content).hexdigest()}  {name}.raw" in sums

@@ -11,16 +11,16 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from charts_py.contract.program.command_line import CommandParser
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.files import remote_directory
 from dwcp_runtime.cli.shared import console, exit_codes, transfer_options
 from dwcp_runtime.cli.shared.program import user_errors
-from dwcp_runtime.cli.shared.target import names_there, target
-from dwcp_runtime.transport.query.differences import Difference, File, differences
+from dwcp_runtime.cli.shared.target import map_remote_names, parse_target
+from dwcp_runtime.transport.query.differences import Difference, FileSummary, find_differences
 
 if TYPE_CHECKING:
-    from dwcp_runtime.transport.query.client import Asker
-    from dwcp_runtime.transport.send.listing import Found, Listing, Portion, Source
+    from dwcp_runtime.transport.query.client import QueryClient
+    from dwcp_runtime.transport.send.listing import Batch, Listing, LocalEntry, SourcePath
 
 
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
@@ -49,93 +49,99 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
 
 
 def _run(arguments: argparse.Namespace) -> int:
-    from dwcp_runtime.transport.send.listing import Listing, Source
+    from dwcp_runtime.transport.send.listing import Listing, SourcePath
 
     with user_errors(ValueError):
-        where, _ = target(arguments.target, default_name="it")
-        named = names_there(arguments.paths, arguments.target.partition("/")[2])
-    sources = [Source.typed(*each) for each in named]
+        receiver, _ = parse_target(arguments.target, default_name="it")
+        remote_names = map_remote_names(arguments.paths, arguments.target.partition("/")[2])
+    sources = [SourcePath.from_argument(*each) for each in remote_names]
     listing = Listing(archive=arguments.archive, filters=transfer_options.filters(arguments))
 
-    async def ask(asker: Asker) -> int:
-        found: list[tuple[str, Difference]] = []
-        portions = listing.portions(sources)
-        while (portion := await asyncio.to_thread(next, portions, None)) is not None:
-            some = await _compare(asker, listing, portion, sources)
-            found += some
+    async def compare_all(client: QueryClient) -> int:
+        all_differences: list[tuple[str, Difference]] = []
+        batches = listing.batches(sources)
+        while (batch := await asyncio.to_thread(next, batches, None)) is not None:
+            batch_differences = await _compare(client, listing, batch, sources)
+            all_differences += batch_differences
             if not arguments.json:
-                for name, what in some:
-                    console.out(line(f"{what:<10} {name}"))
-        unread = [(left.path, left.reason) for left in listing.left]
+                for name, difference in batch_differences:
+                    console.out(escape_line(f"{difference:<10} {name}"))
+        unread = [(skipped.path, skipped.reason) for skipped in listing.skipped]
         if arguments.json:
-            report = [{"difference": what.value, "name": name} for name, what in found]
-            left = [{"path": path, "reason": reason} for path, reason in unread]
-            console.out(json.dumps({"files": listing.files, "differences": report, "left": left}))
+            report = [{"difference": difference.value, "name": name} for name, difference in all_differences]
+            skipped = [{"path": path, "reason": reason} for path, reason in unread]
+            console.out(json.dumps({"files": listing.files, "differences": report, "left": skipped}))
         for path, reason in unread:
-            console.err(line(f"dwcp: {path}: {reason}"))
-        console.err(f"{listing.files} files: {_summary(found)}")
-        return exit_codes.DIFFERENT if found or unread else exit_codes.OK
+            console.err(escape_line(f"dwcp: {path}: {reason}"))
+        console.err(f"{listing.files} files: {_summary(all_differences)}")
+        return exit_codes.DIFFERENT if all_differences or unread else exit_codes.OK
 
-    return remote_directory.run(arguments, where, ask)
+    return remote_directory.run(arguments, receiver, compare_all)
 
 
-def _summary(found: Sequence[tuple[str, Difference]]) -> str:
-    return f"{len(found)} difference{'s' * (len(found) > 1)}" if found else "no differences"
+def _summary(all_differences: Sequence[tuple[str, Difference]]) -> str:
+    return (
+        f"{len(all_differences)} difference{'s' * (len(all_differences) > 1)}"
+        if all_differences
+        else "no differences"
+    )
 
 
 async def _compare(
-    asker: Asker, listing: Listing, portion: Portion, sources: Sequence[Source]
+    client: QueryClient, listing: Listing, batch: Batch, sources: Sequence[SourcePath]
 ) -> list[tuple[str, Difference]]:
     """What differs, while both sides read. The folders that were typed themselves don't count."""
-    from dwcp_runtime.transport.send.listing import is_here
+    from dwcp_runtime.transport.send.listing import exists_locally
 
-    below = {folder.name: folder.below for folder in portion.folders if folder.is_read}
-    names = [*below, *(os.fsdecode(each.entry.name) for each in portion.typed)]
+    prefixes = {
+        directory.name: directory.filter_prefix for directory in batch.directories if directory.is_readable
+    }
+    names = [*prefixes, *(os.fsdecode(each.entry.name) for each in batch.top_level)]
     if not names:
         return []
-    here, answer = await asyncio.gather(
-        asyncio.to_thread(_here, listing, portion), asker.ask("list", names, digests=True)
+    local, response = await asyncio.gather(
+        asyncio.to_thread(_local_files, listing, batch), client.query("list", names, digests=True)
     )
 
-    def counts(name: str, mode: int) -> bool:
+    def is_compared(name: str, mode: int) -> bool:
         """What the patterns leave out here, or another path brings, doesn't count there either."""
-        outer, _, own = name.rpartition("/")
-        return name in here or (
-            outer in below
-            and not listing.filters.excludes(below[outer] + own, is_folder=stat.S_ISDIR(mode))
-            and not is_here(name, sources, listing.filters)
+        parent, _, basename = name.rpartition("/")
+        return name in local or (
+            parent in prefixes
+            and not listing.filters.excludes(prefixes[parent] + basename, is_directory=stat.S_ISDIR(mode))
+            and not exists_locally(name, sources, listing.filters)
         )
 
-    there = {name: File(*rest) for name, *rest in answer.entries if counts(name, rest[0])}
-    for name in [name for name, file in there.items() if name not in here and stat.S_ISDIR(file.mode)]:
-        outer, _, own = name.rpartition("/")
-        below[name] = f"{below[outer]}{own}/"
-        for inner, *rest in (await asker.ask("list", [name], deep=True, digests=True)).entries:
-            if counts(inner, rest[0]):
-                there[inner] = File(*rest)
-                below[inner] = f"{below[name]}{inner[len(name) + 1 :]}/"
-    return differences(here, there, attributes=listing.archive)
+    remote = {name: FileSummary(*rest) for name, *rest in response.entries if is_compared(name, rest[0])}
+    for name in [name for name, file in remote.items() if name not in local and stat.S_ISDIR(file.mode)]:
+        parent, _, basename = name.rpartition("/")
+        prefixes[name] = f"{prefixes[parent]}{basename}/"
+        for inner, *rest in (await client.query("list", [name], deep=True, digests=True)).entries:
+            if is_compared(inner, rest[0]):
+                remote[inner] = FileSummary(*rest)
+                prefixes[inner] = f"{prefixes[name]}{inner[len(name) + 1 :]}/"
+    return find_differences(local, remote, attributes=listing.archive)
 
 
-def _here(listing: Listing, portion: Portion) -> dict[str, File]:
+def _local_files(listing: Listing, batch: Batch) -> dict[str, FileSummary]:
     """What is here, by its name there."""
     return {
-        os.fsdecode(found.entry.name): _file(found, archive=listing.archive)
-        for found in listing.expand(portion)
-        if not (found.entry.is_folder and found.folder and found.folder.outer is None)
+        os.fsdecode(local.entry.name): _describe_file(local, archive=listing.archive)
+        for local in listing.expand(batch)
+        if not (local.entry.is_directory and local.directory and local.directory.parent is None)
     }
 
 
-def _file(found: Found, *, archive: bool) -> File:
+def _describe_file(local: LocalEntry, *, archive: bool) -> FileSummary:
     from dwcp_runtime.transport.send.file_content import content_digest
 
-    entry = found.entry
-    return File(
+    entry = local.entry
+    return FileSummary(
         entry.mode & 0o177777,
         entry.size if entry.is_file else 0,
         entry.modified,
         os.fsdecode(entry.user_name) or str(entry.user),
         os.fsdecode(entry.group_name) or str(entry.group),
         os.fsdecode(entry.link),
-        content_digest(found.path, entry.size, follow=not archive) if entry.is_file else None,
+        content_digest(local.path, entry.size, follow=not archive) if entry.is_file else None,
     )

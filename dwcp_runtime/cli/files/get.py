@@ -22,23 +22,23 @@ from dwcp_runtime.cli.shared import (
     watched_transfer,
 )
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, run_async, user_errors
-from dwcp_runtime.cli.shared.quantities import size
-from dwcp_runtime.cli.shared.target import source
-from dwcp_runtime.transport.connection.channel import reason
+from dwcp_runtime.cli.shared.quantities import format_size
+from dwcp_runtime.cli.shared.target import parse_source
+from dwcp_runtime.transport.connection.channel import describe_os_error
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.get.request import GetRequest
 from dwcp_runtime.transport.progress import State
-from dwcp_runtime.transport.target_name import RECEIVER_FOLDER
+from dwcp_runtime.transport.target_name import RECEIVER_DIR
 from dwcp_runtime.transport.wire.errors import ErrorCode
 
 if TYPE_CHECKING:
-    from dwcp_runtime.transport.get.downloader import Getter
+    from dwcp_runtime.transport.get.downloader import Downloader
 
 
-_OUTPUT: Final = "-"
+_STDOUT: Final = "-"
 """The PATH that means standard output. A file of that name is `./-`."""
 
-_POURED_BYTES: Final = 1 << 20
+_COPY_BUFFER_BYTES: Final = 1 << 20
 
 
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
@@ -75,7 +75,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             "--json": "print the result as a JSON object",
         },
     )
-    transfer_options.add_changes(parser, "local files that the receiver does not have", "")
+    transfer_options.add_change_options(parser, "local files that the receiver does not have", "")
     transfer_options.add_patterns(parser)
     transfer_options.add(parser)
     watched_transfer.add_quiet(parser)
@@ -85,120 +85,124 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
 
 
 def _run(arguments: argparse.Namespace) -> int:
-    if arguments.path != _OUTPUT:
-        return _run_to(arguments, arguments.path)
+    if arguments.path != _STDOUT:
+        return _download_to(arguments, arguments.path)
     if arguments.json:
         raise UserError("--json cannot be combined with - as PATH, because both write to standard output")
-    with tempfile.TemporaryDirectory(prefix="dwcp-") as folder:
-        whole = Path(folder, "whole")
-        code = _run_to(arguments, str(whole))
-        if code == exit_codes.OK and not _pour(whole):
+    with tempfile.TemporaryDirectory(prefix="dwcp-") as directory:
+        download = Path(directory, "whole")
+        code = _download_to(arguments, str(download))
+        if code == exit_codes.OK and not _copy_to_stdout(download):
             return console.fail(
                 "dwcp: could not write the whole file to standard output", exit_codes.NO_SPACE
             )
     return code
 
 
-def _pour(file: Path) -> bool:
+def _copy_to_stdout(file: Path) -> bool:
     """Write a file to standard output; whether all of it was taken."""
     try:
-        with file.open("rb") as found:
-            shutil.copyfileobj(found, sys.stdout.buffer, _POURED_BYTES)
+        with file.open("rb") as stream:
+            shutil.copyfileobj(stream, sys.stdout.buffer, _COPY_BUFFER_BYTES)
         sys.stdout.flush()
     except OSError:
         return False
     return True
 
 
-def _run_to(arguments: argparse.Namespace, path: str) -> int:
-    with single_run.only_run(arguments, [arguments.source, *arguments.names, arguments.path]):
+def _download_to(arguments: argparse.Namespace, path: str) -> int:
+    with single_run.exclusive_run(arguments, [arguments.source, *arguments.names, arguments.path]):
         with user_errors(ValueError):
-            where, name = source(arguments.source.rstrip("/"))
-            is_many = transfer_options.is_many(arguments) or arguments.names or arguments.source.endswith("/")
-            transfer_options.most_deletes(arguments)
+            receiver, name = parse_source(arguments.source.rstrip("/"))
+            is_many = (
+                transfer_options.has_multi_file_option(arguments)
+                or arguments.names
+                or arguments.source.endswith("/")
+            )
+            transfer_options.max_deletes(arguments)
             request = GetRequest(
                 name=name,
-                path=Path(path) if is_many else _place(path, name),
-                peer=str(where),
+                path=Path(path) if is_many else _resolve_destination(path, name),
+                peer=str(receiver),
                 streams=transfer_options.streams(arguments),
                 level=transfer_options.level(arguments),
-                rate_limit=transfer_options.rate_by_time(arguments).now(),
-                patience=transfer_options.patience(arguments),
+                rate_limit=transfer_options.rate_by_time(arguments).current_rate(),
+                retry_timeout=transfer_options.retry_timeout(arguments),
             )
-            dial = tls_options.dialling(arguments, where)
-        no_file = None
+            dial = tls_options.create_dialer(arguments, receiver)
+        not_found_message = None
         if not is_many:
-            _check_folder(request.path.parent)
+            _check_writable(request.path.parent)
             try:
                 return run_async(_get(arguments, request, dial))
-            except _NoFileError as error:
+            except _RemoteFileNotFoundError as error:
                 # It may be a folder.
-                no_file = str(error)
+                not_found_message = str(error)
         from dwcp_runtime.cli.files import get_many
 
-        return run_async(get_many.run(arguments, path, request, dial, no_file=no_file))
+        return run_async(get_many.run(arguments, path, request, dial, not_found_message=not_found_message))
 
 
-class _NoFileError(Exception):
+class _RemoteFileNotFoundError(Exception):
     """There is no such file, as the other side says it."""
 
 
-def _place(text: str, name: str) -> Path:
+def _resolve_destination(text: str, name: str) -> Path:
     """Where to store the file called `name`, without links. ValueError for what can't be replaced."""
     path = Path(text)
     if text.endswith("/") or path.is_dir():
         path /= name.rpartition("/")[2]
-    circle = ValueError(f"cannot resolve {path}: too many levels of symbolic links")
+    loop_error = ValueError(f"cannot resolve {path}: too many levels of symbolic links")
     try:
-        found = path.resolve()
-    except (OSError, RuntimeError) as problem:
-        raise circle from problem
-    if found.is_symlink():
+        resolved = path.resolve()
+    except (OSError, RuntimeError) as error:
+        raise loop_error from error
+    if resolved.is_symlink():
         # Since Python 3.13 a circle comes back as it is.
-        raise circle
-    if not found.parent.is_dir():
+        raise loop_error
+    if not resolved.parent.is_dir():
         raise ValueError(
-            f"cannot store {path}: {found.parent} is not a directory; create it or choose another PATH"
+            f"cannot store {path}: {resolved.parent} is not a directory; create it or choose another PATH"
         )
-    if found.exists() and not found.is_file():
+    if resolved.exists() and not resolved.is_file():
         raise ValueError(f"cannot store {path}: it exists and is not a regular file")
-    return found
+    return resolved
 
 
-def _check_folder(folder: Path) -> None:
+def _check_writable(directory: Path) -> None:
     """Fail now where nothing can be stored, and not when the file begins to come."""
     try:
-        (folder / RECEIVER_FOLDER).mkdir(exist_ok=True)
-    except OSError as problem:
+        (directory / RECEIVER_DIR).mkdir(exist_ok=True)
+    except OSError as error:
         raise UserError(
-            f"cannot write to {folder}: {reason(problem)}; choose a PATH in a writable directory"
-        ) from problem
+            f"cannot write to {directory}: {describe_os_error(error)}; choose a PATH in a writable directory"
+        ) from error
 
 
 async def _get(arguments: argparse.Namespace, request: GetRequest, dial: Dial) -> int:
-    from dwcp_runtime.transport.get.downloader import Getter
+    from dwcp_runtime.transport.get.downloader import Downloader
 
-    getter = Getter(request, dial=dial)
+    getter = Downloader(request, dial=dial)
     await watched_transfer.watch(
         getter.run(),
-        bar=lambda width: _comparing(getter) or progress_line.bar(getter.progress(), width=width),
-        line=lambda: _comparing(getter) or progress_line.line(getter.progress()),
+        bar=lambda width: _comparison_status(getter) or progress_line.bar(getter.progress(), width=width),
+        line=lambda: _comparison_status(getter) or progress_line.line(getter.progress()),
         quiet=arguments.quiet,
     )
     outcome, error = getter.progress(), getter.error
     if error is not None and error.code is ErrorCode.BAD_NAME and error.from_peer:
-        raise _NoFileError(error.told)
+        raise _RemoteFileNotFoundError(error.display_message)
     if not (arguments.quiet and outcome.state is State.DONE):
         # The path of what goes to standard output says nothing to people.
-        called = request.name if arguments.path == _OUTPUT else outcome.name
-        console.err(progress_line.summary(replace(outcome, name=called)))
+        display_name = request.name if arguments.path == _STDOUT else outcome.name
+        console.err(progress_line.summary(replace(outcome, name=display_name)))
     if arguments.json:
-        console.outcome(outcome.as_json())
+        console.print_json(outcome.as_json())
     if outcome.state is State.DONE:
         return exit_codes.OK
-    return exit_codes.INTERRUPTED if error is None else exit_codes.of_get(error)
+    return exit_codes.INTERRUPTED if error is None else exit_codes.for_get_error(error)
 
 
-def _comparing(getter: Getter) -> str:
+def _comparison_status(getter: Downloader) -> str:
     """What to say while the older version is read; nothing before and afterwards."""
-    return f"reading the existing file, {size(getter.compared)} so far" if getter.comparing else ""
+    return f"reading the existing file, {format_size(getter.compared)} so far" if getter.comparing else ""

@@ -6,50 +6,50 @@ import pytest
 
 from tests.fakes.transfer_ends import image
 
-TIME = 10**18
+MTIME_NS = 10**18
 
 
-def state(top):
+def modes_and_mtimes(root):
     return {
-        path.relative_to(top).as_posix(): (path.lstat().st_mode, path.lstat().st_mtime_ns)
-        for path in [top, *top.rglob("*")]
+        path.relative_to(root).as_posix(): (path.lstat().st_mode, path.lstat().st_mtime_ns)
+        for path in [root, *root.rglob("*")]
     }
 
 
 @pytest.mark.slow
-def test_a_folder_is_got_as_it_is_and_the_same_command_brings_what_is_new(tmp_path, dwcp):
-    here, there = tmp_path / "here", tmp_path / "there"
-    (there / "vm/in").mkdir(parents=True)
-    image(there / "vm/in/small", 100)
-    image(there / "vm/large", 9 << 20)
-    (there / "vm/link").symlink_to("in")
-    (there / "vm/in").chmod(0o700)
-    os.utime(there / "vm", ns=(TIME, TIME))
-    code, lines, said = dwcp("get", "{}/vm", here, "-an")
-    assert (code, len(lines), here.exists()) == (0, 4, False), said
-    code, again, said = dwcp("get", "{}/vm", here, "-av")
-    assert (code, again) == (0, lines), said
-    assert state(here / "vm") == state(there / "vm")
-    (here / "vm/mine").touch()
-    image(there / "vm/in/small", 200)
-    code, lines, said = dwcp("get", "{}/vm", here, "-av", "--delete")
-    assert code == 0, said
-    assert {f"send   {here}/vm/in/small", f"remove {here}/vm/mine"} <= set(lines)
-    assert (here / "vm/large").read_bytes() == (there / "vm/large").read_bytes()
-    assert {path.name for path in (here / "vm").iterdir()} == {"in", "large", "link"}
+def test_get_archive_mirrors_directory_and_rerun_applies_changes(tmp_path, dwcp):
+    local, remote = tmp_path / "here", tmp_path / "there"
+    (remote / "vm/in").mkdir(parents=True)
+    image(remote / "vm/in/small", 100)
+    image(remote / "vm/large", 9 << 20)
+    (remote / "vm/link").symlink_to("in")
+    (remote / "vm/in").chmod(0o700)
+    os.utime(remote / "vm", ns=(MTIME_NS, MTIME_NS))
+    code, lines, stderr = dwcp("get", "{}/vm", local, "-an")
+    assert (code, len(lines), local.exists()) == (0, 4, False), stderr
+    code, real_lines, stderr = dwcp("get", "{}/vm", local, "-av")
+    assert (code, real_lines) == (0, lines), stderr
+    assert modes_and_mtimes(local / "vm") == modes_and_mtimes(remote / "vm")
+    (local / "vm/mine").touch()
+    image(remote / "vm/in/small", 200)
+    code, lines, stderr = dwcp("get", "{}/vm", local, "-av", "--delete")
+    assert code == 0, stderr
+    assert {f"send   {local}/vm/in/small", f"remove {local}/vm/mine"} <= set(lines)
+    assert (local / "vm/large").read_bytes() == (remote / "vm/large").read_bytes()
+    assert {path.name for path in (local / "vm").iterdir()} == {"in", "large", "link"}
 
 
-def test_several_names_go_into_a_folder_and_what_is_not_there_is_named(tmp_path, dwcp):
-    here, there = tmp_path / "here", tmp_path / "there"
-    (there / "in").mkdir()
+def test_get_several_names_into_directory_and_report_missing_ones(tmp_path, dwcp):
+    local, remote = tmp_path / "here", tmp_path / "there"
+    (remote / "in").mkdir()
     for name in ("a", "b", "in/c"):
-        image(there / name, 100)
-    code, _, said = dwcp("get", "{}/a", "in", "gone", here)
-    assert (code, "gone: no such file" in said) == (8, True)
-    assert (here / "a").read_bytes() == (there / "a").read_bytes()
-    assert (here / "in/c").read_bytes() == (there / "in/c").read_bytes()
+        image(remote / name, 100)
+    code, _, stderr = dwcp("get", "{}/a", "in", "gone", local)
+    assert (code, "gone: no such file" in stderr) == (8, True)
+    assert (local / "a").read_bytes() == (remote / "a").read_bytes()
+    assert (local / "in/c").read_bytes() == (remote / "in/c").read_bytes()
     # Without any option it may be a folder, too.
     assert dwcp("get", "{}/in", tmp_path / "other")[0] == 0
     assert (tmp_path / "other/in/c").exists()
-    code, _, said = dwcp("get", "{}/gone", tmp_path / "other")
-    assert (code, "no such file" in said) == (2, True)
+    code, _, stderr = dwcp("get", "{}/gone", tmp_path / "other")
+    assert (code, "no such file" in stderr) == (2, True)

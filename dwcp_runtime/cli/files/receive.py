@@ -18,18 +18,18 @@ import uvloop
 
 from charts_py.contract.access import ports
 from charts_py.contract.program.command_line import CommandParser
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.dwcp import History, Scrub
 from dwcp_runtime.cli.shared import console, exit_codes, progress_line, quantities, tls_options
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, keep_prefix, user_errors
-from dwcp_runtime.cli.shared.target import address
+from dwcp_runtime.cli.shared.target import parse_receiver
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.options import Address
-from dwcp_runtime.process.tls_context import TlsFolder
-from dwcp_runtime.transport.connection.channel import reason
+from dwcp_runtime.process.tls_context import TlsDirectory
+from dwcp_runtime.transport.connection.channel import describe_os_error
 from dwcp_runtime.transport.progress import Progress
-from dwcp_runtime.transport.target_name import RECEIVER_FOLDER
+from dwcp_runtime.transport.target_name import RECEIVER_DIR
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms.recovery_points import retention
 from dwcp_runtime.vms.recovery_points.identity import owner_of
@@ -41,7 +41,9 @@ _YEAR_SECONDS: Final = 365 * 24 * 3600
 
 _PERIODS: Final = {"hourly": "hours", "daily": "days", "weekly": "weeks"}
 
-_UNSAID: Final = f"{retention.DAYS} if the file system supports reflinks, otherwise 0"
+_KEEP_DAILY_DEFAULT_HELP: Final = (
+    f"{retention.DEFAULT_KEEP_DAILY} if the file system supports reflinks, otherwise 0"
+)
 
 
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
@@ -93,13 +95,13 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         help="allowed hosts between which VMs migrate. A VM keeps one recovery point history, whichever of "
         "these hosts sends it. Repeatable",
     )
-    for period, words in _PERIODS.items():
+    for period, unit in _PERIODS.items():
         parser.add_argument(
             f"--keep-{period}",
             type=int,
             metavar="N",
-            help=f"retain each VM's first recovery point from each of the last N {words}, regardless of "
-            f"the sender's --keep (default: {_UNSAID if period == 'daily' else 0})",
+            help=f"retain each VM's first recovery point from each of the last N {unit}, regardless of "
+            f"the sender's --keep (default: {_KEEP_DAILY_DEFAULT_HELP if period == 'daily' else 0})",
         )
     parser.add_argument(
         "--scrub-rate",
@@ -123,33 +125,33 @@ def _run(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.vms.recovery_points.scrub import Scrubber
 
     with user_errors(ValueError):
-        where = address(arguments.listen or ("127.0.0.1" if arguments.insecure else "[::]"))
-        certificates = tls_options.folder(arguments, where.host)
+        listen_address = parse_receiver(arguments.listen or ("127.0.0.1" if arguments.insecure else "[::]"))
+        certificates = tls_options.load_certificates(arguments, listen_address.host)
         if certificates and not arguments.allow:
             raise ValueError(
                 "no sender is allowed; pass the name in each sender's certificate with --allow NAME"
             )
-        together = _together(arguments.together, arguments.allow)
-        kept = _history(arguments)
+        host_groups = _parse_host_groups(arguments.together, arguments.allow)
+        retention_policy = _retention_policy(arguments)
         scrub = _scrub_policy(arguments)
     try:
         # Fails now where nothing can be stored, and not when the first sender has begun.
-        (arguments.folder / RECEIVER_FOLDER).mkdir(parents=True, exist_ok=True)
-    except OSError as problem:
+        (arguments.folder / RECEIVER_DIR).mkdir(parents=True, exist_ok=True)
+    except OSError as error:
         raise UserError(
-            f"cannot write to {arguments.folder}: {reason(problem)}; choose a directory that you can write "
+            f"cannot write to {arguments.folder}: {describe_os_error(error)}; choose a directory that you can write "
             "to or create"
-        ) from problem
+        ) from error
     # Else a warning would be its bare name, without the file that it is about.
     logs.configure(as_json=False, level=logging.WARNING)
-    retention.tell(arguments.folder, kept)
+    retention.set_policy(arguments.folder, retention_policy)
     with closing(Scrubber(arguments.folder, scrub)) as scrubber:
         scrubber.start()
-        return uvloop.run(_receive(arguments, where, certificates, together))
+        return uvloop.run(_receive(arguments, listen_address, certificates, host_groups))
 
 
-def _together(words: Sequence[str], allowed: Sequence[str]) -> list[list[str]]:
-    groups, allowed = [each.lower().split(",") for each in words], [each.lower() for each in allowed]
+def _parse_host_groups(values: Sequence[str], allowed: Sequence[str]) -> list[list[str]]:
+    groups, allowed = [each.lower().split(",") for each in values], [each.lower() for each in allowed]
     names = list(chain(*groups))
     for name in names:
         if name not in allowed:
@@ -163,13 +165,13 @@ def _together(words: Sequence[str], allowed: Sequence[str]) -> list[list[str]]:
     return groups
 
 
-def _history(arguments: argparse.Namespace) -> History:
-    wanted = {period: getattr(arguments, f"keep_{period}") for period in _PERIODS}
-    for period, count in wanted.items():
+def _retention_policy(arguments: argparse.Namespace) -> History:
+    counts = {period: getattr(arguments, f"keep_{period}") for period in _PERIODS}
+    for period, count in counts.items():
         if count is not None and count < 0:
             raise ValueError(f"invalid value {count} for --keep-{period}: expected 0 or more")
     return History(
-        keep_hourly=wanted["hourly"] or 0, keep_daily=wanted["daily"], keep_weekly=wanted["weekly"] or 0
+        keep_hourly=counts["hourly"] or 0, keep_daily=counts["daily"], keep_weekly=counts["weekly"] or 0
     )
 
 
@@ -178,70 +180,77 @@ def _scrub_policy(arguments: argparse.Namespace) -> ScrubPolicy:
 
     if arguments.scrub_rate < 1:
         raise ValueError(f"invalid value {arguments.scrub_rate} for --scrub-rate: expected 1 or more")
-    seconds = quantities.seconds(arguments.scrub_every, least=1, most=_YEAR_SECONDS, option="--scrub-every")
+    seconds = quantities.parse_duration(
+        arguments.scrub_every, minimum=1, maximum=_YEAR_SECONDS, option="--scrub-every"
+    )
     return ScrubPolicy(bytes_per_second=arguments.scrub_rate << 20, interval=timedelta(seconds=seconds))
 
 
 async def _receive(
     arguments: argparse.Namespace,
-    where: Address,
-    certificates: TlsFolder | None,
-    together: Sequence[Sequence[str]],
+    listen_address: Address,
+    certificates: TlsDirectory | None,
+    host_groups: Sequence[Sequence[str]],
 ) -> int:
-    from dwcp_runtime.transport.connection.listen import Arrival, listen
+    from dwcp_runtime.transport.connection.listen import AcceptedConnection, listen
     from dwcp_runtime.transport.get.server import GetServer
-    from dwcp_runtime.transport.query.server import AskServer
+    from dwcp_runtime.transport.query.server import QueryServer
     from dwcp_runtime.transport.receive.receiver import Receiver
-    from dwcp_runtime.vms.recovery_points.arrival import PointKeeper
+    from dwcp_runtime.vms.recovery_points.arrival import RecoveryPointHandler
 
     # Of several names of one certificate the first counts, so they have an order.
-    folder, allowed = arguments.folder, sorted(map(str.lower, arguments.allow))
+    directory, allowed = arguments.folder, sorted(map(str.lower, arguments.allow))
 
-    def tell_end(progress: Progress) -> None:
-        to = f"to {progress.peer}: " if progress.direction == "out" else ""
+    def report_finished(progress: Progress) -> None:
+        prefix = f"to {progress.peer}: " if progress.direction == "out" else ""
         console.out(
-            json.dumps(progress.as_json()) if arguments.json else to + progress_line.summary(progress)
+            json.dumps(progress.as_json()) if arguments.json else prefix + progress_line.summary(progress)
         )
 
-    def complain(peer: str, problem: DwcpError, times: int) -> None:
-        again = f" ({times} times)" if times > 1 else ""
-        console.err(line(f"dwcp: {peer}: {problem.told}{again}"))
+    def report_error(peer: str, error: DwcpError, times: int) -> None:
+        repeats = f" ({times} times)" if times > 1 else ""
+        console.err(escape_line(f"dwcp: {peer}: {error.display_message}{repeats}"))
 
     receiver = Receiver(
-        folder, on_ended=tell_end, write_devices=arguments.write_devices, super_user=arguments.super
+        directory, on_ended=report_finished, write_devices=arguments.write_devices, super_user=arguments.super
     )
-    gets = GetServer(folder, on_ended=tell_end)
+    get_server = GetServer(directory, on_ended=report_finished)
     if arguments.readable:
-        receiver.on_get = gets.serve
-        receiver.on_ask = AskServer(folder, send_many=gets.send_many).serve
+        receiver.on_get = get_server.serve
+        receiver.on_ask = QueryServer(directory, send_many=get_server.send_many).serve
 
-    async def arrived(arrival: Arrival) -> None:
+    async def on_connection(arrival: AcceptedConnection) -> None:
         peer = arrival.name or arrival.channel.peer
-        owner = owner_of(arrival.name, allowed, together) if arrival.name else None
-        await receiver.serve(arrival.channel, peer, welcomed=arrival.welcome, keeper=PointKeeper(owner))
+        owner = owner_of(arrival.name, allowed, host_groups) if arrival.name else None
+        await receiver.serve(
+            arrival.channel,
+            peer,
+            on_established=arrival.mark_established,
+            point_handler=RecoveryPointHandler(owner),
+        )
 
     try:
         listener = await listen(
-            where.host if where.host != "::" else "",
-            where.port,
-            arrived,
+            listen_address.host if listen_address.host != "::" else "",
+            listen_address.port,
+            on_connection,
             contexts=certificates.contexts if certificates else None,
             allowed=lambda: allowed,
             refuse=receiver.refuse,
-            report=complain,
+            report=report_error,
         )
-    except DwcpError as problem:
-        raise UserError(problem.message) from problem
+    except DwcpError as error:
+        raise UserError(error.message) from error
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, stop.set)
-    tell = console.err if arguments.json else console.out
-    tell(f"listening on {Address(host=where.host, port=listener.port)}")
+    announce = console.err if arguments.json else console.out
+    announce(f"listening on {Address(host=listen_address.host, port=listener.port)}")
     await stop.wait()
     receiver.drain()
     await receiver.interrupt()
-    await gets.interrupt()
+    await get_server.interrupt()
     await listener.close()
     receiver.close()
     return exit_codes.STOPPED

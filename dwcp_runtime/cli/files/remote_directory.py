@@ -12,16 +12,16 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
 from charts_py.contract.program.command_line import CommandParser
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console, exit_codes, tls_options, transfer_options
 from dwcp_runtime.cli.shared.program import add_aliases, run_async, user_errors
-from dwcp_runtime.cli.shared.quantities import size
-from dwcp_runtime.cli.shared.target import address, hint
+from dwcp_runtime.cli.shared.quantities import format_size
+from dwcp_runtime.cli.shared.target import parse_receiver, repeated_host_hint
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.transport.wire.errors import DwcpError
 
 if TYPE_CHECKING:
-    from dwcp_runtime.transport.query.client import Answer, Asker
+    from dwcp_runtime.transport.query.client import QueryClient, QueryResult
 
 
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
@@ -34,29 +34,31 @@ def add_receiver_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--peer", metavar="NAME", help="name to expect in the receiver's certificate (default: HOST)"
     )
-    transfer_options.add_patience(parser)
+    transfer_options.add_timeout(parser)
     parser.add_argument("--json", action="store_true", help="print the result as a JSON object")
     add_aliases(parser, {"--patience": "--timeout"})
 
 
-def run(arguments: argparse.Namespace, where: Address, ask: Callable[[Asker], Awaitable[int]]) -> int:
+def run(
+    arguments: argparse.Namespace, receiver: Address, query: Callable[[QueryClient], Awaitable[int]]
+) -> int:
     """Ask the receiver at `where`. The exit code: what `ask` returns, or that of a DwcpError."""
-    from dwcp_runtime.transport.query.client import Asker
+    from dwcp_runtime.transport.query.client import QueryClient
 
     with user_errors(ValueError):
-        patience = transfer_options.patience(arguments)
-        dial = tls_options.dialling(arguments, where)
+        timeout = transfer_options.retry_timeout(arguments)
+        dial = tls_options.create_dialer(arguments, receiver)
 
     async def work() -> int:
-        asking = asyncio.ensure_future(ask(Asker(dial=dial, peer=str(where), patience=patience)))
+        task = asyncio.ensure_future(query(QueryClient(dial=dial, peer=str(receiver), retry_timeout=timeout)))
         for number in (signal.SIGINT, signal.SIGTERM):
-            asyncio.get_running_loop().add_signal_handler(number, asking.cancel)
+            asyncio.get_running_loop().add_signal_handler(number, task.cancel)
         try:
-            return await asking
+            return await task
         except asyncio.CancelledError:
             return exit_codes.INTERRUPTED
-        except DwcpError as problem:
-            return console.fail(f"dwcp: {problem.told}", exit_codes.of_get(problem))
+        except DwcpError as error:
+            return console.fail(f"dwcp: {error.display_message}", exit_codes.for_get_error(error))
 
     return run_async(work())
 
@@ -67,7 +69,7 @@ def _add_ls(commands: argparse._SubParsersAction[CommandParser]) -> None:
         help="list the files on a receiver",
         description="List the files and partial transfers on a receiver that runs `dwcp receive --readable`.",
         example="dwcp ls backup.example.com/vm42 --tls certs",
-        exit_codes=exit_codes.ASK,
+        exit_codes=exit_codes.QUERY,
     )
     parser.add_argument(
         "target", metavar="HOST[:PORT][/NAME]", help="the receiver, and a remote file or directory"
@@ -80,43 +82,47 @@ def _add_ls(commands: argparse._SubParsersAction[CommandParser]) -> None:
 def _ls(arguments: argparse.Namespace) -> int:
     host, _, name = arguments.target.partition("/")
     with user_errors(ValueError):
-        where = address(host)
+        receiver = parse_receiver(host)
     name = name.rstrip("/")
 
-    async def ask(asker: Asker) -> int:
-        answer = await asker.ask("list", [name], deep=arguments.recursive, arriving=True)
-        arriving = [each for each in answer.arriving if _is_below(each[0], name)]
+    async def query(client: QueryClient) -> int:
+        response = await client.query("list", [name], deep=arguments.recursive, arriving=True)
+        partials = [item for item in response.arriving if _is_below(item[0], name)]
         if arguments.json:
-            console.out(json.dumps(_report(answer, arriving)))
+            console.out(json.dumps(_listing_as_json(response, partials)))
         else:
-            for entry in answer.entries:
-                console.out(line(_line(entry)))
-            for its_name, whole, there, modified in arriving:
-                shown = its_name or "(name not recorded by the older version that received it)"
-                console.out(line(f"partial: {size(there)} of {size(whole)}  {_time(modified)}  {shown}"))
-        refused = [each for each in answer.refused if not arriving]
-        for each, reason in refused:
-            console.err(line(f"dwcp: {each}: {reason}"))
+            for entry in response.entries:
+                console.out(escape_line(_format_entry(entry)))
+            for partial_name, total, stored, modified in partials:
+                shown = partial_name or "(name not recorded by the older version that received it)"
+                console.out(
+                    escape_line(
+                        f"partial: {format_size(stored)} of {format_size(total)}  {_format_time(modified)}  {shown}"
+                    )
+                )
+        refused = [item for item in response.refused if not partials]
+        for item, reason in refused:
+            console.err(escape_line(f"dwcp: {item}: {reason}"))
         return exit_codes.BAD_INPUT if refused else exit_codes.OK
 
-    return run(arguments, where, ask)
+    return run(arguments, receiver, query)
 
 
-def _is_below(found: str | None, name: str) -> bool:
-    return not name or (found is not None and f"{found}/".startswith(f"{name}/"))
+def _is_below(path: str | None, name: str) -> bool:
+    return not name or (path is not None and f"{path}/".startswith(f"{name}/"))
 
 
-def _line(entry: list[Any]) -> str:
+def _format_entry(entry: list[Any]) -> str:
     name, mode, length, modified, user, group, link, _ = entry
     shown = f"{name} -> {link}" if link else name
-    return f"{stat.filemode(mode)} {user:<8} {group:<8} {length:>13} {_time(modified / 1e9)} {shown}"
+    return f"{stat.filemode(mode)} {user:<8} {group:<8} {length:>13} {_format_time(modified / 1e9)} {shown}"
 
 
-def _time(seconds: float) -> str:
+def _format_time(seconds: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(seconds))
 
 
-def _report(answer: Answer, arriving: list[list[Any]]) -> dict[str, Any]:
+def _listing_as_json(response: QueryResult, partials: list[list[Any]]) -> dict[str, Any]:
     return {
         "entries": [
             {
@@ -128,11 +134,11 @@ def _report(answer: Answer, arriving: list[list[Any]]) -> dict[str, Any]:
                 "group": group,
                 "link": link,
             }
-            for name, mode, length, modified, user, group, link, _ in answer.entries
+            for name, mode, length, modified, user, group, link, _ in response.entries
         ],
         "arriving": [
-            {"name": name, "size": whole, "durable": there, "modified": modified}
-            for name, whole, there, modified in arriving
+            {"name": name, "size": total, "durable": stored, "modified": modified}
+            for name, total, stored, modified in partials
         ],
     }
 
@@ -144,7 +150,7 @@ def _add_rm(commands: argparse._SubParsersAction[CommandParser]) -> None:
         description="Delete files, and any partial transfers with their names, on a receiver that runs "
         "`dwcp receive --readable`.",
         example="dwcp rm -r backup.example.com/vm42 --tls certs",
-        exit_codes=exit_codes.ASK,
+        exit_codes=exit_codes.QUERY,
     )
     parser.add_argument(
         "target", metavar="HOST[:PORT]/NAME", help="the receiver, and a remote file or directory"
@@ -161,19 +167,19 @@ def _rm(arguments: argparse.Namespace) -> int:
     host, _, first = arguments.target.partition("/")
     names = [name.rstrip("/") for name in (first, *arguments.names)]
     with user_errors(ValueError):
-        where = address(host)
+        receiver = parse_receiver(host)
         if not all(names):
             raise ValueError(f"{arguments.target!r} has no file name; expected HOST[:PORT]/NAME")
 
-    async def ask(asker: Asker) -> int:
-        answer = await asker.ask("remove", names, deep=arguments.recursive)
-        for name, reason in answer.refused:
+    async def query(client: QueryClient) -> int:
+        response = await client.query("remove", names, deep=arguments.recursive)
+        for name, reason in response.refused:
             advice = "; use -r to delete it with its contents" if reason == "it is a folder" else ""
-            advice += hint(arguments.target, name)
-            console.err(line(f"dwcp: {name}: {reason}{advice}"))
+            advice += repeated_host_hint(arguments.target, name)
+            console.err(escape_line(f"dwcp: {name}: {reason}{advice}"))
         if arguments.json:
-            left = [{"path": name, "reason": reason} for name, reason in answer.refused]
-            console.out(json.dumps({"removed": answer.removed, "left": left}))
-        return exit_codes.BAD_INPUT if answer.refused else exit_codes.OK
+            skipped = [{"path": name, "reason": reason} for name, reason in response.refused]
+            console.out(json.dumps({"removed": response.removed, "left": skipped}))
+        return exit_codes.BAD_INPUT if response.refused else exit_codes.OK
 
-    return run(arguments, where, ask)
+    return run(arguments, receiver, query)

@@ -13,7 +13,7 @@ from pathlib import Path, PurePath
 from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract.program.command_line import CommandParser
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import (
     console,
     exit_codes,
@@ -24,8 +24,8 @@ from dwcp_runtime.cli.shared import (
     watched_transfer,
 )
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, run_async, user_errors
-from dwcp_runtime.cli.shared.quantities import duration, size
-from dwcp_runtime.cli.shared.target import names_there, target
+from dwcp_runtime.cli.shared.quantities import format_duration, format_size
+from dwcp_runtime.cli.shared.target import map_remote_names, parse_target
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.send.pipe_source import PIPE_BLOCK, PipeSource
@@ -33,21 +33,21 @@ from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import NONE, Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frames import NO_WISHES, Wish
+from dwcp_runtime.transport.wire.frames import NO_STORE_FLAGS, StoreFlags
 
 if TYPE_CHECKING:
-    from dwcp_runtime.transport.send.multi_file_sender import ManySender
+    from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
 
-_PIPE: Final = "-"
+_STDIN: Final = "-"
 """The PATH that means standard input. A file of that name is `./-`."""
 
 _PIPEFAIL: Final = "(set -o pipefail) 2> /dev/null && set -o pipefail\n"
 """Before a command: of `dump | gzip` the shell else tells how gzip ended. bash knows it, and not every sh."""
 
-_CALLED: Final = 50
+_MAX_LABEL_LENGTH: Final = 50
 """Characters of what a transfer is called."""
 
-_MOST_NAMED: Final = 20
+_MAX_LISTED_FILES: Final = 20
 
 
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
@@ -109,7 +109,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         metavar="BYTES",
         help="with - as PATH: store nothing unless the input has exactly this size",
     )
-    transfer_options.add_changes(
+    transfer_options.add_change_options(
         parser, "files that exist only on the receiver", ". The receiver must run with --readable"
     )
     transfer_options.add_patterns(parser)
@@ -129,39 +129,39 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
 def _run(arguments: argparse.Namespace) -> int:
     with user_errors(ValueError):
         path = Path(arguments.paths[0])
-        where, name = target(arguments.target, default_name=path.name)
-        wishes = (Wish.IN_PLACE if arguments.in_place else NO_WISHES) | (
-            Wish.PREALLOCATE if arguments.preallocate else NO_WISHES
+        receiver, name = parse_target(arguments.target, default_name=path.name)
+        flags = (StoreFlags.IN_PLACE if arguments.in_place else NO_STORE_FLAGS) | (
+            StoreFlags.PREALLOCATE if arguments.preallocate else NO_STORE_FLAGS
         )
         request = SendRequest(
             path=path,
             name=name,
-            peer=str(where),
+            peer=str(receiver),
             streams=transfer_options.streams(arguments),
             level=transfer_options.level(arguments),
-            rate_now=transfer_options.rate_by_time(arguments).now,
+            current_rate_limit=transfer_options.rate_by_time(arguments).current_rate,
             baseline=arguments.baseline,
-            patience=transfer_options.patience(arguments),
+            retry_timeout=transfer_options.retry_timeout(arguments),
             force_mounted=arguments.force_mounted,
-            wishes=wishes,
-            needs=Capability.PUT if wishes else NONE,
+            store_flags=flags,
+            needs=Capability.PUT if flags else NONE,
         )
-        dial = tls_options.dialling(arguments, where)
-        begin: Callable[[], Sender | ManySender]
-        if _PIPE in arguments.paths:
-            begin = partial(Sender, _of_pipe(arguments, request), dial=dial)
+        dial = tls_options.create_dialer(arguments, receiver)
+        create_sender: Callable[[], Sender | MultiFileSender]
+        if _STDIN in arguments.paths:
+            create_sender = partial(Sender, _pipe_request(arguments, request), dial=dial)
         elif arguments.command is not None or arguments.size is not None:
             raise ValueError("--command and --size require - as PATH")
-        elif transfer_options.is_many(arguments) or len(arguments.paths) > 1 or path.is_dir():
-            begin = _many_sender(arguments, request, dial)
+        elif transfer_options.has_multi_file_option(arguments) or len(arguments.paths) > 1 or path.is_dir():
+            create_sender = _many_sender_factory(arguments, request, dial)
         else:
-            begin = partial(Sender, request, dial=dial)
-    with single_run.only_run(arguments, [*arguments.paths, arguments.target]):
-        return run_async(_send(begin, arguments))
+            create_sender = partial(Sender, request, dial=dial)
+    with single_run.exclusive_run(arguments, [*arguments.paths, arguments.target]):
+        return run_async(_send(create_sender, arguments))
 
 
-async def _send(begin: Callable[[], Sender | ManySender], arguments: argparse.Namespace) -> int:
-    sender = begin()
+async def _send(create_sender: Callable[[], Sender | MultiFileSender], arguments: argparse.Namespace) -> int:
+    sender = create_sender()
     await watched_transfer.watch(
         sender.run(),
         bar=lambda width: progress_line.bar(sender.progress(), width=width),
@@ -175,20 +175,20 @@ async def _send(begin: Callable[[], Sender | ManySender], arguments: argparse.Na
         if not (arguments.quiet and is_done):
             console.err(progress_line.summary(outcome))
     else:
-        report |= tell(
+        report |= report_many(
             sender,
-            lists=(arguments.verbose or arguments.dry_run) and not arguments.json,
+            list_changes=(arguments.verbose or arguments.dry_run) and not arguments.json,
             is_dry=arguments.dry_run,
             quiet=arguments.quiet,
         )
     if arguments.json:
-        console.outcome(report)
+        console.print_json(report)
     if is_done:
-        return exit_codes.OK if isinstance(sender, Sender) or not sender.left else exit_codes.PARTIAL
-    return exit_codes.INTERRUPTED if sender.error is None else exit_codes.of(sender.error)
+        return exit_codes.OK if isinstance(sender, Sender) or not sender.skipped else exit_codes.PARTIAL
+    return exit_codes.INTERRUPTED if sender.error is None else exit_codes.for_error(sender.error)
 
 
-def _of_pipe(arguments: argparse.Namespace, wanted: SendRequest) -> SendRequest:
+def _pipe_request(arguments: argparse.Namespace, request: SendRequest) -> SendRequest:
     """What to send in place of a file. ValueError for what doesn't go together."""
     if len(arguments.paths) > 1:
         raise ValueError(
@@ -196,11 +196,11 @@ def _of_pipe(arguments: argparse.Namespace, wanted: SendRequest) -> SendRequest:
         )
     if arguments.archive or arguments.baseline is not None:
         raise ValueError("--archive and --baseline cannot be used with standard input")
-    if wanted.wishes:
+    if request.store_flags:
         raise ValueError(
             "--in-place and --preallocate cannot be used with standard input, because its size is unknown"
         )
-    if wanted.name.endswith(f"/{_PIPE}") or wanted.name == _PIPE:
+    if request.name.endswith(f"/{_STDIN}") or request.name == _STDIN:
         raise ValueError("standard input needs a name on the receiver, for example HOST/dumps/today.sql")
     command: str | None = arguments.command
     expected: int | None = arguments.size
@@ -218,31 +218,38 @@ def _of_pipe(arguments: argparse.Namespace, wanted: SendRequest) -> SendRequest:
             if code := process.wait():
                 raise DwcpError(
                     ErrorCode.SOURCE_CHANGED,
-                    f"the command failed with {_ended(code)}; nothing was stored",
+                    f"the command failed with {_describe_exit_status(code)}; nothing was stored",
                 )
             _check_size(expected, length)
 
         return PipeSource(process.stdout.fileno(), check_end=check)
 
     return replace(
-        wanted, path=None, source=source, block_size=PIPE_BLOCK, wishes=Wish.UNENDED, needs=Capability.PUT
+        request,
+        path=None,
+        source=source,
+        block_size=PIPE_BLOCK,
+        store_flags=StoreFlags.UNKNOWN_SIZE,
+        needs=Capability.PUT,
     )
 
 
-def _check_size(wanted: int | None, length: int) -> None:
-    if wanted not in (None, length):
+def _check_size(expected: int | None, length: int) -> None:
+    if expected not in (None, length):
         raise DwcpError(
             ErrorCode.SOURCE_CHANGED,
-            f"read {length} bytes, but --size is {wanted}; nothing was stored",
+            f"read {length} bytes, but --size is {expected}; nothing was stored",
         )
 
 
-def _ended(code: int) -> str:
+def _describe_exit_status(code: int) -> str:
     return f"signal {-code}" if code < 0 else f"exit code {code}"
 
 
-def _many_sender(arguments: argparse.Namespace, request: SendRequest, dial: Dial) -> Callable[[], ManySender]:
-    from dwcp_runtime.transport.send.multi_file_sender import ManySender
+def _many_sender_factory(
+    arguments: argparse.Namespace, request: SendRequest, dial: Dial
+) -> Callable[[], MultiFileSender]:
+    from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
 
     if request.baseline is not None:
         raise ValueError(
@@ -250,74 +257,74 @@ def _many_sender(arguments: argparse.Namespace, request: SendRequest, dial: Dial
             "files automatically"
         )
     name = arguments.target.partition("/")[2]
-    sources = names_there(arguments.paths, name)
-    called = PurePath(name).name or Path(arguments.paths[0]).resolve().name
-    deletes = transfer_options.most_deletes(arguments)
+    sources = map_remote_names(arguments.paths, name)
+    label = PurePath(name).name or Path(arguments.paths[0]).resolve().name
+    max_deletes = transfer_options.max_deletes(arguments)
     filters = transfer_options.filters(arguments)
     # It is only shown, and a part of a name at the receiver.
-    called = called[:_CALLED] if called.isprintable() and called else "files"
+    label = label[:_MAX_LABEL_LENGTH] if label.isprintable() and label else "files"
 
-    return lambda: ManySender(
-        replace(request, name=called),
+    return lambda: MultiFileSender(
+        replace(request, name=label),
         sources,
         archive=arguments.archive,
         checksum=arguments.checksum,
         filters=filters,
-        dry=arguments.dry_run,
-        lists=arguments.dry_run or arguments.verbose or arguments.json,
-        deletes=deletes,
+        dry_run=arguments.dry_run,
+        list_changes=arguments.dry_run or arguments.verbose or arguments.json,
+        max_deletes=max_deletes,
         dial=dial,
     )
 
 
-def tell(
-    sender: ManySender, *, lists: bool = False, is_dry: bool = False, quiet: bool = False
+def report_many(
+    sender: MultiFileSender, *, list_changes: bool = False, is_dry: bool = False, quiet: bool = False
 ) -> dict[str, Any]:
     """Say how it ended; what `--json` has beside the fields of a single file. With `lists` all changes are
     printed."""
-    progress, left = sender.progress(), sender.left
+    progress, skipped = sender.progress(), sender.skipped
     changes = sender.changes
-    if lists:
+    if list_changes:
         for name, change in changes:
-            console.out(line(f"{change:<6} {name}"))
+            console.out(escape_line(f"{change:<6} {name}"))
     summary = progress_line.summary(progress)
     files = f"{sender.files} files, {sender.unchanged} unchanged"
-    believed = sender.unchanged_by_time
-    if progress.state is State.DONE and (left or believed):
-        but = ["the files listed above"] if left else []
-        if believed:
-            but.append(
-                f"files skipped because their size and modification time match ({_files(believed)}; use "
+    unchanged_by_time = sender.unchanged_by_time
+    if progress.state is State.DONE and (skipped or unchanged_by_time):
+        exceptions = ["the files listed above"] if skipped else []
+        if unchanged_by_time:
+            exceptions.append(
+                f"files skipped because their size and modification time match ({_format_file_count(unchanged_by_time)}; use "
                 "--checksum to compare their contents)"
             )
         summary = (
-            f"{progress.name}: {files}, {size(progress.wire)} sent in {duration(progress.elapsed)}: "
-            f"complete and verified, except for {' and '.join(but)}"
+            f"{progress.name}: {files}, {format_size(progress.wire)} sent in {format_duration(progress.elapsed)}: "
+            f"complete and verified, except for {' and '.join(exceptions)}"
         )
     elif progress.state is State.DONE:
         summary += f"; {files}"
     if is_dry and progress.state is State.DONE:
-        due = sum(1 for _ in changes)
-        summary = f"{progress.name}: {files}; nothing was changed, {due} changes are pending"
-    for each in left[:_MOST_NAMED]:
-        console.err(line(f"dwcp: {each.path}: {each.reason}"))
-    if len(left) > _MOST_NAMED:
-        console.err(f"dwcp: and {len(left) - _MOST_NAMED} more; use --json to list all of them")
-    is_well = progress.state is State.DONE and not left
-    if (behind := sender.left_behind) and not (quiet and is_well):
-        lost = ", ".join(f"{kind} ({_files(count)})" for kind, count in behind.items())
+        pending = sum(1 for _ in changes)
+        summary = f"{progress.name}: {files}; nothing was changed, {pending} changes are pending"
+    for each in skipped[:_MAX_LISTED_FILES]:
+        console.err(escape_line(f"dwcp: {each.path}: {each.reason}"))
+    if len(skipped) > _MAX_LISTED_FILES:
+        console.err(f"dwcp: and {len(skipped) - _MAX_LISTED_FILES} more; use --json to list all of them")
+    succeeded = progress.state is State.DONE and not skipped
+    if (not_preserved := sender.dropped_metadata) and not (quiet and succeeded):
+        lost = ", ".join(f"{kind} ({_format_file_count(count)})" for kind, count in not_preserved.items())
         console.err(f"dwcp: --archive could not preserve: {lost}")
-    if not (quiet and is_well):
+    if not (quiet and succeeded):
         console.err(summary)
     return {
         "files": sender.files,
         "unchanged": sender.unchanged,
         "unchanged_by_time": sender.unchanged_by_time,
-        "left_behind": {kind.replace(" ", "_"): count for kind, count in sender.left_behind.items()},
+        "left_behind": {kind.replace(" ", "_"): count for kind, count in sender.dropped_metadata.items()},
         "changes": ({"change": change.value, "name": name} for name, change in changes),
-        "left": [{"path": each.path, "reason": each.reason} for each in left],
+        "left": [{"path": each.path, "reason": each.reason} for each in skipped],
     }
 
 
-def _files(count: int) -> str:
+def _format_file_count(count: int) -> str:
     return "1 file" if count == 1 else f"{count} files"

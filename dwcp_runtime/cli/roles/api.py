@@ -20,14 +20,14 @@ from dwcp_runtime.cli.roles import api_token, role_process
 from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import NoPortError
 from dwcp_runtime.cli.shared.program import add_options
-from dwcp_runtime.process.options import Address, parse_address, peer_address, plain_host
+from dwcp_runtime.process.options import Address, default_plain_http_host, parse_address, peer_address
 
 if TYPE_CHECKING:
-    from dwcp_runtime.api.region.status_collector import Places
+    from dwcp_runtime.api.region.status_collector import ComponentAddresses
 
-MOST_PROCESSES: Final = 256
+MAX_PROCESSES: Final = 256
 
-_ME: Final = f"{RUNTIME} api"
+_COMMAND: Final = f"{RUNTIME} api"
 
 
 def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
@@ -37,7 +37,7 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
         "run the regional API server, which reports the region's status and replicates its disk images to "
         "other regions",
         _run,
-        example=f"{_ME} --consensus 127.0.9.1:9090 --agents 127.0.0.1:9101 --store 127.0.0.1:9101 "
+        example=f"{_COMMAND} --consensus 127.0.9.1:9090 --agents 127.0.0.1:9101 --store 127.0.0.1:9101 "
         "--tokens lab/tokens",
         exit_codes=exit_codes.API,
     )
@@ -66,8 +66,8 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
         },
     )
     parser.set_defaults(
-        listen=f"{plain_host()}:{ports.API_HTTP.number}",
-        metrics=f"{plain_host()}:{ports.API_METRICS.number}",
+        listen=f"{default_plain_http_host()}:{ports.API_HTTP.number}",
+        metrics=f"{default_plain_http_host()}:{ports.API_METRICS.number}",
         store_token=f"{commands.AGENT_TOKEN_MOUNT}/{names.DWCP_TOKEN_KEY}",
         tls=commands.TLS_MOUNT,
         tokens=commands.TOKENS_MOUNT,
@@ -83,51 +83,53 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
     parser.add_argument(
         "--processes",
         metavar="N",
-        type=_count,
+        type=_parse_process_count,
         help=f"number of worker processes; each uses one core (default: ${commands.CORES_VARIABLE}, or 1)",
     )
     role_process.add_log_argument(parser)
-    verbs = parser.add_subparsers(dest="verb", metavar="COMMAND", title="commands (omit to run the server)")
-    api_token.add(verbs)
+    subcommands = parser.add_subparsers(
+        dest="verb", metavar="COMMAND", title="commands (omit to run the server)"
+    )
+    api_token.add(subcommands)
 
 
-def _count(text: str) -> int:
-    if not text.isascii() or not text.isdigit() or not 1 <= int(text[:6]) <= MOST_PROCESSES:
+def _parse_process_count(text: str) -> int:
+    if not text.isascii() or not text.isdigit() or not 1 <= int(text[:6]) <= MAX_PROCESSES:
         raise argparse.ArgumentTypeError(
-            f"invalid value {text!r}: expected a number from 1 to {MOST_PROCESSES}"
+            f"invalid value {text!r}: expected a number from 1 to {MAX_PROCESSES}"
         )
     return int(text)
 
 
 def _run(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.api import server
-    from dwcp_runtime.api.serving.processes import Ending
+    from dwcp_runtime.api.serving.processes import ExitReason
     from dwcp_runtime.process import logs
 
     logs.configure(as_json={"json": True, "plain": False}.get(arguments.log))
-    api_token.check_folder(Path(arguments.tokens))
+    api_token.check_directory(Path(arguments.tokens))
     options = server.ServerOptions(
         region=os.environ.get(commands.REGION_VARIABLE, "local"),
         environment=os.environ.get(commands.ENVIRONMENT_VARIABLE, "local"),
-        places=_places(arguments),
+        places=_backend_addresses(arguments),
         store_token=Path(arguments.store_token),
         tls=Path(arguments.tls),
         tokens=Path(arguments.tokens),
-        sign_on=_sign_on(os.environ.get(commands.SIGN_ON_VARIABLE)),
-        processes=arguments.processes or processes(),
+        sign_on=_parse_sign_on(os.environ.get(commands.SIGN_ON_VARIABLE)),
+        processes=arguments.processes or default_process_count(),
     )
-    http = _listening(arguments.listen, options.processes)
-    (scraped,) = _listening(arguments.metrics, 1)
-    outcome = server.run(options, http=http, scraped=scraped)
+    http = _open_listeners(arguments.listen, options.processes)
+    (metrics_socket,) = _open_listeners(arguments.metrics, 1)
+    outcome = server.run(options, api_sockets=http, metrics_socket=metrics_socket)
     return {
-        Ending.STOPPED: exit_codes.OK,
-        Ending.CUT: exit_codes.LATE,
-        Ending.DROPPED: exit_codes.DROPPED,
-        Ending.BROKEN: exit_codes.FAULT,
+        ExitReason.STOPPED: exit_codes.OK,
+        ExitReason.TIMED_OUT: exit_codes.REQUESTS_ABORTED,
+        ExitReason.FORCED: exit_codes.FORCED_STOP,
+        ExitReason.STARTUP_FAILED: exit_codes.INTERNAL_ERROR,
     }[outcome]
 
 
-def _sign_on(text: str | None) -> SignOn | None:
+def _parse_sign_on(text: str | None) -> SignOn | None:
     from dwcp_runtime.api.http import bodies
 
     try:
@@ -140,43 +142,49 @@ def _sign_on(text: str | None) -> SignOn | None:
         ) from None
 
 
-def _listening(text: str, count: int) -> list[socket.socket]:
-    from dwcp_runtime.api.http.client_response import why
-    from dwcp_runtime.api.serving.processes import listening
+def _open_listeners(text: str, count: int) -> list[socket.socket]:
+    from dwcp_runtime.api.http.client_response import describe_network_error
+    from dwcp_runtime.api.serving.processes import listen_sockets
 
     address = parse_address(text)
     try:
-        return listening(address.host, address.port, count)
+        return listen_sockets(address.host, address.port, count)
     except OSError as error:
-        taken = error.errno in (errno.EADDRINUSE, errno.EACCES)
-        advice = "use another port" if taken else "use an address of this host"
+        port_unavailable = error.errno in (errno.EADDRINUSE, errno.EACCES)
+        advice = "use another port" if port_unavailable else "use an address of this host"
         # Python adds the address, which is there already.
-        words = why(error).partition(" (while")[0]
-        raise NoPortError(f"cannot listen on {text}: {words}; {advice}") from error
+        detail = describe_network_error(error).partition(" (while")[0]
+        raise NoPortError(f"cannot listen on {text}: {detail}; {advice}") from error
 
 
-def processes() -> int:
+def default_process_count() -> int:
     """As many as the container asks for cores: the autoscaler compares what it uses with that."""
     from dwcp_runtime.process import processors
 
     text = os.environ.get(commands.CORES_VARIABLE, "1")
     if not text.isascii() or not text.isdigit():
         raise UserError(f"invalid value {text!r} for {commands.CORES_VARIABLE}: expected a number of cores")
-    return max(1, min(int(text), processors.available(), MOST_PROCESSES))
+    return max(1, min(int(text), processors.available(), MAX_PROCESSES))
 
 
-def _places(arguments: argparse.Namespace) -> Places:
-    from dwcp_runtime.api.region.status_collector import Places
+def _backend_addresses(arguments: argparse.Namespace) -> ComponentAddresses:
+    from dwcp_runtime.api.region.status_collector import ComponentAddresses
 
-    default = Places()
-    given = arguments.agents or [word for word in (os.environ.get(commands.AGENTS_VARIABLE),) if word]
+    default = ComponentAddresses()
+    agent_addresses = arguments.agents or [
+        value for value in (os.environ.get(commands.AGENTS_VARIABLE),) if value
+    ]
     agents = (
-        tuple(peer_address(each) for each in given if each != commands.NO_AGENTS) if given else default.agents
+        tuple(peer_address(each) for each in agent_addresses if each != commands.NO_AGENTS)
+        if agent_addresses
+        else default.agents
     )
     if arguments.store is not None:
         store = None if arguments.store == commands.NO_AGENTS else peer_address(arguments.store)
     else:
-        store = None if given else Address(host=names.DWCP_STORE, port=ports.DWCP_ADMIN.number)
+        store = None if agent_addresses else Address(host=names.DWCP_STORE, port=ports.DWCP_ADMIN.number)
     if arguments.consensus is None:
-        return Places(agents=agents, store=store)
-    return Places(consensus=peer_address(arguments.consensus), members=None, agents=agents, store=store)
+        return ComponentAddresses(agents=agents, store=store)
+    return ComponentAddresses(
+        consensus=peer_address(arguments.consensus), members=None, agents=agents, store=store
+    )

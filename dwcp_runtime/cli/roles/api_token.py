@@ -15,18 +15,18 @@ from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.shared import console
 
-_ME: Final = f"{RUNTIME} api token"
+_COMMAND: Final = f"{RUNTIME} api token"
 _ROLES: Final = ("reader", "admin")
-_MOST_DAYS: Final = 3650
+_MAX_DAYS: Final = 3650
 
 
-def add(verbs: argparse._SubParsersAction[CommandParser]) -> None:
-    parser = verbs.add_parser(
+def add(subcommands: argparse._SubParsersAction[CommandParser]) -> None:
+    parser = subcommands.add_parser(
         "token",
         help="create an API token and the Secret entry that activates it",
         description="Create an API token and the Secret entry that activates it. The token is shown once "
         "and is not stored: the entry contains only its hash.",
-        example=f"{_ME} ann --days 90\n{_ME} ci --role admin --into lab/tokens",
+        example=f"{_COMMAND} ann --days 90\n{_COMMAND} ci --role admin --into lab/tokens",
         exit_codes=exit_codes.API_TOKEN,
         allow_abbrev=False,
     )
@@ -41,7 +41,7 @@ def add(verbs: argparse._SubParsersAction[CommandParser]) -> None:
     parser.add_argument(
         "--days",
         metavar="N",
-        type=_days,
+        type=_parse_days,
         help="let the token expire at the end of the day N days from today, in UTC (default: never)",
     )
     parser.add_argument(
@@ -50,57 +50,57 @@ def add(verbs: argparse._SubParsersAction[CommandParser]) -> None:
         help="write the entry to this directory, for a server that runs with --tokens",
     )
     parser.add_argument("--json", action="store_true", help="print the result as a JSON object")
-    parser.set_defaults(run=_run, speaker=f"{_ME}: ")
+    parser.set_defaults(run=_run, speaker=f"{_COMMAND}: ")
 
 
-def _days(text: str) -> int:
-    if not text.isascii() or not text.isdigit() or not 1 <= int(text[:6]) <= _MOST_DAYS:
-        raise argparse.ArgumentTypeError(f"invalid value {text!r}: expected a number from 1 to {_MOST_DAYS}")
+def _parse_days(text: str) -> int:
+    if not text.isascii() or not text.isdigit() or not 1 <= int(text[:6]) <= _MAX_DAYS:
+        raise argparse.ArgumentTypeError(f"invalid value {text!r}: expected a number from 1 to {_MAX_DAYS}")
     return int(text)
 
 
 def _run(arguments: argparse.Namespace) -> int:
-    from dwcp_runtime.api.auth.tokens import Role, make
+    from dwcp_runtime.api.auth.tokens import Role, issue_token
 
     until = None
     if arguments.days is not None:
         until = datetime.now(UTC).date() + timedelta(days=arguments.days)
-    made = make(arguments.name, Role(arguments.role), until)
+    issued = issue_token(arguments.name, Role(arguments.role), until)
     if arguments.into is not None:
-        _write(Path(arguments.into), arguments.name, made.line)
+        _write_entry(Path(arguments.into), arguments.name, issued.line)
     if arguments.json:
-        report = {"name": arguments.name, "token": made.token, "line": made.line}
+        report = {"name": arguments.name, "token": issued.token, "line": issued.line}
         console.out(json.dumps({**report, "until": None if until is None else until.isoformat()}))
-        return exit_codes.MADE
-    end = (
+        return exit_codes.TOKEN_CREATED
+    expiry = (
         "it never expires (use --days N to set an expiry date)"
         if until is None
         else f"it is valid through {until}"
     )
-    console.out(f"This token is shown only once; {end}:\n  {made.token}")
+    console.out(f"This token is shown only once; {expiry}:\n  {issued.token}")
     if arguments.into is None:
         console.out(
             f"Add this entry under stringData in the Secret {names.API_TOKENS}:\n  {arguments.name}: "
-            f"{made.line}"
+            f"{issued.line}"
         )
-    return exit_codes.MADE
+    return exit_codes.TOKEN_CREATED
 
 
-def check_folder(folder: Path) -> None:
+def check_directory(directory: Path) -> None:
     """Raise UserError for a file: one token's is easily given in place of the folder of all."""
-    if folder.is_file():
-        raise UserError(f"{folder} is a file; expected a directory with one file per token")
+    if directory.is_file():
+        raise UserError(f"{directory} is a file; expected a directory with one file per token")
 
 
-def _write(folder: Path, name: str, line: str) -> None:
-    check_folder(folder)
+def _write_entry(directory: Path, name: str, line: str) -> None:
+    check_directory(directory)
     try:
-        folder.mkdir(parents=True, exist_ok=True)
-        with (folder / name).open("x") as file:
+        directory.mkdir(parents=True, exist_ok=True)
+        with (directory / name).open("x") as file:
             file.write(f"{line}\n")
     except FileExistsError:
         raise UserError(
-            f"{folder / name} already exists; delete it to revoke that token, or choose another name"
+            f"{directory / name} already exists; delete it to revoke that token, or choose another name"
         ) from None
     except OSError as error:
-        raise UserError(f"{folder}: {(error.strerror or str(error)).lower()}") from None
+        raise UserError(f"{directory}: {(error.strerror or str(error)).lower()}") from None

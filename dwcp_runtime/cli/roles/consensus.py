@@ -20,39 +20,39 @@ from dwcp_runtime.cli.roles import (
 from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import NoPortError
 
-_ME: Final = f"{RUNTIME} consensus"
+_COMMAND: Final = f"{RUNTIME} consensus"
 
 
-_VERBS: Final = (
+_SUBCOMMANDS: Final = (
     (
         consensus_client.snapshot,
         consensus_client.add_arguments,
         "save a verified etcd snapshot on the member's own volume",
-        f"{_ME} snapshot --agent http://127.0.9.1:9090",
+        f"{_COMMAND} snapshot --agent http://127.0.9.1:9090",
     ),
     (
         consensus_snapshots.save,
         consensus_snapshots.add_save_arguments,
         "download one verified etcd snapshot from any available member (used by backups)",
-        f"{_ME} save --insecure --peers 'lab-{{i}}=127.0.9.{{i+1}}' --to backup",
+        f"{_COMMAND} save --insecure --peers 'lab-{{i}}=127.0.9.{{i+1}}' --to backup",
     ),
     (
         consensus_snapshots.rehearse,
         consensus_snapshots.add_rehearse_arguments,
         "test that an etcd cluster can be restored from a saved snapshot (used by restore tests)",
-        f"{_ME} rehearse --from backup",
+        f"{_COMMAND} rehearse --from backup",
     ),
     (
         consensus_client.status,
         consensus_client.add_arguments,
         "show the status of a member and its etcd cluster",
-        f"{_ME} status --agent http://127.0.9.1:9090",
+        f"{_COMMAND} status --agent http://127.0.9.1:9090",
     ),
     (
         consensus_recover.recover,
         consensus_recover.add_arguments,
         "plan and execute the recovery of an etcd cluster that has lost its quorum",
-        f"{_ME} recover --save plan.json\n{_ME} recover --execute plan.json",
+        f"{_COMMAND} recover --save plan.json\n{_COMMAND} recover --execute plan.json",
     ),
 )
 
@@ -65,18 +65,25 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
         "voters",
         _run,
         example="# For three local members, run this in three shells, with lab-0, lab-1 and lab-2 and a "
-        f"--data for each.\n{_ME} --insecure --name lab-0 --data lab/0 --founding-grant lab/grant "
+        f"--data for each.\n{_COMMAND} --insecure --name lab-0 --data lab/0 --founding-grant lab/grant "
         "\\\n  --peers 'lab-{i}=127.0.0.{i+1}'",
         exit_codes=exit_codes.CONSENSUS,
     )
     consensus_options.add_arguments(parser)
-    verbs = parser.add_subparsers(dest="verb", metavar="COMMAND", title="commands (omit to run the member)")
-    for run, add_arguments, words, example in _VERBS:
-        verb = role_process.add_command(
-            verbs, run.__name__, words, run, example=example, exit_codes=exit_codes.CONSENSUS_COMMANDS
+    subcommands = parser.add_subparsers(
+        dest="verb", metavar="COMMAND", title="commands (omit to run the member)"
+    )
+    for run, add_arguments, description, example in _SUBCOMMANDS:
+        subcommand = role_process.add_command(
+            subcommands,
+            run.__name__,
+            description,
+            run,
+            example=example,
+            exit_codes=exit_codes.CONSENSUS_COMMANDS,
         )
-        verb.add_argument("--json", action="store_true", help="print the result as a JSON object")
-        add_arguments(verb)
+        subcommand.add_argument("--json", action="store_true", help="print the result as a JSON object")
+        add_arguments(subcommand)
 
 
 def _run(arguments: argparse.Namespace) -> int:
@@ -86,12 +93,12 @@ def _run(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.operator import stale_status
 
     options = consensus_options.read_options(arguments)
-    private_files.make_only_private()
+    private_files.set_private_umask()
 
     async def serve() -> int:
         try:
-            async with stale_status.watched(options.api_server, os.environ):
-                in_order = await Agent(options).run()
+            async with stale_status.monitor_operator(options.api_server, os.environ):
+                graceful = await Agent(options).run()
         except PortError as error:
             raise NoPortError(str(error)) from error
         except OSError as error:
@@ -101,6 +108,6 @@ def _run(arguments: argparse.Namespace) -> int:
             raise UserError(
                 f"cannot use {error.filename}: {reason}; fix the problem and restart the agent"
             ) from error
-        return exit_codes.OK if in_order else exit_codes.DROPPED
+        return exit_codes.OK if graceful else exit_codes.FORCED_STOP
 
-    return role_process.run(serve, log=arguments.log, logger="consensus", traced=names.CONSENSUS)
+    return role_process.run(serve, log=arguments.log, logger="consensus", trace_service=names.CONSENSUS)

@@ -27,9 +27,9 @@ from dwcp_runtime.process import tls_context
 
 AGENT_URL: Final = f"http://127.0.0.1:{ports.CONSENSUS_HTTP.number}"
 
-STATUS_SECONDS: Final = 10.0
+STATUS_TIMEOUT_SECONDS: Final = 10.0
 
-SNAPSHOT_SECONDS: Final = 570.0
+SNAPSHOT_TIMEOUT_SECONDS: Final = 570.0
 """How long to wait for a snapshot: a little less than backups wait for this command."""
 
 
@@ -37,7 +37,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--agent", metavar="URL", default=AGENT_URL, help="URL of the member's agent (default: %(default)s)"
     )
-    role_process.add_tls_argument(parser, whom=", used if the agent requires a client certificate")
+    role_process.add_tls_argument(parser, help_suffix=", used if the agent requires a client certificate")
 
 
 def snapshot(arguments: argparse.Namespace) -> int:
@@ -47,27 +47,27 @@ def snapshot(arguments: argparse.Namespace) -> int:
     success without a snapshot. A waiting member may have such data and can't save it: that is an error.
     """
     agent, tls, as_json = arguments.agent, Path(arguments.tls), arguments.json
-    status = _ask(agent, tls, "GET", http_paths.CONSENSUS_STATUS, STATUS_SECONDS)
+    status = _request(agent, tls, "GET", http_paths.CONSENSUS_STATUS, STATUS_TIMEOUT_SECONDS)
     name, phase = status.get("name"), status.get("phase")
     if phase == "waiting":
-        why = "; ".join(status.get("waiting_for") or ()) or "no reason was reported"
+        reason = "; ".join(status.get("waiting_for") or ()) or "no reason was reported"
         raise RefusedError(
-            f"{name} is waiting and cannot take a snapshot of the data that it may hold: {why}. Fix that "
+            f"{name} is waiting and cannot take a snapshot of the data that it may hold: {reason}. Fix that "
             "and retry, or use another member: a snapshot of any voter is sufficient"
         )
     if status.get("role") == "learner" or phase in ("joining", "retired"):
-        what = "a learner" if status.get("role") == "learner" else phase
+        state = "a learner" if status.get("role") == "learner" else phase
         _print(
-            {"snapshot": None, "reason": f"{name} is {what}: the voters have its data"},
-            f"no snapshot: {name} is {what}, and the voters have its data",
+            {"snapshot": None, "reason": f"{name} is {state}: the voters have its data"},
+            f"no snapshot: {name} is {state}, and the voters have its data",
             as_json=as_json,
         )
         return exit_codes.DONE
-    taken = _ask(agent, tls, "POST", http_paths.CONSENSUS_SNAPSHOTS, SNAPSHOT_SECONDS)
+    result = _request(agent, tls, "POST", http_paths.CONSENSUS_SNAPSHOTS, SNAPSHOT_TIMEOUT_SECONDS)
     _print(
-        taken,
-        f"{taken.get('name')}: {taken.get('size_bytes')} bytes, revision {taken.get('revision')}, "
-        f"sha256 {taken.get('sha256')}",
+        result,
+        f"{result.get('name')}: {result.get('size_bytes')} bytes, revision {result.get('revision')}, "
+        f"sha256 {result.get('sha256')}",
         as_json=as_json,
     )
     return exit_codes.DONE
@@ -75,41 +75,43 @@ def snapshot(arguments: argparse.Namespace) -> int:
 
 def status(arguments: argparse.Namespace) -> int:
     try:
-        found = _ask(arguments.agent, Path(arguments.tls), "GET", http_paths.CONSENSUS_STATUS, STATUS_SECONDS)
+        response = _request(
+            arguments.agent, Path(arguments.tls), "GET", http_paths.CONSENSUS_STATUS, STATUS_TIMEOUT_SECONDS
+        )
     except RefusedError as error:
         # Agents never refuse their status: something else listens there.
         raise UnreachableError(str(error)) from error
-    _print(found, "\n".join(_lines(found)), as_json=arguments.json)
-    held = (found.get("quorum") or {}).get("held")
-    return exit_codes.DONE if held else exit_codes.NO_QUORUM
+    _print(response, "\n".join(_format_status(response)), as_json=arguments.json)
+    has_quorum = (response.get("quorum") or {}).get("held")
+    return exit_codes.DONE if has_quorum else exit_codes.NO_QUORUM
 
 
-def _lines(status: dict[str, Any]) -> list[str]:
+def _format_status(status: dict[str, Any]) -> list[str]:
     quorum = status.get("quorum") or {}
     leader = status.get("leader") or "none"
     lines = [f"{status.get('name')}: {status.get('phase')}, {status.get('role')}; leader {leader}"]
     if quorum:
-        kept = "held" if quorum.get("held") else "lost"
+        quorum_state = "held" if quorum.get("held") else "lost"
         lines.append(
-            f"quorum {kept}: {quorum.get('healthy')} of {quorum.get('voters')} voters are healthy, "
+            f"quorum {quorum_state}: {quorum.get('healthy')} of {quorum.get('voters')} voters are healthy, "
             f"{quorum.get('size')} required"
         )
     for member in status.get("members") or ():
         kind = "learner" if member.get("learner") else "voter"
-        answers = "reachable" if member.get("reachable") else "unreachable"
+        reachability = "reachable" if member.get("reachable") else "unreachable"
         lag = member.get("lag")
         behind = "" if lag is None else f", {lag} entries behind"
-        lines.append(f"  {member.get('name') or '(not started)':30} {kind:8} {answers}{behind}")
+        lines.append(f"  {member.get('name') or '(not started)':30} {kind:8} {reachability}{behind}")
     last = status.get("last_snapshot") or {}
     lines.append(f"last snapshot: {last.get('name') or 'none'}")
     lines += [f"waiting: {reason}" for reason in status.get("waiting_for") or ()]
     conditions = status.get("conditions") or ()
     lines += [f"note: {each['message']}" for each in conditions if each.get("type") == "AddressesAreOwn"]
-    told = [each for each in conditions if each.get("runbook")]
-    return [*lines, *dict.fromkeys(f"see {each['runbook']}" for each in told)]
+    with_runbook = [each for each in conditions if each.get("runbook")]
+    return [*lines, *dict.fromkeys(f"see {each['runbook']}" for each in with_runbook)]
 
 
-class _ClosedError(RefusedError):
+class _CertificateRequiredError(RefusedError):
     """The agent wants a certificate."""
 
 
@@ -117,28 +119,28 @@ def _print(fields: dict[str, Any], text: str, *, as_json: bool) -> None:
     console.out(json.dumps(fields, indent=2) if as_json else text)
 
 
-def _ask(agent: str, tls: Path, verb: str, path: str, seconds: float) -> dict[str, Any]:
+def _request(agent: str, tls: Path, method: str, path: str, timeout: float) -> dict[str, Any]:
     """Agents of versions that speak no TLS there are asked as well, so the first request is a plain one."""
     if not agent.startswith(("http://", "https://")):
         raise UserError(
             f"invalid value {agent!r} for --agent: expected http://HOST:PORT, for example {AGENT_URL}"
         )
     if agent.startswith("https://"):
-        return _answer(agent, _certified(tls), verb, path, seconds)
+        return _send_request(agent, _client_context(tls), method, path, timeout)
     try:
-        return _answer(agent, None, verb, path, seconds)
-    except _ClosedError:
+        return _send_request(agent, None, method, path, timeout)
+    except _CertificateRequiredError:
         if not (tls / tls_context.CERTIFICATE).exists():
             raise
-    return _answer(agent.replace("http", "https", 1), _certified(tls), verb, path, seconds)
+    return _send_request(agent.replace("http", "https", 1), _client_context(tls), method, path, timeout)
 
 
-def _certified(tls: Path) -> ssl.SSLContext:
+def _client_context(tls: Path) -> ssl.SSLContext:
     return tls_context.load(tls).client
 
 
-def _answer(
-    agent: str, context: ssl.SSLContext | None, verb: str, path: str, seconds: float
+def _send_request(
+    agent: str, context: ssl.SSLContext | None, method: str, path: str, timeout: float
 ) -> dict[str, Any]:
     # No proxy stands between a member and those who ask it.
     opener = urllib.request.build_opener(
@@ -147,24 +149,24 @@ def _answer(
     try:
         # ValueError: a URL that is none.
         with user_errors(ValueError):
-            request = urllib.request.Request(agent.rstrip("/") + path, method=verb)
-            with opener.open(request, timeout=seconds) as answer:
-                return _object(answer.read(), agent)
+            request = urllib.request.Request(agent.rstrip("/") + path, method=method)
+            with opener.open(request, timeout=timeout) as response:
+                return _parse_json_object(response.read(), agent)
     except urllib.error.HTTPError as error:
-        fields = _object(error.read(), agent)
-        words = fields.get("error") or f"the agent responded with status {error.code}"
+        fields = _parse_json_object(error.read(), agent)
+        message = fields.get("error") or f"the agent responded with status {error.code}"
         allowed = fields.get("allowed")
-        kind = _ClosedError if error.code == HTTPStatus.FORBIDDEN else RefusedError
-        raise kind(f"{words}; allowed: {allowed}" if allowed else str(words)) from error
+        error_class = _CertificateRequiredError if error.code == HTTPStatus.FORBIDDEN else RefusedError
+        raise error_class(f"{message}; allowed: {allowed}" if allowed else str(message)) from error
     except (OSError, http.client.HTTPException) as error:
         cause = getattr(error, "reason", None) or error
-        why = str(getattr(cause, "strerror", None) or cause or type(cause).__name__).lower()
+        reason = str(getattr(cause, "strerror", None) or cause or type(cause).__name__).lower()
         raise UnreachableError(
-            f"cannot reach an agent at {agent}: {why}; start the agent, or pass its address with --agent URL"
+            f"cannot reach an agent at {agent}: {reason}; start the agent, or pass its address with --agent URL"
         ) from error
 
 
-def _object(body: bytes, agent: str) -> dict[str, Any]:
+def _parse_json_object(body: bytes, agent: str) -> dict[str, Any]:
     try:
         fields = json.loads(body)
     except ValueError as error:

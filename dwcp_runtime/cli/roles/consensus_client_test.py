@@ -4,9 +4,9 @@ import pytest
 
 from dwcp_runtime.cli import runtime
 from dwcp_runtime.cli.roles import runtime_exit_codes
-from dwcp_runtime.consensus.api.request_context import RefusedError
-from dwcp_runtime.consensus_client.status import GroupStatus, Phase, Role
-from tests.fakes.consensus_agent import Agent
+from dwcp_runtime.consensus.api.request_context import RequestRejectedError
+from dwcp_runtime.consensus_client.status import ClusterStatus, Phase, Role
+from tests.fakes.consensus_agent import FakeAgent
 from tests.fakes.region_services import member
 
 
@@ -15,42 +15,42 @@ def snapshot(monkeypatch):
     """The exit code of a snapshot where the agent says this of itself, and takes none."""
 
     async def refuse(_agent):
-        raise RefusedError("the member does not run", allowed="a running voter")
+        raise RequestRejectedError("the member does not run", allowed="a running voter")
 
-    async def of(status):
+    async def run(status):
         async with member(status) as port:
-            words = ["consensus", "snapshot", "--agent", f"http://127.0.0.1:{port}"]
-            return await asyncio.to_thread(runtime.run, words)
+            argv = ["consensus", "snapshot", "--agent", f"http://127.0.0.1:{port}"]
+            return await asyncio.to_thread(runtime.run, argv)
 
-    monkeypatch.setattr(Agent, "snapshot", refuse)
-    return of
+    monkeypatch.setattr(FakeAgent, "snapshot", refuse)
+    return run
 
 
 @pytest.mark.parametrize(
     "status",
     [
-        GroupStatus(name="c-1", phase=Phase.RUNNING, role=Role.LEARNER),
-        GroupStatus(name="c-1", phase=Phase.JOINING),
-        GroupStatus(name="c-1", phase=Phase.RETIRED),
+        ClusterStatus(name="c-1", phase=Phase.RUNNING, role=Role.LEARNER),
+        ClusterStatus(name="c-1", phase=Phase.JOINING),
+        ClusterStatus(name="c-1", phase=Phase.RETIRED),
     ],
     ids=["learner", "joining", "retired"],
 )
-async def test_nothing_to_save_is_a_success_that_says_who_has_the_data(snapshot, status, capsys):
+async def test_snapshot_succeeds_without_saving_when_voters_have_the_data(snapshot, status, capsys):
     assert await snapshot(status) == runtime_exit_codes.DONE
     assert "the voters have its data" in capsys.readouterr().out
 
 
-async def test_a_member_that_waits_fails_the_backup_and_says_for_what_and_what_to_do(snapshot, capsys):
-    waiting = GroupStatus(name="c-1", phase=Phase.WAITING, waiting_for=("the Lease can't be read",))
+async def test_snapshot_of_waiting_member_fails_with_the_reason(snapshot, capsys):
+    waiting = ClusterStatus(name="c-1", phase=Phase.WAITING, waiting_for=("the Lease can't be read",))
     assert await snapshot(waiting) == runtime_exit_codes.REFUSED
-    said = capsys.readouterr().err
+    stderr = capsys.readouterr().err
     assert (
         "c-1 is waiting and cannot take a snapshot of the data that it may hold: the Lease can't be read"
-        in said
+        in stderr
     )
 
 
 @pytest.mark.parametrize("phase", [Phase.STARTING, Phase.STOPPING, Phase.RUNNING])
-async def test_what_the_agent_refuses_is_no_success(snapshot, phase, capsys):
-    assert await snapshot(GroupStatus(name="c-1", phase=phase)) == runtime_exit_codes.REFUSED
+async def test_snapshot_refused_by_agent_fails(snapshot, phase, capsys):
+    assert await snapshot(ClusterStatus(name="c-1", phase=phase)) == runtime_exit_codes.REFUSED
     assert "does not run; allowed: a running voter" in capsys.readouterr().err

@@ -13,40 +13,40 @@ from tests.fakes.local_member import options_of
 @pytest.fixture
 def tools(tmp_path):
     """An etcd that knows its version and ends at once."""
-    folder = tmp_path / "tools"
-    folder.mkdir()
-    (folder / "etcdutl").symlink_to(TOOLS / "etcdutl")
-    (folder / "etcd").write_text(
+    directory = tmp_path / "tools"
+    directory.mkdir()
+    (directory / "etcdutl").symlink_to(TOOLS / "etcdutl")
+    (directory / "etcd").write_text(
         f'#!/bin/sh\n[ "$1" = --version ] && exec "{TOOLS}/etcd" --version; exit 1\n'
     )
-    (folder / "etcd").chmod(0o755)
-    return folder
+    (directory / "etcd").chmod(0o755)
+    return directory
 
 
 @pytest.fixture
-def ended(monkeypatch, capsys):
+def run_to_exit(monkeypatch, capsys):
     """Runs `dwcp-runtime consensus` with these options to its end: its exit code and its last line."""
 
-    def ended(options):
+    def run(options):
         monkeypatch.setattr(consensus_options, "read_options", lambda arguments: options)
         code = runtime.run(["consensus"])
         return code, capsys.readouterr().err.splitlines()[-1]
 
-    return ended
+    return run
 
 
-def test_an_agent_that_a_file_ends_says_which_and_not_that_a_port_is_in_use(tools, tmp_path, ended):
+def test_file_error_names_the_file_and_is_not_reported_as_port_in_use(tools, tmp_path, run_to_exit):
     options = options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant")
     # A folder can't be removed as a file, nor can a file on a disk that became read-only.
     (options.data / "etcd.pid").mkdir(parents=True)
-    code, said = ended(options)
+    code, last_line = run_to_exit(options)
     assert code == runtime_exit_codes.BAD_INPUT
-    assert f"cannot use {options.data}/etcd.pid: is a directory; fix the problem" in said
+    assert f"cannot use {options.data}/etcd.pid: is a directory; fix the problem" in last_line
 
 
-def test_an_agent_whose_port_is_in_use_says_so(tools, tmp_path, ended):
+def test_port_in_use_exits_with_no_port_code(tools, tmp_path, run_to_exit):
     options = options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant")
     with socket.create_server((options.me.host, options.me.http_port)):
-        code, said = ended(options)
+        code, last_line = run_to_exit(options)
     assert code == runtime_exit_codes.NO_PORT
-    assert "address already in use" in said
+    assert "address already in use" in last_line

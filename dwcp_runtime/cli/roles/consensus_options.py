@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from charts_py.contract import names
-from charts_py.contract.access.certificates import Holder
+from charts_py.contract.access.certificates import Identity
 from charts_py.contract.processes import commands
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema import quantity
@@ -17,11 +17,11 @@ from dwcp_runtime.cli.roles import role_process
 from dwcp_runtime.cli.shared.program import add_options
 
 if TYPE_CHECKING:
-    from dwcp_runtime.consensus.decisions.key_permissions import Right
+    from dwcp_runtime.consensus.decisions.key_permissions import KeyPermission
     from dwcp_runtime.consensus.member.options import MemberOptions
 
 
-LEAST_STORE_BYTES: Final = 16 << 20
+MIN_DATABASE_BYTES: Final = 16 << 20
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -82,21 +82,23 @@ def read_options(arguments: argparse.Namespace) -> MemberOptions:
     from dwcp_runtime.consensus.member import options as agent_options
     from dwcp_runtime.process.api_server import ApiServer
 
-    me, peers = agent_options.placed(name=arguments.name, peers=arguments.peers, environment=os.environ)
+    local_member, peers = agent_options.resolve_member(
+        name=arguments.name, peers=arguments.peers, environment=os.environ
+    )
     options = agent_options.MemberOptions(
-        me=me,
+        me=local_member,
         peers=peers,
         data=Path(arguments.data),
         tls=None if arguments.insecure else Path(arguments.tls),
-        holder=_holder(os.environ),
+        holder=_certificate_holder(os.environ),
         hosts=Path(commands.CONFIG_MOUNT, names.DWCP_CONFIG_FILE),
         plain_keys=arguments.plain_keys or os.environ.get(commands.PLAIN_KEYS_VARIABLE) == "true",
-        rights=_rights(arguments.right, os.environ.get(commands.KEY_RIGHTS_VARIABLE)),
+        permissions=_parse_acl(arguments.right, os.environ.get(commands.KEY_PERMISSIONS_VARIABLE)),
         allowed_hosts=tuple(arguments.allow_host),
         grant=Path(arguments.founding_grant) if arguments.founding_grant else None,
         namespace=None if arguments.peers else os.environ.get(commands.POD_NAMESPACE_VARIABLE),
-        api_server=ApiServer.of_pod(os.environ),
-        store_bytes=_store_bytes(
+        api_server=ApiServer.from_pod_environment(os.environ),
+        store_bytes=_parse_database_limit(
             arguments.store_limit or os.environ.get(commands.KEY_STORE_VARIABLE) or commands.KEY_STORE_LIMIT
         ),
         tools=Path(arguments.tools) if arguments.tools else None,
@@ -108,24 +110,24 @@ def read_options(arguments: argparse.Namespace) -> MemberOptions:
     return options
 
 
-def _store_bytes(text: str) -> int:
+def _parse_database_limit(text: str) -> int:
     try:
-        found = quantity.parse(text).nano // 10**9
+        size = quantity.parse(text).nano // 10**9
     except ValueError:
-        found = 0
-    if found < LEAST_STORE_BYTES:
+        size = 0
+    if size < MIN_DATABASE_BYTES:
         raise UserError(f"invalid value {text!r} for --store-limit: expected at least 16Mi, for example 4Gi")
-    return found
+    return size
 
 
-def _holder(environment: Mapping[str, str]) -> Holder | None:
+def _certificate_holder(environment: Mapping[str, str]) -> Identity | None:
     """None for a group that was started by hand."""
-    place = [environment.get(name) for name in (commands.ENVIRONMENT_VARIABLE, commands.REGION_VARIABLE)]
-    return Holder(place[0], place[1], "consensus") if place[0] and place[1] else None
+    location = [environment.get(name) for name in (commands.ENVIRONMENT_VARIABLE, commands.REGION_VARIABLE)]
+    return Identity(location[0], location[1], "consensus") if location[0] and location[1] else None
 
 
-def _rights(words: Sequence[str], variable: str | None) -> tuple[Right, ...] | None:
+def _parse_acl(option_values: Sequence[str], variable: str | None) -> tuple[KeyPermission, ...] | None:
     from dwcp_runtime.consensus.decisions import key_permissions
 
-    texts = words or (None if variable is None else variable.split())
+    texts = option_values or (None if variable is None else variable.split())
     return None if texts is None else tuple(map(key_permissions.parse, texts))

@@ -38,46 +38,50 @@ def recover(arguments: argparse.Namespace) -> int:
     options = consensus_options.read_options(arguments)
     with user_errors(OSError):
         if arguments.execute is not None:
-            return _ask(Path(arguments.execute), options, as_json=arguments.json)
-        found, problems = asyncio.run(_plan(options, [Path(each) for each in arguments.snapshot]))
-        if arguments.save is not None and found.get("source") is not None:
-            write_synced(Path(arguments.save), json.dumps(found, indent=1).encode())
+            return _submit_plan(Path(arguments.execute), options, as_json=arguments.json)
+        plan, problems = asyncio.run(_create_plan(options, [Path(each) for each in arguments.snapshot]))
+        if arguments.save is not None and plan.get("source") is not None:
+            write_synced(Path(arguments.save), json.dumps(plan, indent=1).encode())
     for problem in problems:
         console.err(f"{arguments.speaker}{problem}")
-    if found.get("source") is None:
+    if plan.get("source") is None:
         if arguments.json:
-            console.out(json.dumps(found, indent=2))
-        raise RefusedError(f"cannot create a recovery plan: {found['why']}")
-    console.out(json.dumps(found, indent=2) if arguments.json else "\n".join(_lines(found, arguments.save)))
+            console.out(json.dumps(plan, indent=2))
+        raise RefusedError(f"cannot create a recovery plan: {plan['why']}")
+    console.out(
+        json.dumps(plan, indent=2) if arguments.json else "\n".join(_format_plan(plan, arguments.save))
+    )
     return exit_codes.DONE
 
 
-async def _plan(options: MemberOptions, snapshots: list[Path]) -> tuple[dict[str, Any], tuple[str, ...]]:
+async def _create_plan(
+    options: MemberOptions, snapshots: list[Path]
+) -> tuple[dict[str, Any], tuple[str, ...]]:
     from dwcp_runtime.consensus.decisions import recovery_plan
-    from dwcp_runtime.consensus.member.local_member import OwnMember
+    from dwcp_runtime.consensus.member.local_member import LocalMember
     from dwcp_runtime.consensus.recovery import pending_recovery
     from dwcp_runtime.consensus.recovery.survivors import find_survivors
 
-    if (options.data / pending_recovery.FILE).exists():
-        why = (
+    if (options.data / pending_recovery.PLAN_FILE).exists():
+        reason = (
             "this member's agent is already executing a recovery; run `consensus status` to see its progress"
         )
-        return {"source": None, "why": f"{why}. {pending_recovery.how_to_give_up(options.data)}"}, ()
-    own = OwnMember(options)
+        return {"source": None, "why": f"{reason}. {pending_recovery.cancel_hint(options.data)}"}, ()
+    local_member = LocalMember(options)
     try:
-        left, grant = await find_survivors(own, snapshots), await own.grant.read()
+        survivors, grant = await find_survivors(local_member, snapshots), await local_member.grant.read()
     finally:
-        await own.close()
-    problems = (*left.problems, grant.problem) if grant.problem else left.problems
-    plan = recovery_plan.plan(left, granted=grant.epoch)
-    found = {"source": None, "why": plan} if isinstance(plan, str) else recovery_plan.as_json(plan)
-    return found, problems
+        await local_member.close()
+    problems = (*survivors.problems, grant.problem) if grant.problem else survivors.problems
+    plan = recovery_plan.plan(survivors, grant_epoch=grant.epoch)
+    plan_json = {"source": None, "why": plan} if isinstance(plan, str) else recovery_plan.as_json(plan)
+    return plan_json, problems
 
 
-def _lines(plan: dict[str, Any], saved: str | None) -> list[str]:
+def _format_plan(plan: dict[str, Any], saved: str | None) -> list[str]:
     source = plan["source"]
-    what = "log" if source["raft_term"] is not None else "committed"
-    index = "" if source["raft_index"] is None else f", {what} up to index {source['raft_index']}"
+    index_kind = "log" if source["raft_term"] is not None else "committed"
+    index = "" if source["raft_index"] is None else f", {index_kind} up to index {source['raft_index']}"
     return [
         f"source: {source['kind']} of {source['name']}, revision {source['revision']}{index}",
         f"        {source['path']}",
@@ -91,15 +95,15 @@ def _lines(plan: dict[str, Any], saved: str | None) -> list[str]:
     ]
 
 
-def _ask(path: Path, options: MemberOptions, *, as_json: bool) -> int:
+def _submit_plan(path: Path, options: MemberOptions, *, as_json: bool) -> int:
     from dwcp_runtime.consensus.decisions import recovery_plan
     from dwcp_runtime.consensus.decisions.bootstrap import GrantState
     from dwcp_runtime.consensus.member.bootstrap_lock import GrantError
     from dwcp_runtime.consensus.member.data_dir import DataDir
-    from dwcp_runtime.consensus.member.options import grant_store_of
+    from dwcp_runtime.consensus.member.options import create_grant_store
     from dwcp_runtime.consensus.recovery import pending_recovery
 
-    name, data, grants = options.me.name, DataDir(options.data), grant_store_of(options)
+    name, data, grants = options.me.name, DataDir(options.data), create_grant_store(options)
     try:
         plan = recovery_plan.parse(path.read_bytes())
     except OSError as error:
@@ -117,19 +121,19 @@ def _ask(path: Path, options: MemberOptions, *, as_json: bool) -> int:
         # There is a plan, so there was a group: an empty disk must never found another one.
         with user_errors(GrantError):
             asyncio.run(grants.record(holder=f"before-epoch-{plan.epoch}", epoch=plan.epoch - 1))
-    if grant.epoch >= plan.epoch and not (data.root / pending_recovery.FILE).exists():
+    if grant.epoch >= plan.epoch and not (data.root / pending_recovery.PLAN_FILE).exists():
         raise RefusedError(
             f"the plan is for epoch {plan.epoch}, but the grant is already at epoch {grant.epoch}: another "
             "recovery has run since the plan was created. If the recovered cluster is also lost, create a "
             "new plan"
         )
-    if (missing := pending_recovery.missing(data, plan)) is not None:
+    if (missing := pending_recovery.unmet_precondition(data, plan)) is not None:
         raise RefusedError(missing)
     with user_errors(pending_recovery.RecoveryError, into=RefusedError):
-        new = pending_recovery.ask(data, plan)
+        is_new = pending_recovery.submit(data, plan)
     message = f"{name} executes the plan now, or as soon as its agent starts"
-    if not new:
+    if not is_new:
         message = f"the plan was already submitted; {message}"
-    fields = {"ordered": str(data.root / pending_recovery.FILE), "epoch": plan.epoch}
+    fields = {"ordered": str(data.root / pending_recovery.PLAN_FILE), "epoch": plan.epoch}
     console.out(json.dumps(fields) if as_json else message)
     return exit_codes.DONE

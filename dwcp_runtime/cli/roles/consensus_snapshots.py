@@ -19,7 +19,7 @@ from dwcp_runtime.cli.roles.runtime_exit_codes import RefusedError
 from dwcp_runtime.cli.shared import console
 from dwcp_runtime.cli.shared.program import add_options, user_errors
 
-_ENDING: Final = (signal.SIGTERM, signal.SIGINT)
+_STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 
 def add_save_arguments(parser: argparse.ArgumentParser) -> None:
@@ -47,8 +47,8 @@ def add_save_arguments(parser: argparse.ArgumentParser) -> None:
 
 def save(arguments: argparse.Namespace) -> int:
     if arguments.stay:
-        signal.pthread_sigmask(signal.SIG_BLOCK, _ENDING)
-        signal.sigwait(_ENDING)
+        signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
+        signal.sigwait(_STOP_SIGNALS)
         return exit_codes.DONE
     from dwcp_runtime.consensus.decisions import peer_map
     from dwcp_runtime.consensus.etcd.client import no_tls
@@ -62,20 +62,20 @@ def save(arguments: argparse.Namespace) -> int:
             "the members' addresses are unknown; pass --peers PATTERN or set "
             f"{commands.POD_NAMESPACE_VARIABLE}"
         )
-    folder = Path(arguments.to)
-    if not folder.is_dir():
-        raise UserError(f"--to {folder} is not a directory; create it or choose another one")
+    directory = Path(arguments.to)
+    if not directory.is_dir():
+        raise UserError(f"--to {directory} is not a directory; create it or choose another one")
     peers = peer_map.parse(arguments.peers) if arguments.peers else peer_map.in_namespace(namespace or "")
     etcdutl = find_tools(Path(arguments.tools) if arguments.tools else None).etcdutl
-    private_files.make_only_private()
+    private_files.set_private_umask()
     client = None if arguments.insecure else tls_context.load(Path(arguments.tls)).client
     contexts = no_tls if client is None else lambda: client
     with user_errors(snapshots.SnapshotError, into=RefusedError):
-        taken = asyncio.run(
-            snapshots.save(peers, folder, tls=client is not None, etcdutl=etcdutl, contexts=contexts)
+        snapshot = asyncio.run(
+            snapshots.save(peers, directory, tls=client is not None, etcdutl=etcdutl, contexts=contexts)
         )
-    message = f"{taken.name}: {taken.size_bytes} bytes, revision {taken.revision}, sha256 {taken.sha256}"
-    console.out(json.dumps(vars(taken), indent=2) if arguments.json else message)
+    message = f"{snapshot.name}: {snapshot.size_bytes} bytes, revision {snapshot.revision}, sha256 {snapshot.sha256}"
+    console.out(json.dumps(vars(snapshot), indent=2) if arguments.json else message)
     return exit_codes.DONE
 
 
@@ -99,16 +99,18 @@ def rehearse(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
     from dwcp_runtime.consensus.recovery.rehearse import rehearse as attempt
 
-    folder = Path(arguments.folder)
-    if not folder.is_dir():
-        raise UserError(f"--from {folder} is not a directory; pass the directory that `consensus save` wrote")
-    private_files.make_only_private()
+    directory = Path(arguments.folder)
+    if not directory.is_dir():
+        raise UserError(
+            f"--from {directory} is not a directory; pass the directory that `consensus save` wrote"
+        )
+    private_files.set_private_umask()
     tools = find_tools(Path(arguments.tools) if arguments.tools else None)
     with user_errors(RecoveryError, into=RefusedError):
-        found = asyncio.run(attempt(folder, tools))
+        result = asyncio.run(attempt(directory, tools))
     message = (
-        f"{found.snapshot}: restored a single-member etcd cluster at revision {found.revision} with "
-        f"{found.keys} keys"
+        f"{result.snapshot}: restored a single-member etcd cluster at revision {result.revision} with "
+        f"{result.keys} keys"
     )
-    console.out(json.dumps(vars(found), indent=2) if arguments.json else message)
+    console.out(json.dumps(vars(result), indent=2) if arguments.json else message)
     return exit_codes.DONE

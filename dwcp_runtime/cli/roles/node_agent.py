@@ -18,9 +18,9 @@ from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import NoPortError
 from dwcp_runtime.cli.shared import quantities
 from dwcp_runtime.cli.shared.program import add_options
-from dwcp_runtime.process.options import check_insecure, parse_address, peer_address, plain_host
+from dwcp_runtime.process.options import check_insecure, default_plain_http_host, parse_address, peer_address
 
-MOST_GRACE_SECONDS: Final = 24 * 3600.0
+MAX_GRACE_SECONDS: Final = 24 * 3600.0
 
 
 def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
@@ -42,7 +42,7 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
             f"*:{ports.DWCP_TRANSPORT.number})",
             "--admin HOST:PORT": (
                 "address to serve health checks, metrics and the transfer API on (default: "
-                f"*:{ports.DWCP_ADMIN.number}; with --insecure, {plain_host()}:{ports.DWCP_ADMIN.number})"
+                f"*:{ports.DWCP_ADMIN.number}; with --insecure, {default_plain_http_host()}:{ports.DWCP_ADMIN.number})"
             ),
             "--data DIR": "data directory; the agent sends and receives files only within it (default: "
             "%(default)s)",
@@ -75,7 +75,7 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
     parser.add_argument(
         "--grace",
         metavar="DURATION",
-        type=_grace,
+        type=_parse_grace,
         default=float(shutdown_timing.AGENT_DRAIN_SECONDS),
         help="how long transfers may continue after SIGTERM, for example 90s or 5m (default: %(default).0fs)",
     )
@@ -83,23 +83,26 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
     parser.set_defaults(speaker="")
 
 
-def _grace(text: str) -> float:
+def _parse_grace(text: str) -> float:
     try:
-        return quantities.seconds(text, most=MOST_GRACE_SECONDS)
-    except ValueError as problem:
-        raise argparse.ArgumentTypeError(str(problem)) from None
+        return quantities.parse_duration(text, maximum=MAX_GRACE_SECONDS)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
 
 
 def _run(arguments: argparse.Namespace) -> int:
     # SIGHUP asks for a reload. Until the agent listens for it, it would end the process.
     signal.signal(signal.SIGHUP, signal.SIG_IGN)
-    from dwcp_runtime.node_agent.agent import Agent, AgentOptions, Ending
+    from dwcp_runtime.node_agent.agent import Agent, AgentOptions, ShutdownOutcome
     from dwcp_runtime.node_agent.config import config_path, load_config
     from dwcp_runtime.transport.wire.errors import DwcpError
 
-    here = "127.0.0.1" if arguments.insecure else ""
-    listen = parse_address(arguments.listen or f"{here}:{ports.DWCP_TRANSPORT.number}")
-    admin = arguments.admin or f"{plain_host() if arguments.insecure else ''}:{ports.DWCP_ADMIN.number}"
+    default_host = "127.0.0.1" if arguments.insecure else ""
+    listen = parse_address(arguments.listen or f"{default_host}:{ports.DWCP_TRANSPORT.number}")
+    admin = (
+        arguments.admin
+        or f"{default_plain_http_host() if arguments.insecure else ''}:{ports.DWCP_ADMIN.number}"
+    )
     if arguments.insecure:
         forced = arguments.force_insecure
         check_insecure(listen.host, address=str(listen), danger="write files here", forced=forced)
@@ -125,10 +128,10 @@ def _run(arguments: argparse.Namespace) -> int:
         except (DwcpError, OSError) as error:
             raise NoPortError(f"{RUNTIME}: {getattr(error, 'message', error)}") from error
         codes = {
-            Ending.DRAINED: exit_codes.OK,
-            Ending.CUT: exit_codes.CUT,
-            Ending.DROPPED: exit_codes.DROPPED,
+            ShutdownOutcome.DRAINED: exit_codes.OK,
+            ShutdownOutcome.CUT: exit_codes.TRANSFERS_INTERRUPTED,
+            ShutdownOutcome.DROPPED: exit_codes.FORCED_STOP,
         }
         return codes[outcome]
 
-    return role_process.run(serve, log=arguments.log, logger="agent", traced=names.DWCP)
+    return role_process.run(serve, log=arguments.log, logger="agent", trace_service=names.DWCP)

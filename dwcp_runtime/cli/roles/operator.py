@@ -21,10 +21,10 @@ from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import NoPortError
 from dwcp_runtime.cli.shared import console
 from dwcp_runtime.cli.shared.program import add_options
-from dwcp_runtime.process.api_server import ACCOUNT, ApiServer
-from dwcp_runtime.process.options import plain_host
+from dwcp_runtime.process.api_server import SERVICE_ACCOUNT_DIR, ApiServer
+from dwcp_runtime.process.options import default_plain_http_host
 
-_ME: Final = f"{RUNTIME} operator"
+_COMMAND: Final = f"{RUNTIME} operator"
 
 
 def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
@@ -33,7 +33,7 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
         "operator",
         "run the operator, which manages a region's certificates, etcd members, volumes and status",
         _run,
-        example=f"{_ME} --server https://127.0.0.1:6443 --account account \\\n"
+        example=f"{_COMMAND} --server https://127.0.0.1:6443 --account account \\\n"
         "  --environment example --region local --name operator-0 --listen 127.0.0.1",
         exit_codes=exit_codes.OPERATOR,
     )
@@ -48,29 +48,31 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
         },
     )
     _add_replica_arguments(parser)
-    verbs = parser.add_subparsers(dest="verb", metavar="COMMAND", title="commands (omit to run the operator)")
+    subcommands = parser.add_subparsers(
+        dest="verb", metavar="COMMAND", title="commands (omit to run the operator)"
+    )
     drill = role_process.add_command(
-        verbs,
+        subcommands,
         "drill",
         "run a restore test: restore the latest backup next to the live workloads, verify it and delete it",
-        _drill,
-        example=f"{_ME} drill --server https://127.0.0.1:6443 --account account",
+        _run_drill,
+        example=f"{_COMMAND} drill --server https://127.0.0.1:6443 --account account",
         exit_codes=exit_codes.DRILL,
         aliases=["test-restore"],
     )
     _add_server_arguments(drill)
     role_process.add_log_argument(drill)
     deliver = role_process.add_command(
-        verbs,
+        subcommands,
         "deliver",
         "deploy the regions of each NovaCronCluster that is not managed through Git to their clusters",
-        _deliver,
-        example=f"{_ME} deliver --server https://127.0.0.1:6443 --account account --name delivery-0",
+        _run_delivery,
+        example=f"{_COMMAND} deliver --server https://127.0.0.1:6443 --account account --name delivery-0",
         exit_codes=exit_codes.OPERATOR,
     )
     _add_server_arguments(deliver)
     _add_replica_arguments(deliver)
-    send_vm.add(verbs)
+    send_vm.add(subcommands)
 
 
 def _add_server_arguments(parser: argparse.ArgumentParser) -> None:
@@ -82,7 +84,7 @@ def _add_server_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--account",
         metavar="DIR",
-        default=str(ACCOUNT),
+        default=str(SERVICE_ACCOUNT_DIR),
         help="directory with the token and ca.crt for the Kubernetes API server (default: %(default)s)",
     )
 
@@ -98,19 +100,19 @@ def _add_replica_arguments(parser: argparse.ArgumentParser) -> None:
             ),
         },
     )
-    parser.set_defaults(listen=plain_host())
+    parser.set_defaults(listen=default_plain_http_host())
     for name, port in (("health", ports.OPERATOR_HEALTH), ("metrics", ports.OPERATOR_METRICS)):
         parser.add_argument(
             f"--{name}-port",
             metavar="PORT",
-            type=_port,
+            type=_parse_port,
             default=port.number,
             help=f"port of the {name} endpoint (default: %(default)s)",
         )
     role_process.add_log_argument(parser)
 
 
-def _port(text: str) -> int:
+def _parse_port(text: str) -> int:
     if not text.isdecimal() or int(text) > 65535:
         raise argparse.ArgumentTypeError(
             f"invalid value {text!r}: expected a port from 1 to 65535, or 0 for any free port"
@@ -119,22 +121,22 @@ def _port(text: str) -> int:
 
 
 def _run(arguments: argparse.Namespace) -> int:
-    given = _replica(arguments)
-    environment = _named(arguments.environment, "--environment", commands.ENVIRONMENT_VARIABLE)
-    region = _named(arguments.region, "--region", commands.REGION_VARIABLE)
+    fields = _manager_fields(arguments)
+    environment = _required(arguments.environment, "--environment", commands.ENVIRONMENT_VARIABLE)
+    region = _required(arguments.region, "--region", commands.REGION_VARIABLE)
     from dwcp_runtime.operator.run import Operator, OperatorOptions
 
     drills = bool(os.environ.get(commands.DRILL_VARIABLE))
-    options = OperatorOptions(environment=environment, region=region, drills=drills, **given)
+    options = OperatorOptions(environment=environment, region=region, drills=drills, **fields)
     return _serve(lambda: Operator(options).run(), arguments)
 
 
-def _deliver(arguments: argparse.Namespace) -> int:
-    given = _replica(arguments)
-    from dwcp_runtime.operator.delivery.run import Delivery
+def _run_delivery(arguments: argparse.Namespace) -> int:
+    fields = _manager_fields(arguments)
+    from dwcp_runtime.operator.delivery.run import DeliveryManager
     from dwcp_runtime.operator.manager import ManagerOptions
 
-    return _serve(lambda: Delivery(ManagerOptions(**given)).run(), arguments)
+    return _serve(lambda: DeliveryManager(ManagerOptions(**fields)).run(), arguments)
 
 
 def _serve(run: Callable[[], Awaitable[None]], arguments: argparse.Namespace) -> int:
@@ -148,18 +150,18 @@ def _serve(run: Callable[[], Awaitable[None]], arguments: argparse.Namespace) ->
     return role_process.run(serve, log=arguments.log, logger="operator")
 
 
-def _drill(arguments: argparse.Namespace) -> int:
-    server = _server(arguments)
+def _run_drill(arguments: argparse.Namespace) -> int:
+    server = _api_server(arguments)
     from dwcp_runtime.operator import backup_drill
-    from dwcp_runtime.operator.kube.client import Kube, KubeError
+    from dwcp_runtime.operator.kube.client import KubeClient, KubeError
 
-    async def hold() -> int:
+    async def run_restore_test() -> int:
         task = asyncio.current_task()
         assert task is not None
         for number in (signal.SIGTERM, signal.SIGINT):
             # What the drill has restored is taken away first.
             asyncio.get_running_loop().add_signal_handler(number, task.cancel)
-        kube = Kube(server)
+        kube = KubeClient(server)
         try:
             result = await backup_drill.run(kube)
         except KubeError as error:
@@ -168,14 +170,16 @@ def _drill(arguments: argparse.Namespace) -> int:
             return console.fail(f"{arguments.speaker}interrupted by a signal", exit_codes.DRILL_FAILED)
         finally:
             await kube.close()
-        console.out(json.dumps(result.data()))
+        console.out(json.dumps(result.to_config_map_data()))
         return exit_codes.DRILL_PASSED if result.passed else exit_codes.DRILL_FAILED
 
-    return role_process.run(hold, log=arguments.log, logger="drill")
+    return role_process.run(run_restore_test, log=arguments.log, logger="drill")
 
 
-def _server(arguments: argparse.Namespace) -> ApiServer:
-    server = ApiServer(url=arguments.server) if arguments.server else ApiServer.of_pod(os.environ)
+def _api_server(arguments: argparse.Namespace) -> ApiServer:
+    server = (
+        ApiServer(url=arguments.server) if arguments.server else ApiServer.from_pod_environment(os.environ)
+    )
     if server is None:
         raise UserError(
             "not running in a pod, so the Kubernetes API server is unknown; pass --server URL and "
@@ -184,19 +188,19 @@ def _server(arguments: argparse.Namespace) -> ApiServer:
     return ApiServer(url=server.url.rstrip("/"), account=Path(arguments.account))
 
 
-def _replica(arguments: argparse.Namespace) -> dict[str, Any]:
+def _manager_fields(arguments: argparse.Namespace) -> dict[str, Any]:
     """The fields of `ManagerOptions`. Raises UserError for what is missing."""
     return {
-        "server": _server(arguments),
-        "pod": _named(arguments.name, "--name", commands.POD_NAME_VARIABLE),
+        "server": _api_server(arguments),
+        "pod": _required(arguments.name, "--name", commands.POD_NAME_VARIABLE),
         "host": None if arguments.listen == commands.ANY_HOST else arguments.listen,
         "health_port": arguments.health_port,
         "metrics_port": arguments.metrics_port,
     }
 
 
-def _named(argument: str | None, option: str, variable: str) -> str:
-    found = argument or os.environ.get(variable)
-    if not found:
+def _required(argument: str | None, option: str, variable: str) -> str:
+    value = argument or os.environ.get(variable)
+    if not value:
         raise UserError(f"{option} is required; pass it or set {variable}")
-    return found
+    return value

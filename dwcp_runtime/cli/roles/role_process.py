@@ -17,7 +17,7 @@ from dwcp_runtime.cli.shared.program import run_async
 def add_command(
     parsers: argparse._SubParsersAction[CommandParser],
     name: str,
-    words: str,
+    summary: str,
     run: Callable[[argparse.Namespace], int],
     *,
     example: str,
@@ -28,8 +28,8 @@ def add_command(
     parser = parsers.add_parser(
         name,
         aliases=aliases,
-        help=words,
-        description=f"{words[0].upper()}{words[1:]}.",
+        help=summary,
+        description=f"{summary[0].upper()}{summary[1:]}.",
         example=example,
         exit_codes=exit_codes,
         allow_abbrev=False,
@@ -38,12 +38,12 @@ def add_command(
     return parser
 
 
-def add_tls_argument(parser: argparse.ArgumentParser, *, whom: str = "") -> None:
+def add_tls_argument(parser: argparse.ArgumentParser, *, help_suffix: str = "") -> None:
     parser.add_argument(
         "--tls",
         metavar="DIR",
         default=commands.TLS_MOUNT,
-        help=f"directory with tls.crt, tls.key and ca.crt{whom} (default: %(default)s)",
+        help=f"directory with tls.crt, tls.key and ca.crt{help_suffix} (default: %(default)s)",
     )
 
 
@@ -66,7 +66,7 @@ def add_log_argument(parser: argparse.ArgumentParser) -> None:
 
 
 def run(
-    serve: Callable[[], Coroutine[Any, Any, int]], *, log: str, logger: str, traced: str | None = None
+    serve: Callable[[], Coroutine[Any, Any, int]], *, log: str, logger: str, trace_service: str | None = None
 ) -> int:
     """Run `serve` to its end; the exit code. Only UserError is raised; other errors are logged.
 
@@ -76,16 +76,16 @@ def run(
     from dwcp_runtime.process import logs, traces
 
     logs.configure(as_json={"json": True, "plain": False}.get(log))
-    if traced is not None:
-        traces.start(traced)
+    if trace_service is not None:
+        traces.start(trace_service)
     try:
         return run_async(serve())
     except UserError:
         raise
     except KeyboardInterrupt:
-        return exit_codes.DROPPED
+        return exit_codes.FORCED_STOP
     except Exception as error:
         logs.fault(logs.logger(logger), "fault", error)
-        return exit_codes.FAULT
+        return exit_codes.INTERNAL_ERROR
     finally:
         traces.stop()

@@ -14,20 +14,20 @@ from charts_py.contract.program.exit_code import ExitCode
 from dwcp_runtime.cli.roles import role_process
 from dwcp_runtime.cli.shared import console, exit_codes, tls_options
 from dwcp_runtime.cli.shared.program import run_async, user_errors
-from dwcp_runtime.cli.shared.target import address
+from dwcp_runtime.cli.shared.target import parse_receiver
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
 
 if TYPE_CHECKING:
-    from dwcp_runtime.vms.recovery_points.snapshot_job import SnapshotCopy
+    from dwcp_runtime.vms.recovery_points.snapshot_job import SnapshotJob
 
-KEEP: Final = 24
+RETAINED_POINTS: Final = 24
 """How many of the last copies stay, as with `dwcp protect`."""
 
 STREAMS: Final = (1, 16)
 
-PATIENCE_SECONDS: Final = 1800.0
+RETRY_TIMEOUT_SECONDS: Final = 1800.0
 """A new try begins with new snapshots."""
 
 _EXIT_CODES: Final = (
@@ -39,14 +39,14 @@ _EXIT_CODES: Final = (
         "the region rejected the recovery point, or stored it as diverged after a failover",
     ),
     *exit_codes.SEND[4:7],
-    exit_codes.FAULT,
+    exit_codes.INTERNAL_ERROR,
     exit_codes.INTERRUPTED,
 )
 
 
-def add(verbs: argparse._SubParsersAction[CommandParser]) -> None:
+def add(subcommands: argparse._SubParsersAction[CommandParser]) -> None:
     parser = role_process.add_command(
-        verbs,
+        subcommands,
         "send-vm",
         f"send the KubeVirt disks listed in ${commands.VM_COPY_VARIABLE} to a region as one recovery point",
         _run,
@@ -64,50 +64,60 @@ def _run(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.vms.recovery_points import snapshot_job
 
     with user_errors(ValueError):
-        where = address(arguments.to)
+        receiver = parse_receiver(arguments.to)
         if (text := os.environ.get(commands.VM_COPY_VARIABLE)) is None:
             raise ValueError(
                 f"{commands.VM_COPY_VARIABLE} is not set; this command is meant for pods that the operator "
                 "creates"
             )
-        copy = snapshot_job.read(text)
+        snapshot = snapshot_job.read(text)
         request = SendRequest(
-            name=copy.vm,
-            peer=str(where),
+            name=snapshot.vm,
+            peer=str(receiver),
             streams=STREAMS,
-            patience=PATIENCE_SECONDS,
+            retry_timeout=RETRY_TIMEOUT_SECONDS,
             needs=Capability.POINTS,
         )
-        dial = tls_options.dialling(arguments, where)
-    return run_async(send(copy, request, dial))
+        dial = tls_options.create_dialer(arguments, receiver)
+    return run_async(send(snapshot, request, dial))
 
 
-async def send(copy: SnapshotCopy, request: SendRequest, dial: Dial) -> int:
-    from dwcp_runtime.cli.vms.protect_run import exit_code, late
-    from dwcp_runtime.vms.protect.kubevirt import SnapshotMachine
-    from dwcp_runtime.vms.protect.protector import HINDRANCES, Protection, Protector, Reports, told
+async def send(snapshot: SnapshotJob, request: SendRequest, dial: Dial) -> int:
+    from dwcp_runtime.cli.vms.protect_run import diverged_message, exit_code_for
+    from dwcp_runtime.vms.protect.kubevirt import KubeVirtVm
+    from dwcp_runtime.vms.protect.protector import (
+        SYNC_ERRORS,
+        Protector,
+        ReplicationSettings,
+        SyncCallbacks,
+        error_message,
+    )
 
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as directory:
         protector = Protector(
-            SnapshotMachine(copy=copy),
-            Protection(vm=copy.vm, host=copy.host, every_seconds=copy.every_seconds, keep=KEEP),
+            KubeVirtVm(request=snapshot),
+            ReplicationSettings(
+                vm=snapshot.vm, host=snapshot.host, every_seconds=snapshot.every_seconds, keep=RETAINED_POINTS
+            ),
             request,
             dial=dial,
-            memory=Path(copy.served.memory if copy.served else f"{folder}/blocks"),
-            reports=Reports(begun=_silent, copied=_silent, held_up=_silent, mismatch=_warn),
+            digest_path=Path(snapshot.served.memory if snapshot.served else f"{directory}/blocks"),
+            callbacks=SyncCallbacks(
+                on_start=_ignore, on_complete=_ignore, on_retry=_ignore, on_mismatch=_warn
+            ),
         )
         try:
-            copied = await protector.copy()
-        except HINDRANCES as problem:
-            return console.fail(told(problem), exit_code(problem))
-    if copied.late is not None:
-        return console.fail(late(copied.late), exit_codes.REFUSED)
+            result = await protector.sync()
+        except SYNC_ERRORS as error:
+            return console.fail(error_message(error), exit_code_for(error))
+    if result.diverged_reason is not None:
+        return console.fail(diverged_message(result.diverged_reason), exit_codes.REFUSED)
     return exit_codes.OK
 
 
-def _warn(problem: object) -> None:
-    console.err(f"warning: {problem}")
+def _warn(error: object) -> None:
+    console.err(f"warning: {error}")
 
 
-def _silent(*_: object) -> None:
+def _ignore(*_: object) -> None:
     """The exit code and the last words are all that the operator reads."""

@@ -14,13 +14,13 @@ from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.vms.protect.kubevirt import SnapshotReader
 from dwcp_runtime.vms.protect.nbd import ALLOCATION, ZERO, Extent
 from dwcp_runtime.vms.recovery_points import state_files
-from dwcp_runtime.vms.recovery_points.snapshot_job import Served, SnapshotCopy
-from dwcp_runtime.vms.recovery_points.store_layout import RECORD, newest
+from dwcp_runtime.vms.recovery_points.snapshot_job import BackupExport, SnapshotJob
+from dwcp_runtime.vms.recovery_points.store_layout import RECORD_FILE, find_newest_point
 from tests.fakes.kubevirt_export import KubeVirtExport
 from tests.fakes.transfer_ends import random_bytes, receiving
 
 MIB = 1 << 20
-REQUEST = SendRequest(name="db", peer="there", needs=Capability.POINTS, patience=1)
+REQUEST = SendRequest(name="db", peer="there", needs=Capability.POINTS, retry_timeout=1)
 
 
 @pytest.fixture
@@ -29,12 +29,12 @@ def ends(tmp_path):
 
 
 @pytest.fixture
-def copy(tmp_path):
+def snapshot(tmp_path):
     root, data = tmp_path / "root", tmp_path / "data"
     root.write_bytes(random_bytes(3 * MIB + 512))
     data.write_bytes(b"data")
     os.truncate(data, 5 * MIB)
-    return SnapshotCopy(
+    return SnapshotJob(
         vm="db",
         uuid="0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01",
         host="shop.us-east-1",
@@ -46,38 +46,42 @@ def copy(tmp_path):
     )
 
 
-async def test_snapshots_of_all_disks_arrive_as_one_copy(ends, copy, capsys):
-    assert await send_vm.send(copy, REQUEST, ends.dial) == exit_codes.OK, capsys.readouterr().err
-    found = newest(ends.folder, "db")
-    assert {name: found.disk(name).read_bytes() for name in copy.disks} == {
-        name: Path(path).read_bytes() for name, path in copy.disks.items()
+async def test_snapshots_of_all_disks_arrive_as_one_recovery_point(ends, snapshot, capsys):
+    assert await send_vm.send(snapshot, REQUEST, ends.dial) == exit_codes.OK, capsys.readouterr().err
+    point = find_newest_point(ends.directory, "db")
+    assert {name: point.disk(name).read_bytes() for name in snapshot.disks} == {
+        name: Path(path).read_bytes() for name, path in snapshot.disks.items()
     }
-    assert (found.record.host, found.record.hypervisor, found.record.frozen) == (copy.host, "kubevirt", True)
+    assert (point.record.host, point.record.hypervisor, point.record.frozen) == (
+        snapshot.host,
+        "kubevirt",
+        True,
+    )
 
 
-async def test_what_its_uefi_and_tpm_keep_comes_along(ends, copy, tmp_path):
+async def test_uefi_and_tpm_state_are_included(ends, snapshot, tmp_path):
     files = {"nvram/db_VARS.fd": b"variables", "swtpm/0f5c/tpm2/tpm2-00.permall": b"a key", "cbt/x": b"-"}
     for name, content in files.items():
         path = tmp_path / "state" / name
         path.parent.mkdir(parents=True)
         path.write_bytes(content)
-    with_state = replace(copy, state=str(tmp_path / "state"))
+    with_state = replace(snapshot, state=str(tmp_path / "state"))
     assert await send_vm.send(with_state, REQUEST, ends.dial) == exit_codes.OK
-    found = newest(ends.folder, "db")
-    text = (found.path / RECORD).read_bytes()
-    kept = {each.name: state_files.content(text, each) for each in found.record.state}
-    assert kept == {"nvram": b"variables", "tpm": b"a key"}
+    point = find_newest_point(ends.directory, "db")
+    text = (point.path / RECORD_FILE).read_bytes()
+    stored = {each.name: state_files.extract_state_file(text, each) for each in point.record.state}
+    assert stored == {"nvram": b"variables", "tpm": b"a key"}
 
 
-async def test_room_that_a_killed_machine_took_is_free_for_what_the_next_run_overwrites(ends, copy, tmp_path):
+async def test_scratch_files_of_an_earlier_backup_are_deleted(ends, snapshot, tmp_path):
     (tmp_path / "token").write_text("word")
-    aside = [tmp_path / "room" / "db" / each / "root.qcow2" for each in ("backup-1", "backup-2")]
-    for each in aside:
-        each.parent.mkdir(parents=True)
-        each.touch()
+    scratch_files = [tmp_path / "room" / "db" / item / "root.qcow2" for item in ("backup-1", "backup-2")]
+    for item in scratch_files:
+        item.parent.mkdir(parents=True)
+        item.touch()
     with KubeVirtExport() as export:
         export.disks["root"] = random_bytes(MIB), [Extent(0, MIB, 0)]
-        served = Served(
+        served = BackupExport(
             disks={"root": export.urls("root")},
             authority=export.authority,
             token=str(tmp_path / "token"),
@@ -85,26 +89,29 @@ async def test_room_that_a_killed_machine_took_is_free_for_what_the_next_run_ove
             since=None,
             memory=str(tmp_path / "room" / "blocks"),
         )
-        assert await send_vm.send(replace(copy, disks={}, served=served), REQUEST, ends.dial) == exit_codes.OK
-    assert [each.exists() for each in aside] == [False, True]
+        assert (
+            await send_vm.send(replace(snapshot, disks={}, served=served), REQUEST, ends.dial)
+            == exit_codes.OK
+        )
+    assert [item.exists() for item in scratch_files] == [False, True]
 
 
-async def test_a_snapshot_that_is_not_there_is_named_in_the_last_words(ends, copy, capsys):
-    lost = replace(copy, disks={**copy.disks, "logs": "/nowhere/logs"})
+async def test_missing_snapshot_is_named_in_the_last_error_line(ends, snapshot, capsys):
+    lost = replace(snapshot, disks={**snapshot.disks, "logs": "/nowhere/logs"})
     assert await send_vm.send(lost, REQUEST, ends.dial) == exit_codes.UNREACHABLE
     assert capsys.readouterr().err.splitlines()[-1] == "/nowhere/logs: No such file or directory"
-    assert newest(ends.folder, "db") is None
+    assert find_newest_point(ends.directory, "db") is None
 
 
-def test_holes_of_a_snapshot_are_not_read(copy):
-    reader = SnapshotReader(copy.disks["data"])
-    found = list(reader.status(ALLOCATION, 0, reader.size))
+def test_holes_in_a_snapshot_are_reported_as_zero_extents(snapshot):
+    reader = SnapshotReader(snapshot.disks["data"])
+    extents = list(reader.status(ALLOCATION, 0, reader.size))
     reader.close()
-    assert sum(each.length for each in found) == reader.size
-    assert found[-1].flags == ZERO
+    assert sum(each.length for each in extents) == reader.size
+    assert extents[-1].flags == ZERO
 
 
-def test_without_a_word_of_what_to_send_it_says_which_variable_is_missing(monkeypatch, capsys):
+def test_missing_environment_variable_is_named(monkeypatch, capsys):
     monkeypatch.delenv(commands.VM_COPY_VARIABLE, raising=False)
     assert run(["operator", "send-vm", "--to", "127.0.0.1:1", "--insecure"]) == exit_codes.BAD_INPUT
     assert commands.VM_COPY_VARIABLE in capsys.readouterr().err

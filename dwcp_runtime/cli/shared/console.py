@@ -19,7 +19,7 @@ from charts_py.contract.program.exit_code import BAD_INPUT
 
 _STANDARD_STREAMS: Final = 3
 
-_AT_ONCE: Final = 1000
+_JSON_BATCH_SIZE: Final = 1000
 """Items of a long list that are printed at a time."""
 
 
@@ -42,7 +42,7 @@ def open_streams() -> None:
         sys.stderr = os.fdopen(2, "w", closefd=False)
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")
-    terminal.guard()
+    terminal.sanitize_std_streams()
 
 
 def out(text: str) -> bool:
@@ -50,21 +50,21 @@ def out(text: str) -> bool:
     return _write(sys.stdout, f"{text}\n")
 
 
-def outcome(report: dict[str, Any]) -> None:
+def print_json(report: dict[str, Any]) -> None:
     """What `--json` prints at the end of a transfer. An iterator in it is a list, which may be long."""
-    if not all(_write(sys.stdout, piece) for piece in _as_json(report)):
+    if not all(_write(sys.stdout, chunk) for chunk in _json_chunks(report)):
         err("dwcp: could not write the result to standard output; the exit code still reports the outcome")
 
 
-def _as_json(report: dict[str, Any]) -> Iterator[str]:
+def _json_chunks(report: dict[str, Any]) -> Iterator[str]:
     """One line, in pieces."""
     text = "{"
     for number, (key, value) in enumerate(report.items()):
         text += f"{', ' if number else ''}{json.dumps(key)}: "
         if isinstance(value, Iterator):
             text, comma = f"{text}[", ""
-            while some := list(islice(value, _AT_ONCE)):
-                yield text + comma + json.dumps(some)[1:-1]
+            while batch := list(islice(value, _JSON_BATCH_SIZE)):
+                yield text + comma + json.dumps(batch)[1:-1]
                 text, comma = "", ", "
             text += "]"
         else:
@@ -82,7 +82,7 @@ def fail(message: str, code: int = BAD_INPUT) -> int:
     return code
 
 
-def leave(code: int) -> NoReturn:
+def exit_now(code: int) -> NoReturn:
     """End the process at once, even if a thread still waits for a name service or a disk."""
     for stream in (sys.stdout, sys.stderr):
         try:
@@ -94,7 +94,7 @@ def leave(code: int) -> NoReturn:
 
 def _write(stream: TextIO, text: str, codes: str = "") -> bool:
     try:
-        terminal.steer(stream, codes)
+        terminal.write_control_codes(stream, codes)
         stream.write(text)
         stream.flush()
     except (OSError, ValueError):
@@ -106,8 +106,8 @@ def _write(stream: TextIO, text: str, codes: str = "") -> bool:
 def _discard(stream: TextIO) -> None:
     """Connect a stream to /dev/null: at its end Python writes what is left in the buffer, and would fail."""
     try:
-        nowhere = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(nowhere, stream.fileno())
-        os.close(nowhere)
+        null_fd = os.open(os.devnull, os.O_WRONLY)
+        os.dup2(null_fd, stream.fileno())
+        os.close(null_fd)
     except (OSError, ValueError):
         return

@@ -10,10 +10,10 @@ import pytest
 
 from dwcp_runtime.cli.shared import console
 
-NOBODY = "127.0.0.1:1/x"
+UNREACHABLE_TARGET = "127.0.0.1:1/x"
 
 
-def closed(*numbers):
+def closing_descriptors(*numbers):
     def close():
         for number in numbers:
             os.close(number)
@@ -21,10 +21,10 @@ def closed(*numbers):
     return close
 
 
-def run(*command, **how):
-    words = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", *command]
-    streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, **how}
-    return subprocess.run(words, timeout=60, **streams)
+def run(*command, **options):
+    argv = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", *command]
+    streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, **options}
+    return subprocess.run(argv, timeout=60, **streams)
 
 
 @pytest.fixture
@@ -34,43 +34,43 @@ def source(tmp_path):
     return str(path)
 
 
-def send(source, **how):
-    return run("send", source, NOBODY, "--insecure", "--patience", "0", "--json", **how)
+def send(source, **options):
+    return run("send", source, UNREACHABLE_TARGET, "--insecure", "--patience", "0", "--json", **options)
 
 
-def test_a_full_standard_output_changes_no_exit_code_and_is_told(source):
+def test_full_standard_output_is_reported_and_does_not_change_exit_code(source):
     with Path("/dev/full").open("wb") as full:
-        done = send(source, stdout=full)
-    assert done.returncode == 3
-    assert b"Traceback" not in done.stderr
-    assert b"could not write the result to standard output" in done.stderr
+        result = send(source, stdout=full)
+    assert result.returncode == 3
+    assert b"Traceback" not in result.stderr
+    assert b"could not write the result to standard output" in result.stderr
 
 
 @pytest.mark.parametrize("numbers", [(1,), (0, 1, 2)])
-def test_closed_standard_streams_change_no_exit_code(source, numbers):
-    done = send(source, preexec_fn=closed(*numbers))
-    assert done.returncode == 3
-    assert b"Traceback" not in done.stderr
+def test_closed_standard_streams_do_not_change_exit_code(source, numbers):
+    result = send(source, preexec_fn=closing_descriptors(*numbers))
+    assert result.returncode == 3
+    assert b"Traceback" not in result.stderr
 
 
-def test_a_name_that_the_locale_cannot_write_is_escaped_and_what_follows_is_still_printed():
-    words = (
+def test_character_that_the_locale_cannot_encode_is_escaped_and_output_continues():
+    script = (
         "from dwcp_runtime.cli import say; say.open_streams(); print(say.out('\\u2713.img')); say.out('next')"
     )
     environment = {**os.environ, "PYTHONIOENCODING": "latin-1"}
-    done = subprocess.run([sys.executable, "-c", words], env=environment, capture_output=True, timeout=60)
-    assert done.stdout.splitlines() == [rb"\u2713.img", b"True", b"next"]
+    result = subprocess.run([sys.executable, "-c", script], env=environment, capture_output=True, timeout=60)
+    assert result.stdout.splitlines() == [rb"\u2713.img", b"True", b"next"]
 
 
-def test_a_reader_of_errors_that_is_gone_changes_no_exit_code(source):
-    reading, writing = os.pipe()
-    os.close(reading)
-    with os.fdopen(writing, "wb") as gone:
-        assert send(source, stderr=gone).returncode == 3
+def test_broken_standard_error_pipe_does_not_change_exit_code(source):
+    read_fd, write_fd = os.pipe()
+    os.close(read_fd)
+    with os.fdopen(write_fd, "wb") as broken_pipe:
+        assert send(source, stderr=broken_pipe).returncode == 3
 
 
 @pytest.mark.parametrize("count", [0, 1, 1000, 2001])
-def test_a_list_that_is_printed_in_pieces_is_the_same_json(capsys, count):
+def test_list_printed_in_chunks_equals_json_dumps(capsys, count):
     changes = [{"name": f"ü\udcff{number}"} for number in range(count)]
-    console.outcome({"files": count, "changes": iter(changes), "left": []})
+    console.print_json({"files": count, "changes": iter(changes), "left": []})
     assert capsys.readouterr().out == json.dumps({"files": count, "changes": changes, "left": []}) + "\n"

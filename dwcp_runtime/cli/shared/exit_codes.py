@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.contract.program.exit_code import BAD_INPUT as BAD_INPUT
-from charts_py.contract.program.exit_code import FAULT as FAULT
+from charts_py.contract.program.exit_code import INTERNAL_ERROR as INTERNAL_ERROR
 from charts_py.contract.program.exit_code import ExitCode
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
@@ -17,7 +17,7 @@ REFUSED: Final = ExitCode(4, "one side rejected the other's certificate")
 NO_SPACE: Final = ExitCode(
     5, "the receiver's disk is full or has failed; fix that, then run the command again to resume"
 )
-NOT_WHOLE: Final = ExitCode(
+VERIFICATION_FAILED: Final = ExitCode(
     6, "the source changed during the transfer, or verification failed; nothing was stored"
 )
 PROTOCOL: Final = ExitCode(7, "the peer uses an incompatible protocol or version")
@@ -30,10 +30,10 @@ SEND: Final = (
     UNREACHABLE,
     REFUSED,
     NO_SPACE,
-    NOT_WHOLE,
+    VERIFICATION_FAILED,
     PROTOCOL,
     PARTIAL,
-    FAULT,
+    INTERNAL_ERROR,
     INTERRUPTED,
 )
 
@@ -45,60 +45,60 @@ GET: Final = (
     ExitCode(
         NO_SPACE, "the local disk is full or has failed; fix that, then run the command again to resume"
     ),
-    NOT_WHOLE,
+    VERIFICATION_FAILED,
     PROTOCOL,
-    FAULT,
+    INTERNAL_ERROR,
     INTERRUPTED,
 )
 
 DIFFERENT: Final = ExitCode(8, "there are differences; the output lists them")
 
-ASK: Final = (
+QUERY: Final = (
     ExitCode(OK, "success"),
     ExitCode(BAD_INPUT, "an argument is invalid, or the file does not exist"),
     UNREACHABLE,
     ExitCode(REFUSED, "one side rejected the other's certificate, or the receiver runs without --readable"),
     PROTOCOL,
-    FAULT,
+    INTERNAL_ERROR,
     INTERRUPTED,
 )
 
-CHECK: Final = (ExitCode(OK, "there are no differences"), *ASK[1:5], DIFFERENT, *ASK[5:])
+CHECK: Final = (ExitCode(OK, "there are no differences"), *QUERY[1:5], DIFFERENT, *QUERY[5:])
 
 STOPPED: Final = ExitCode(0, "stopped by Ctrl-C or SIGTERM")
 
 RECEIVE: Final = (STOPPED, BAD_INPUT)
 
-_OF: Final = {
+_BY_ERROR_CODE: Final = {
     ErrorCode.BAD_NAME: BAD_INPUT,
     ErrorCode.UNAUTHORISED: REFUSED,
     ErrorCode.NO_SPACE: NO_SPACE,
-    ErrorCode.ROOT_MISMATCH: NOT_WHOLE,
-    ErrorCode.SOURCE_CHANGED: NOT_WHOLE,
-    ErrorCode.CORRUPT: NOT_WHOLE,
+    ErrorCode.ROOT_MISMATCH: VERIFICATION_FAILED,
+    ErrorCode.SOURCE_CHANGED: VERIFICATION_FAILED,
+    ErrorCode.CORRUPT: VERIFICATION_FAILED,
     ErrorCode.NOT_DWCP: PROTOCOL,
     ErrorCode.VERSION: PROTOCOL,
     ErrorCode.MALFORMED: PROTOCOL,
     ErrorCode.OVERSIZED: PROTOCOL,
-    ErrorCode.INTERNAL: FAULT,
+    ErrorCode.INTERNAL: INTERNAL_ERROR,
     ErrorCode.CANCELLED: INTERRUPTED,
 }
 
 
-def of(problem: DwcpError) -> ExitCode:
+def for_error(error: DwcpError) -> ExitCode:
     """The exit code for an error.
 
     A failed disk is bad input if it is the sender's own. So is a limit that the same file would meet again.
     """
-    if problem.code is ErrorCode.IO:
-        return NO_SPACE if problem.from_peer else BAD_INPUT
-    if problem.code is ErrorCode.LIMIT and not problem.retryable:
+    if error.code is ErrorCode.IO:
+        return NO_SPACE if error.from_peer else BAD_INPUT
+    if error.code is ErrorCode.LIMIT and not error.retryable:
         return BAD_INPUT
-    return _OF.get(problem.code, UNREACHABLE)
+    return _BY_ERROR_CODE.get(error.code, UNREACHABLE)
 
 
-def of_get(problem: DwcpError) -> ExitCode:
+def for_get_error(error: DwcpError) -> ExitCode:
     """The exit code for an error of a getter: here the disk is the own one, and the file the peer's."""
-    if problem.code is ErrorCode.IO:
-        return BAD_INPUT if problem.from_peer else NO_SPACE
-    return of(problem)
+    if error.code is ErrorCode.IO:
+        return BAD_INPUT if error.from_peer else NO_SPACE
+    return for_error(error)

@@ -15,32 +15,32 @@ from dwcp_runtime.cli.shared import console
 T = TypeVar("T")
 
 
-def run(parser: CommandParser, words: Sequence[str] | None) -> int:
+def run(parser: CommandParser, argv: Sequence[str] | None) -> int:
     """Run the command that `words` ask for; its exit code.
 
     Each command's parser has two defaults. `run` is a function from the parsed arguments to the exit code.
     `speaker` begins every error message of the command, such as `dwcp: `.
     """
     console.open_streams()
-    speaker = ""
+    prefix = ""
     try:
-        arguments = parser.parse_args(words)
-        speaker = arguments.speaker
+        arguments = parser.parse_args(argv)
+        prefix = arguments.speaker
         code: int = arguments.run(arguments)
     except UserError as error:
-        return console.fail(f"{speaker}{error}", error.exit_code)
+        return console.fail(f"{prefix}{error}", error.exit_code)
     return code
 
 
 def add_options(parser: argparse.ArgumentParser, options: Mapping[str, str]) -> None:
     """Each as the help shows it, such as `-q --quiet` or `--peer NAME`, and what it does."""
-    for shown, words in options.items():
-        names = [word for word in shown.split() if word.startswith("-")]
-        value = " ".join(shown.split()[len(names) :])
-        if value:
-            parser.add_argument(*names, metavar=value, help=words)
+    for usage, help_text in options.items():
+        names = [word for word in usage.split() if word.startswith("-")]
+        metavar = " ".join(usage.split()[len(names) :])
+        if metavar:
+            parser.add_argument(*names, metavar=metavar, help=help_text)
         else:
-            parser.add_argument(*names, action="store_true", help=words)
+            parser.add_argument(*names, action="store_true", help=help_text)
 
 
 def add_aliases(parser: argparse.ArgumentParser, aliases: Mapping[str, str]) -> None:

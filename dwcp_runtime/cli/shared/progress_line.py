@@ -5,67 +5,67 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.contract.program import terminal
-from dwcp_runtime.cli.shared.quantities import duration, size
+from dwcp_runtime.cli.shared.quantities import format_duration, format_size
 from dwcp_runtime.transport.progress import Progress, State
 
-_LEAST_BAR_COLUMNS: Final = 8
-_FREE_COLUMNS: Final = 3
+_MIN_BAR_COLUMNS: Final = 8
+_RESERVED_COLUMNS: Final = 3
 """Room for the cursor and for the `^C` that terminals show. With it the line would wrap, and only the last
 part of a wrapped line can be wiped."""
 
 
 def bar(progress: Progress, *, width: int) -> str:
-    width = max(0, width - _FREE_COLUMNS)
-    share = progress.durable / progress.size if progress.size else float(progress.state is State.DONE)
-    facts = terminal.line(_facts(progress, share))
-    columns = width - len(facts) - 4
-    if columns < _LEAST_BAR_COLUMNS:
-        return facts[:width]
-    full = int(columns * share)
-    return f"[{'=' * full}{' ' * (columns - full)}]  {facts}"
+    width = max(0, width - _RESERVED_COLUMNS)
+    fraction = progress.durable / progress.size if progress.size else float(progress.state is State.DONE)
+    details = terminal.escape_line(_details(progress, fraction))
+    columns = width - len(details) - 4
+    if columns < _MIN_BAR_COLUMNS:
+        return details[:width]
+    filled = int(columns * fraction)
+    return f"[{'=' * filled}{' ' * (columns - filled)}]  {details}"
 
 
 def line(progress: Progress) -> str:
-    share = progress.durable / progress.size if progress.size else float(progress.state is State.DONE)
-    return terminal.line(f"{progress.name}: {_facts(progress, share)}")
+    fraction = progress.durable / progress.size if progress.size else float(progress.state is State.DONE)
+    return terminal.escape_line(f"{progress.name}: {_details(progress, fraction)}")
 
 
-def _facts(progress: Progress, share: float) -> str:
-    facts = [f"{share:4.0%} of {size(progress.size)}", f"{size(progress.rate)}/s"]
+def _details(progress: Progress, fraction: float) -> str:
+    details = [f"{fraction:4.0%} of {format_size(progress.size)}", f"{format_size(progress.rate)}/s"]
     if progress.source_changed:
-        facts.insert(0, "the source has changed: send it again afterwards")
+        details.insert(0, "the source has changed: send it again afterwards")
     if progress.state is State.CONNECTING:
-        facts.append(f"connecting: {progress.error}" if progress.error else "connecting")
+        details.append(f"connecting: {progress.error}" if progress.error else "connecting")
     else:
-        facts.append(f"{progress.streams} stream{'' if progress.streams == 1 else 's'}")
+        details.append(f"{progress.streams} stream{'' if progress.streams == 1 else 's'}")
     if progress.wire:
-        facts.append(f"ratio {progress.ratio:.1f}")
+        details.append(f"ratio {progress.ratio:.1f}")
     if progress.limit is not None:
-        facts.append(f"limit: {progress.limit}")
+        details.append(f"limit: {progress.limit}")
     # While a transfer stands still, its average rate sinks, but it never reaches 0.
     if progress.rate >= 1 and progress.durable < progress.size:
-        facts.append(f"{duration((progress.size - progress.durable) / progress.rate)} left")
-    return "  ".join(facts)
+        details.append(f"{format_duration((progress.size - progress.durable) / progress.rate)} left")
+    return "  ".join(details)
 
 
 def summary(progress: Progress) -> str:
-    return terminal.line(_summary(progress))
+    return terminal.escape_line(_summary(progress))
 
 
 def _summary(progress: Progress) -> str:
     if progress.state is State.DONE:
-        resumed = f" ({size(progress.resumed)} resumed)" if progress.resumed else ""
-        alone = "; the receiver does not have the baseline" if progress.baseline_used is False else ""
+        resumed = f" ({format_size(progress.resumed)} resumed)" if progress.resumed else ""
+        no_baseline = "; the receiver does not have the baseline" if progress.baseline_used is False else ""
         # Of a bundle that arrived whole.
         refused = f"; {progress.refused} of its files could not be stored as sent" if progress.refused else ""
         return (
-            f"{progress.name}: {size(progress.size)}{resumed} in {duration(progress.elapsed)}, "
-            f"{size(progress.wire)} sent, complete and verified{alone}{refused}"
+            f"{progress.name}: {format_size(progress.size)}{resumed} in {format_duration(progress.elapsed)}, "
+            f"{format_size(progress.wire)} sent, complete and verified{no_baseline}{refused}"
         )
     if progress.state is State.CANCELLED and progress.error is None:
-        who = "this host" if progress.direction == "in" else "the receiver"
+        receiving_side = "this host" if progress.direction == "in" else "the receiver"
         return (
-            f"{progress.name}: interrupted, {who} has {size(progress.durable)} of {size(progress.size)}; "
+            f"{progress.name}: interrupted, {receiving_side} has {format_size(progress.durable)} of {format_size(progress.size)}; "
             "run the command again to resume"
         )
     return f"{progress.name}: {progress.state}: {progress.error or ''}".rstrip(": ")

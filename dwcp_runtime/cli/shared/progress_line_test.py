@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from dwcp_runtime.cli.shared.progress_line import bar, line, summary
 from dwcp_runtime.transport.progress import Limit, Progress, State
 
-HALF = Progress(
+HALF_DONE = Progress(
     transfer="00",
     name="vm.img",
     peer="h:1",
@@ -24,7 +24,7 @@ HALF = Progress(
 
 
 @pytest.mark.parametrize(
-    ("changes", "told"),
+    ("changes", "pattern"),
     [
         ({}, "vm.img:  50% of 1 GiB  128 MiB/s  3 streams  ratio 2.0  limit: link  4 s left"),
         ({"source_changed": True}, "vm.img: the source has changed: send it again afterwards"),
@@ -34,22 +34,22 @@ HALF = Progress(
         ({"state": State.CONNECTING, "error": "connection refused"}, "connecting: connection refused"),
     ],
 )
-def test_a_line_says_how_far_how_fast_by_what_and_how_long_yet(changes, told):
-    assert re.search(told, line(replace(HALF, **changes)))
+def test_line_shows_progress_rate_limit_and_remaining_time(changes, pattern):
+    assert re.search(pattern, line(replace(HALF_DONE, **changes)))
 
 
-def test_a_bar_is_half_full_at_half():
-    inside = bar(HALF, width=120).partition("]")[0]
+def test_bar_is_half_full_at_fifty_percent():
+    inside = bar(HALF_DONE, width=120).partition("]")[0]
     assert abs(inside.count("=") - inside.count(" ")) <= 1
 
 
 @given(st.integers(1, 200))
-def test_a_bar_and_the_echo_of_an_interruption_fit_on_one_line_of_the_terminal(width):
-    assert len(bar(HALF, width=width) + "^C") < max(width, 3)
+def test_bar_and_ctrl_c_echo_fit_on_one_terminal_line(width):
+    assert len(bar(HALF_DONE, width=width) + "^C") < max(width, 3)
 
 
 @pytest.mark.parametrize(
-    ("state", "changes", "told"),
+    ("state", "changes", "pattern"),
     [
         (State.DONE, {}, "complete and verified$"),
         (State.DONE, {"refused": 3}, "verified; 3 of its files could not be stored as sent$"),
@@ -59,5 +59,5 @@ def test_a_bar_and_the_echo_of_an_interruption_fit_on_one_line_of_the_terminal(w
         (State.CANCELLED, {"error": "it was cancelled here"}, "^vm.img: cancelled: it was cancelled here$"),
     ],
 )
-def test_a_summary_says_how_it_ended_and_what_to_do(state, changes, told):
-    assert re.search(told, summary(replace(HALF, state=state, **changes)))
+def test_summary_shows_outcome_and_next_step(state, changes, pattern):
+    assert re.search(pattern, summary(replace(HALF_DONE, state=state, **changes)))

@@ -11,7 +11,7 @@ _PART: Final = re.compile(r"([0-9]+(?:\.[0-9]+)?)([dhms])")
 _DURATION: Final = re.compile(rf"(?:{_PART.pattern})+")
 
 
-def seconds(text: str, *, most: float, least: float = 0, option: str | None = None) -> float:
+def parse_duration(text: str, *, maximum: float, minimum: float = 0, option: str | None = None) -> float:
     """Parse a duration such as `30s`, `5m`, `1h30m` or `7d`. A number without a unit means seconds.
 
     Raises:
@@ -24,10 +24,10 @@ def seconds(text: str, *, most: float, least: float = 0, option: str | None = No
             value = float(text)
         except ValueError:
             value = math.nan
-    if not least <= value <= most:
+    if not minimum <= value <= maximum:
         raise ValueError(
             f"invalid value {text!r}{f' for {option}' if option else ''}: expected a duration from "
-            f"{_with_unit(least)} to {_with_unit(most)}, for example 30s, 5m or 2h"
+            f"{_with_unit(minimum)} to {_with_unit(maximum)}, for example 30s, 5m or 2h"
         )
     return value
 
@@ -37,7 +37,7 @@ def _with_unit(value: float) -> str:
     return f"{value / _UNITS[unit]:g}{unit}"
 
 
-def size(count: float) -> str:
+def format_size(count: float) -> str:
     """Bytes with a binary unit and three digits, more only where no larger unit is in use."""
     for unit in ("B", "KiB", "MiB", "GiB"):
         if count < 1000:
@@ -46,10 +46,10 @@ def size(count: float) -> str:
     return f"{count:.0f} TiB" if count >= 100 else f"{count:.3g} TiB"
 
 
-def duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """`42 s`, `3:05` or `2:03:04`."""
     if seconds < 60:
         return f"{seconds:.0f} s"
-    minutes, left = divmod(round(seconds), 60)
+    minutes, remainder = divmod(round(seconds), 60)
     hours, minutes = divmod(minutes, 60)
-    return f"{hours}:{minutes:02d}:{left:02d}" if hours else f"{minutes}:{left:02d}"
+    return f"{hours}:{minutes:02d}:{remainder:02d}" if hours else f"{minutes}:{remainder:02d}"

@@ -1,10 +1,10 @@
 import pytest
 
-from dwcp_runtime.cli.shared.quantities import duration, seconds, size
+from dwcp_runtime.cli.shared.quantities import format_duration, format_size, parse_duration
 
 
 @pytest.mark.parametrize(
-    ("text", "found"),
+    ("text", "expected"),
     [
         ("0", 0),
         ("1.5", 1.5),
@@ -16,8 +16,8 @@ from dwcp_runtime.cli.shared.quantities import duration, seconds, size
         ("7d", 604_800),
     ],
 )
-def test_duration_is_a_number_of_seconds_or_has_units(text, found):
-    assert seconds(text, most=604_800) == found
+def test_duration_is_a_number_of_seconds_or_has_units(text, expected):
+    assert parse_duration(text, maximum=604_800) == expected
 
 
 @pytest.mark.parametrize(
@@ -25,7 +25,7 @@ def test_duration_is_a_number_of_seconds_or_has_units(text, found):
 )
 def test_invalid_or_out_of_range_duration_is_rejected_with_the_range(text):
     with pytest.raises(ValueError, match="expected a duration from 0s to 1m"):
-        seconds(text, most=60)
+        parse_duration(text, maximum=60)
 
 
 @pytest.mark.parametrize(
@@ -39,10 +39,10 @@ def test_invalid_or_out_of_range_duration_is_rejected_with_the_range(text):
         (5 << 50, "5120 TiB"),
     ],
 )
-def test_a_size_has_three_digits_and_a_binary_unit(count, text):
-    assert size(count) == text
+def test_size_is_formatted_with_three_digits_and_a_binary_unit(count, text):
+    assert format_size(count) == text
 
 
 @pytest.mark.parametrize(("seconds", "text"), [(0.4, "0 s"), (59, "59 s"), (185, "3:05"), (7384, "2:03:04")])
-def test_a_duration_reads_like_a_clock(seconds, text):
-    assert duration(seconds) == text
+def test_duration_is_formatted_as_seconds_or_clock_time(seconds, text):
+    assert format_duration(seconds) == text

@@ -24,32 +24,32 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
 
 
-class RunningError(UserError):
+class AlreadyRunningError(UserError):
     exit_code = exit_codes.UNREACHABLE
 
 
 @contextmanager
-def only_run(arguments: argparse.Namespace, words: Sequence[str]) -> Iterator[None]:
+def exclusive_run(arguments: argparse.Namespace, paths: Sequence[str]) -> Iterator[None]:
     """While a job runs with --once. It is the same if it has the same paths and names, whatever its options.
     RunningError."""
     if not arguments.once:
         yield
         return
-    mark = blake3("\0".join([str(Path.cwd()), *words]).encode("utf-8", "surrogateescape")).hexdigest(length=8)
-    folder = os.environ.get("XDG_RUNTIME_DIR") or tempfile.gettempdir()
-    path = Path(folder, f"dwcp-{os.geteuid()}-{mark}.lock")
+    key = blake3("\0".join([str(Path.cwd()), *paths]).encode("utf-8", "surrogateescape")).hexdigest(length=8)
+    directory = os.environ.get("XDG_RUNTIME_DIR") or tempfile.gettempdir()
+    path = Path(directory, f"dwcp-{os.geteuid()}-{key}.lock")
     try:
-        file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
-    except OSError as problem:
-        raise UserError(f"cannot open the lock file {path} for --once: {problem.strerror}") from problem
+        fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+    except OSError as error:
+        raise UserError(f"cannot open the lock file {path} for --once: {error.strerror}") from error
     try:
         try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            who = os.pread(file, 20, 0).decode("ascii", "replace").strip() or "unknown"
-            raise RunningError(f"the same transfer is still running (process ID {who})") from None
-        os.ftruncate(file, 0)
-        os.pwrite(file, str(os.getpid()).encode(), 0)
+            pid = os.pread(fd, 20, 0).decode("ascii", "replace").strip() or "unknown"
+            raise AlreadyRunningError(f"the same transfer is still running (process ID {pid})") from None
+        os.ftruncate(fd, 0)
+        os.pwrite(fd, str(os.getpid()).encode(), 0)
         yield
     finally:
-        os.close(file)
+        os.close(fd)

@@ -36,8 +36,8 @@ def current_command(*, unit_has_value: bool) -> str:
 
 
 def _program() -> list[str]:
-    if found := shutil.which(sys.argv[0]):
-        return [os.path.abspath(found)]  # noqa: PTH100 - keeps the symbolic links of a virtual environment
+    if path := shutil.which(sys.argv[0]):
+        return [os.path.abspath(path)]  # noqa: PTH100 - keeps the symbolic links of a virtual environment
     # Under `python -m`, the first argument is a source file that cannot be executed.
     return [sys.executable, "-m", "dwcp_runtime.cli.dwcp"]
 

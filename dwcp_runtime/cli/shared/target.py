@@ -10,24 +10,24 @@ from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.process.options import Address, parse_address
 
 
-def address(text: str) -> Address:
+def parse_receiver(text: str) -> Address:
     """Of a receiver; without a port it is the one of DWCP. Raises UserError."""
-    found = parse_address(text, port=ports.DWCP_TRANSPORT.number)
-    if not found.host:
+    parsed = parse_address(text, port=ports.DWCP_TRANSPORT.number)
+    if not parsed.host:
         raise UserError(f"{text!r} has no host; expected HOST or HOST:PORT")
-    return found
+    return parsed
 
 
-def source(text: str) -> tuple[Address, str]:
-    where, _, name = text.partition("/")
+def parse_source(text: str) -> tuple[Address, str]:
+    host, _, name = text.partition("/")
     if not name or name.endswith("/"):
         raise ValueError(f"{text!r} has no file name; expected HOST[:PORT]/NAME")
-    return address(where), name
+    return parse_receiver(host), name
 
 
-def target(text: str, *, default_name: str) -> tuple[Address, str]:
+def parse_target(text: str, *, default_name: str) -> tuple[Address, str]:
     """The address and the name to store under. A target that ends in `/` takes the default name below it."""
-    where, slash, name = text.partition("/")
+    host, slash, name = text.partition("/")
     if not slash:
         raise ValueError(
             f"{text!r} has no file name; expected HOST[:PORT]/NAME, or HOST[:PORT]/ to use the name "
@@ -35,34 +35,34 @@ def target(text: str, *, default_name: str) -> tuple[Address, str]:
         )
     if not name or name.endswith("/"):
         name += default_name
-    return address(where), name
+    return parse_receiver(host), name
 
 
-def hint(first: str, name: str) -> str:
+def repeated_host_hint(first: str, name: str) -> str:
     """What to say besides where `name` isn't there, which was given after `first`."""
     host = first.partition("/")[0]
     return "; put the host only before the first name" if name.startswith(f"{host}/") else ""
 
 
-def names_there(paths: Sequence[str], name: str) -> list[tuple[str, str]]:
+def map_remote_names(paths: Sequence[str], name: str) -> list[tuple[str, str]]:
     """Each path with its name at the receiver. `name` is what follows the host.
 
     One path gets that name. Where it ends in `/`, and for several paths, it is a folder that they go into.
     Of a path that ends in `/` only what is in it goes there, as with rsync. ValueError if two of them would
     get the same name.
     """
-    is_folder = len(paths) > 1 or not name or name.endswith("/")
+    is_directory = len(paths) > 1 or not name or name.endswith("/")
     base = name.rstrip("/")
-    named: dict[str, str] = {}
-    placed: list[tuple[str, str]] = []
+    path_by_name: dict[str, str] = {}
+    pairs: list[tuple[str, str]] = []
     for path in paths:
         last = path.rpartition("/")[2]
-        own = "" if last in ("", ".", "..") else PurePath(path).name
-        there = "/".join(part for part in (base, own if is_folder else "") if part)
-        if own and there in named:
+        basename = "" if last in ("", ".", "..") else PurePath(path).name
+        remote_name = "/".join(part for part in (base, basename if is_directory else "") if part)
+        if basename and remote_name in path_by_name:
             raise ValueError(
-                f"{named[there]} and {path} would both be stored as {there}; send them separately"
+                f"{path_by_name[remote_name]} and {path} would both be stored as {remote_name}; send them separately"
             )
-        named[there] = path
-        placed.append((path, there))
-    return placed
+        path_by_name[remote_name] = path
+        pairs.append((path, remote_name))
+    return pairs

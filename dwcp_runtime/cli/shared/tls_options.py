@@ -8,10 +8,10 @@ from pathlib import Path
 from charts_py.contract.processes import commands
 from dwcp_runtime.cli.shared import console
 from dwcp_runtime.process.options import Address, is_loopback
-from dwcp_runtime.process.tls_context import TlsFilesError, TlsFolder
+from dwcp_runtime.process.tls_context import TlsDirectory, TlsFilesError
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import Dial, dial
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -32,7 +32,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def folder(arguments: argparse.Namespace, host: str) -> TlsFolder | None:
+def load_certificates(arguments: argparse.Namespace, host: str) -> TlsDirectory | None:
     """The certificates to use, None for a plain connection.
 
     Raises ValueError where that is not allowed, and UserError for files that can't be used.
@@ -51,29 +51,29 @@ def folder(arguments: argparse.Namespace, host: str) -> TlsFolder | None:
                 "--force-insecure on a trusted network"
             )
         return None
-    return TlsFolder(arguments.tls, warn=_warn)
+    return TlsDirectory(arguments.tls, warn=_warn)
 
 
-def used_folder(arguments: argparse.Namespace) -> Path | None:
+def certificate_dir(arguments: argparse.Namespace) -> Path | None:
     """The folder with the certificate that is shown; None without TLS."""
     return None if arguments.insecure or arguments.force_insecure else arguments.tls
 
 
-def dialling(arguments: argparse.Namespace, where: Address) -> Dial:
+def create_dialer(arguments: argparse.Namespace, receiver: Address) -> Dial:
     """Opens connections to `where`, under TLS to whom `--peer` names, else the host. Raises as `folder`
     does."""
-    certificates = folder(arguments, where.host)
+    certificates = load_certificates(arguments, receiver.host)
 
-    async def connect(plan: SocketPlan) -> Channel:
+    async def connect(plan: SocketOptions) -> Channel:
         if certificates is None:
-            return await dial(where.host, where.port, contexts=None, plan=plan)
-        expected = arguments.peer or where.host
+            return await dial(receiver.host, receiver.port, contexts=None, plan=plan)
+        expected = arguments.peer or receiver.host
         return await dial(
-            where.host, where.port, contexts=certificates.contexts(), expected=expected, plan=plan
+            receiver.host, receiver.port, contexts=certificates.contexts(), expected=expected, plan=plan
         )
 
     return connect
 
 
-def _warn(problem: TlsFilesError) -> None:
-    console.err(f"dwcp: {problem}")
+def _warn(error: TlsFilesError) -> None:
+    console.err(f"dwcp: {error}")

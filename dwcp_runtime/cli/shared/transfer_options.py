@@ -10,14 +10,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.settings.rates import RateByTime
+from charts_py.contract.settings.rates import RateSchedule
 from dwcp_runtime.cli.shared import quantities
 from dwcp_runtime.cli.shared.program import add_options
-from dwcp_runtime.transport.connection.channel import reason
-from dwcp_runtime.transport.send.filters import Filters, in_file, rules
+from dwcp_runtime.transport.connection.channel import describe_os_error
+from dwcp_runtime.transport.send.filters import Filters, parse_rules, patterns_in_file
 from dwcp_runtime.transport.wire.limits import MAX_LEVEL, MAX_STREAMS
 
-MOST_PATIENCE_SECONDS: Final = 7 * 24 * 3600.0
+MAX_TIMEOUT_SECONDS: Final = 7 * 24 * 3600.0
 
 ALIASES: Final = {"--patience": "--timeout", "--rate": "--bandwidth"}
 """For the options of `add`."""
@@ -42,10 +42,10 @@ def add(parser: argparse.ArgumentParser) -> None:
         help="bandwidth limit for all streams together, in bits per second, for example 200M. To vary it "
         "by time of day: 08:00-18:00=50M,200M",
     )
-    add_patience(parser)
+    add_timeout(parser)
 
 
-def add_patience(parser: argparse.ArgumentParser) -> None:
+def add_timeout(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--patience",
         default="60s",
@@ -55,7 +55,7 @@ def add_patience(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def is_many(arguments: argparse.Namespace) -> bool:
+def has_multi_file_option(arguments: argparse.Namespace) -> bool:
     """Whether an option is given that only folders and several files have."""
     options = (arguments.archive, arguments.dry_run, arguments.verbose, arguments.delete, arguments.patterns)
     return any(options)
@@ -66,34 +66,36 @@ def streams(arguments: argparse.Namespace) -> tuple[int, int]:
     text: str = arguments.streams
     low, dash, high = text.partition("-")
     try:
-        found = int(low), int(high if dash else low)
+        bounds = int(low), int(high if dash else low)
     except ValueError:
-        found = 0, 0
-    if not 1 <= found[0] <= found[1] <= MAX_STREAMS:
+        bounds = 0, 0
+    if not 1 <= bounds[0] <= bounds[1] <= MAX_STREAMS:
         raise ValueError(
             f"invalid value {text!r} for --streams: expected N or MIN-MAX, from 1 to {MAX_STREAMS}"
         )
-    return found
+    return bounds
 
 
 def level(arguments: argparse.Namespace) -> int:
-    found: int = arguments.level
-    if not 0 <= found <= MAX_LEVEL:
-        raise ValueError(f"invalid value {found} for --level: expected a number from 0 to {MAX_LEVEL}")
-    return found
+    value: int = arguments.level
+    if not 0 <= value <= MAX_LEVEL:
+        raise ValueError(f"invalid value {value} for --level: expected a number from 0 to {MAX_LEVEL}")
+    return value
 
 
-def rate_by_time(arguments: argparse.Namespace) -> RateByTime:
+def rate_by_time(arguments: argparse.Namespace) -> RateSchedule:
     """Most bits per second; ValueError."""
-    return RateByTime() if arguments.rate is None else RateByTime.of(arguments.rate)
+    return RateSchedule() if arguments.rate is None else RateSchedule.parse(arguments.rate)
 
 
-def patience(arguments: argparse.Namespace) -> float:
+def retry_timeout(arguments: argparse.Namespace) -> float:
     """Seconds without progress after which to give up; ValueError."""
-    return quantities.seconds(arguments.patience, most=MOST_PATIENCE_SECONDS, option="--patience/--timeout")
+    return quantities.parse_duration(
+        arguments.patience, maximum=MAX_TIMEOUT_SECONDS, option="--patience/--timeout"
+    )
 
 
-def add_changes(parser: argparse.ArgumentParser, extra: str, needs: str) -> None:
+def add_change_options(parser: argparse.ArgumentParser, deleted_files: str, requirement: str) -> None:
     """--dry-run, --verbose, --delete, --max-delete, and the letters that fingers add for rsync. `extra` is
     what is removed, and `needs` what that takes."""
     add_options(
@@ -101,7 +103,7 @@ def add_changes(parser: argparse.ArgumentParser, extra: str, needs: str) -> None
         {
             "-n --dry-run": "list the changes without making them",
             "-v --verbose": "list each file that is transferred, created, updated or deleted",
-            "--delete": f"in directories, delete {extra}, except those that match --exclude{needs}",
+            "--delete": f"in directories, delete {deleted_files}, except those that match --exclude{requirement}",
         },
     )
     parser.add_argument(
@@ -110,47 +112,47 @@ def add_changes(parser: argparse.ArgumentParser, extra: str, needs: str) -> None
         metavar="COUNT",
         help="with --delete: delete nothing if more than COUNT files and directories would be deleted",
     )
-    always = (
+    always_help = (
         "accepted for rsync compatibility; transfers are always recursive, compressed, sparse and resumable"
     )
-    parser.add_argument("-r", "-z", "-S", "-P", dest="always", action="store_true", help=always)
-    of_archive = "accepted for rsync compatibility; same as --archive"
-    parser.add_argument("-A", "-X", "-H", dest="archive", action="store_true", help=of_archive)
+    parser.add_argument("-r", "-z", "-S", "-P", dest="always", action="store_true", help=always_help)
+    archive_help = "accepted for rsync compatibility; same as --archive"
+    parser.add_argument("-A", "-X", "-H", dest="archive", action="store_true", help=archive_help)
 
 
-def most_deletes(arguments: argparse.Namespace) -> int | None:
+def max_deletes(arguments: argparse.Namespace) -> int | None:
     """The most that may be removed; None without --delete. ValueError."""
-    most: int | None = arguments.max_delete
-    if most is not None and most < 0:
-        raise ValueError(f"invalid value {most} for --max-delete: expected 0 or more")
+    limit: int | None = arguments.max_delete
+    if limit is not None and limit < 0:
+        raise ValueError(f"invalid value {limit} for --max-delete: expected 0 or more")
     if not arguments.delete:
         return None
-    return sys.maxsize if most is None else most
+    return sys.maxsize if limit is None else limit
 
 
 def add_patterns(parser: argparse.ArgumentParser) -> None:
     """--exclude, --include, --exclude-from, --include-from. Their order counts, so they share a list."""
-    for word, does in (("exclude", "skip"), ("include", "do not skip")):
+    for option, effect in (("exclude", "skip"), ("include", "do not skip")):
         parser.add_argument(
-            f"--{word}",
-            action=_Pattern,
+            f"--{option}",
+            action=_AppendPattern,
             dest="patterns",
             default=[],
             metavar="PATTERN",
-            help=f"{does} files that match this rsync-style pattern; the first matching pattern wins",
+            help=f"{effect} files that match this rsync-style pattern; the first matching pattern wins",
         )
         parser.add_argument(
-            f"--{word}-from",
-            action=_Pattern,
+            f"--{option}-from",
+            action=_AppendPattern,
             dest="patterns",
             default=[],
             metavar="FILE",
-            help=f"read --{word} patterns from a file, one per line; - means standard input",
+            help=f"read --{option} patterns from a file, one per line; - means standard input",
         )
 
 
 def filters(arguments: argparse.Namespace) -> Filters:
-    return Filters(rules(patterns(arguments)))
+    return Filters(parse_rules(patterns(arguments)))
 
 
 def patterns(arguments: argparse.Namespace) -> list[tuple[str, bool]]:
@@ -158,20 +160,20 @@ def patterns(arguments: argparse.Namespace) -> list[tuple[str, bool]]:
     lines: list[tuple[str, bool]] = []
     for option, value in arguments.patterns:
         includes = option.startswith("--include")
-        texts = _read(option, value) if option.endswith("-from") else [value]
+        texts = _read_pattern_file(option, value) if option.endswith("-from") else [value]
         lines += [(text, includes) for text in texts]
     return lines
 
 
-def _read(option: str, path: str) -> list[str]:
+def _read_pattern_file(option: str, path: str) -> list[str]:
     try:
         data = sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
-    except OSError as problem:
-        raise UserError(f"cannot read {option} {path}: {reason(problem)}") from problem
-    return in_file(data.decode("utf-8", "surrogateescape"))
+    except OSError as error:
+        raise UserError(f"cannot read {option} {path}: {describe_os_error(error)}") from error
+    return patterns_in_file(data.decode("utf-8", "surrogateescape"))
 
 
-class _Pattern(argparse.Action):
+class _AppendPattern(argparse.Action):
     """Keeps options in the order in which they were given."""
 
     def __call__(
@@ -181,5 +183,5 @@ class _Pattern(argparse.Action):
         values: str | Sequence[Any] | None,
         option_string: str | None = None,
     ) -> None:
-        given = getattr(namespace, self.dest)
-        setattr(namespace, self.dest, [*given, (option_string, values)])
+        previous = getattr(namespace, self.dest)
+        setattr(namespace, self.dest, [*previous, (option_string, values)])

@@ -10,14 +10,14 @@ import sys
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console
 
-CLEAR: Final = "\r\x1b[K"
+CLEAR_LINE: Final = "\r\x1b[K"
 
-_BAR_SECONDS: Final = 0.2
+_BAR_INTERVAL_SECONDS: Final = 0.2
 
-LINE_SECONDS: Final = 10.0
+LINE_INTERVAL_SECONDS: Final = 10.0
 """How often a line is printed where standard error is no terminal."""
 
 
@@ -25,9 +25,9 @@ def add_quiet(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("-q", "--quiet", action="store_true", help="print only errors")
 
 
-def tell(text: str) -> None:
+def notify(text: str) -> None:
     """A line about something else than how far a transfer is, which may be shown meanwhile."""
-    console.err(line(f"dwcp: {text}"), codes=CLEAR if sys.stderr.isatty() else "")
+    console.err(escape_line(f"dwcp: {text}"), codes=CLEAR_LINE if sys.stderr.isatty() else "")
 
 
 async def watch(
@@ -39,26 +39,26 @@ async def watch(
 ) -> None:
     """Run `transfer` to its end, or until SIGINT or SIGTERM cancels it. Meanwhile show `bar(columns)` on a
     terminal, and `line()` now and then elsewhere, if it says anything. With `quiet` nothing is shown."""
-    running = asyncio.ensure_future(transfer)
+    task = asyncio.ensure_future(transfer)
     loop = asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM):
-        loop.add_signal_handler(number, running.cancel)
-    showing = asyncio.ensure_future(asyncio.sleep(0) if quiet else _show(bar, line))
+        loop.add_signal_handler(number, task.cancel)
+    display = asyncio.ensure_future(asyncio.sleep(0) if quiet else _show_progress(bar, line))
     try:
-        await running
+        await task
     except asyncio.CancelledError:
         pass
     finally:
-        showing.cancel()
+        display.cancel()
         if sys.stderr.isatty() and not quiet:
-            console.err("", end="", codes=CLEAR)
+            console.err("", end="", codes=CLEAR_LINE)
 
 
-async def _show(bar: Callable[[int], str], line: Callable[[], str]) -> None:
-    terminal = sys.stderr.isatty()
+async def _show_progress(bar: Callable[[int], str], line: Callable[[], str]) -> None:
+    is_terminal = sys.stderr.isatty()
     while True:
-        await asyncio.sleep(_BAR_SECONDS if terminal else LINE_SECONDS)
-        if terminal:
-            console.err(bar(shutil.get_terminal_size().columns), end="", codes=CLEAR)
+        await asyncio.sleep(_BAR_INTERVAL_SECONDS if is_terminal else LINE_INTERVAL_SECONDS)
+        if is_terminal:
+            console.err(bar(shutil.get_terminal_size().columns), end="", codes=CLEAR_LINE)
         elif text := line():
             console.err(text)

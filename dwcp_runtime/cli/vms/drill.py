@@ -16,25 +16,27 @@ from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_error
 from dwcp_runtime.process.options import is_loopback
 from dwcp_runtime.vms.recover import point_in_time
 
-MOST_SECONDS: Final = 24 * 3600.0
+MAX_TIMEOUT_SECONDS: Final = 24 * 3600.0
 
 OK: Final = ExitCode(0, "the VM booted from the recovery point")
-NO_COPY: Final = ExitCode(
+NO_RECOVERY_POINT: Final = ExitCode(
     exit_codes.UNREACHABLE, "there is no complete recovery point yet, or the API is unreachable; try again"
 )
 REFUSED: Final = ExitCode(exit_codes.REFUSED, "the API rejected the token")
-NO_ROOM: Final = ExitCode(exit_codes.NO_SPACE, "this host does not have enough free space for the VM's disks")
+NO_SPACE: Final = ExitCode(
+    exit_codes.NO_SPACE, "this host does not have enough free space for the VM's disks"
+)
 NOT_STARTED: Final = ExitCode(
-    exit_codes.NOT_WHOLE, "the recovery point is damaged, or the VM did not boot in time"
+    exit_codes.VERIFICATION_FAILED, "the recovery point is damaged, or the VM did not boot in time"
 )
 _EXIT_CODES: Final = (
     OK,
     exit_codes.BAD_INPUT,
-    NO_COPY,
+    NO_RECOVERY_POINT,
     REFUSED,
-    NO_ROOM,
+    NO_SPACE,
     NOT_STARTED,
-    exit_codes.FAULT,
+    exit_codes.INTERNAL_ERROR,
     ExitCode(
         exit_codes.INTERRUPTED, "interrupted by Ctrl-C or SIGTERM; the test VM and its files were removed"
     ),
@@ -55,13 +57,13 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         exit_codes=_EXIT_CODES,
     )
     parser.add_argument("vm", metavar="NAME", help="name of the VM, as passed to `dwcp protect`")
-    where = parser.add_mutually_exclusive_group(required=True)
-    where.add_argument(
+    source = parser.add_mutually_exclusive_group(required=True)
+    source.add_argument(
         "--api",
         metavar="URL",
         help="API of the region that stores the recovery point. The disks are downloaded to --scratch",
     )
-    where.add_argument(
+    source.add_argument(
         "--from",
         dest="folder",
         type=Path,
@@ -92,9 +94,9 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 
-def add_api(parser: argparse.ArgumentParser, whose: str) -> None:
+def add_api_options(parser: argparse.ArgumentParser, region_description: str) -> None:
     """For commands that can't do without one."""
-    parser.add_argument("--api", required=True, metavar="URL", help=f"API of the {whose}")
+    parser.add_argument("--api", required=True, metavar="URL", help=f"API of the {region_description}")
     parser.add_argument(
         "--token-file",
         type=Path,
@@ -114,7 +116,7 @@ def add_point_in_time(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def point_in_time_of(arguments: argparse.Namespace) -> datetime | None:
+def parse_point_in_time(arguments: argparse.Namespace) -> datetime | None:
     """Return the value of --point-in-time. Raises ValueError."""
     text = arguments.point_in_time
     return None if text is None else point_in_time.parse(text, datetime.now(UTC))
@@ -126,37 +128,39 @@ def _run(arguments: argparse.Namespace) -> int:
     with user_errors(ValueError):
         options = drill_run.DrillOptions(
             vm=arguments.vm,
-            folder=None if arguments.folder is None else folder(arguments.folder, "--from"),
-            api=_api(arguments),
-            token="" if arguments.api is None else token(arguments.token_file),
-            expected=expected(arguments.expect),
-            seconds=timeout(arguments),
-            scratch=folder(arguments.scratch, "--scratch"),
+            directory=None if arguments.folder is None else resolve_directory(arguments.folder, "--from"),
+            api=_optional_api_url(arguments),
+            token="" if arguments.api is None else read_token(arguments.token_file),
+            expected_text=check_expected_text(arguments.expect),
+            boot_timeout=parse_timeout(arguments),
+            scratch=resolve_directory(arguments.scratch, "--scratch"),
             as_json=arguments.json,
-            point_in_time=point_in_time_of(arguments),
+            point_in_time=parse_point_in_time(arguments),
         )
     return drill_run.run(options)
 
 
-def timeout(arguments: argparse.Namespace) -> float:
+def parse_timeout(arguments: argparse.Namespace) -> float:
     """The value of --within in seconds. ValueError."""
-    return quantities.seconds(arguments.within, most=MOST_SECONDS, option="--within/--timeout")
+    return quantities.parse_duration(
+        arguments.within, maximum=MAX_TIMEOUT_SECONDS, option="--within/--timeout"
+    )
 
 
-def _api(arguments: argparse.Namespace) -> str | None:
+def _optional_api_url(arguments: argparse.Namespace) -> str | None:
     if arguments.api is not None:
-        return api_url(arguments.api)
+        return check_api_url(arguments.api)
     if arguments.token_file is not None:
         raise ValueError("--token-file can be used only with --api")
     return None
 
 
-def api_url(url: str) -> str:
+def check_api_url(url: str) -> str:
     """Where a token may go. ValueError."""
-    found = urlsplit(url)
-    if not found.hostname or found.scheme not in ("http", "https") or found.query or found.fragment:
+    parts = urlsplit(url)
+    if not parts.hostname or parts.scheme not in ("http", "https") or parts.query or parts.fragment:
         raise ValueError(f"invalid value {url!r} for --api: expected a URL, for example https://api.example")
-    if found.scheme == "http" and not is_loopback(found.hostname):
+    if parts.scheme == "http" and not is_loopback(parts.hostname):
         raise ValueError(
             f"--api {url} would send the token unencrypted over the network; use https://, or http:// to "
             "localhost with `kubectl port-forward`"
@@ -164,7 +168,7 @@ def api_url(url: str) -> str:
     return url
 
 
-def token(path: Path | None) -> str:
+def read_token(path: Path | None) -> str:
     if path is None:
         raise ValueError("--api requires --token-file with a token that has the admin role")
     try:
@@ -181,13 +185,13 @@ def token(path: Path | None) -> str:
     return token
 
 
-def expected(words: str) -> str:
-    if not words:
+def check_expected_text(text: str) -> str:
+    if not text:
         raise ValueError("--expect is empty; pass text that the console prints when the VM has booted")
-    return words
+    return text
 
 
-def folder(path: Path, option: str) -> Path:
+def resolve_directory(path: Path, option: str) -> Path:
     if not path.is_dir():
         raise ValueError(f"{option} {path} is not a directory")
     return path.resolve()

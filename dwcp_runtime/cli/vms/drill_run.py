@@ -12,41 +12,41 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console, exit_codes, watched_transfer
-from dwcp_runtime.cli.shared.quantities import duration, size
+from dwcp_runtime.cli.shared.quantities import format_duration, format_size
 from dwcp_runtime.cli.vms import drill as codes
 from dwcp_runtime.vms.errors import (
-    DamagedError,
-    MachineError,
-    NeverError,
-    NoRoomError,
-    NotNowError,
-    NotStartedError,
-    RefusedError,
+    DamagedPointError,
+    InsufficientSpaceError,
+    PermanentError,
+    RetryableError,
+    StartFailedError,
+    TokenRejectedError,
+    VmError,
 )
 from dwcp_runtime.vms.recover import local_points, point_in_time, sandbox_boot
-from dwcp_runtime.vms.recover.sandbox_boot import LocalCopy
-from dwcp_runtime.vms.recover.selection import choose, describe_skipped, skipped_as_json, why_none
+from dwcp_runtime.vms.recover.sandbox_boot import LocalPoint
+from dwcp_runtime.vms.recover.selection import choose, describe_skipped, explain_no_point, skipped_as_json
 
-_CODES = {
-    NotNowError: codes.NO_COPY,
-    RefusedError: codes.REFUSED,
-    NoRoomError: codes.NO_ROOM,
-    NeverError: exit_codes.BAD_INPUT,
-    NotStartedError: codes.NOT_STARTED,
+_EXIT_CODE_BY_ERROR = {
+    RetryableError: codes.NO_RECOVERY_POINT,
+    TokenRejectedError: codes.REFUSED,
+    InsufficientSpaceError: codes.NO_SPACE,
+    PermanentError: exit_codes.BAD_INPUT,
+    StartFailedError: codes.NOT_STARTED,
 }
 
 
 @dataclass(frozen=True, kw_only=True)
 class DrillOptions:
     vm: str
-    folder: Path | None
+    directory: Path | None
     """Of a receiver on this machine; None: `api` has the copy."""
     api: str | None
     token: str
-    expected: str
-    seconds: float
+    expected_text: str
+    boot_timeout: float
     scratch: Path
     as_json: bool
     point_in_time: datetime | None = None
@@ -54,108 +54,110 @@ class DrillOptions:
 
 def run(options: DrillOptions) -> int:
     try:
-        told = asyncio.run(_Drill(options).watched())
-    except DamagedError as error:
+        result = asyncio.run(_Drill(options).run_with_progress())
+    except DamagedPointError as error:
         advice = f"To test an older recovery point, use {point_in_time.OPTION}"
-        return _failed(options, f"{error}. {advice}", codes.NOT_STARTED, point=error.point)
-    except MachineError as error:
-        code = next(code for kind, code in _CODES.items() if isinstance(error, kind))
-        return _failed(options, str(error), code)
+        return _report_failure(options, f"{error}. {advice}", codes.NOT_STARTED, point=error.point)
+    except VmError as error:
+        code = next(code for kind, code in _EXIT_CODE_BY_ERROR.items() if isinstance(error, kind))
+        return _report_failure(options, str(error), code)
     except OSError as error:
-        return _failed(options, f"{error.filename}: {error.strerror}", exit_codes.BAD_INPUT)
-    if told is None:
+        return _report_failure(options, f"{error.filename}: {error.strerror}", exit_codes.BAD_INPUT)
+    if result is None:
         return exit_codes.INTERRUPTED
-    console.out(json.dumps(told) if options.as_json else _words(told))
+    console.out(json.dumps(result) if options.as_json else _format_result(result))
     return codes.OK
 
 
 class _Drill:
     def __init__(self, options: DrillOptions) -> None:
         self._options = options
-        self._begun = time.monotonic()
+        self._phase_started = time.monotonic()
         self._bytes = 0
-        self._does = "verifying disks" if options.api is None else "fetching disks"
+        self._phase = "verifying disks" if options.api is None else "fetching disks"
         self._skipped: Mapping[str, str] = {}
 
-    async def watched(self) -> dict[str, Any] | None:
+    async def run_with_progress(self) -> dict[str, Any] | None:
         """What came of it, as programs read it. None: somebody stopped it."""
         work = asyncio.ensure_future(self._run())
-        await watched_transfer.watch(work, bar=lambda width: self._state()[:width], line=self._state)
+        await watched_transfer.watch(
+            work, bar=lambda width: self._status_line()[:width], line=self._status_line
+        )
         return None if work.cancelled() else work.result()
 
-    def _state(self) -> str:
+    def _status_line(self) -> str:
         verb = "read" if self._options.api is None else "received"
-        came = f", {size(self._bytes)} {verb}" if self._bytes else ""
-        return f"dwcp: {line(self._options.vm)}: {self._does} for {duration(self._since())}{came}"
+        amount = f", {format_size(self._bytes)} {verb}" if self._bytes else ""
+        return f"dwcp: {escape_line(self._options.vm)}: {self._phase} for {format_duration(self._phase_seconds())}{amount}"
 
-    def _since(self) -> float:
-        return time.monotonic() - self._begun
+    def _phase_seconds(self) -> float:
+        return time.monotonic() - self._phase_started
 
     async def _run(self) -> dict[str, Any]:
         options = self._options
         with tempfile.TemporaryDirectory(prefix="dwcp-drill-", dir=options.scratch) as name:
-            folder = Path(name)
-            copy = await self._copy(folder)
-            got, age = self._since(), copy.age()
-            self._does, self._bytes, self._begun = "booting", 0, time.monotonic()
-            seconds = options.seconds
-            async with sandbox_boot.running(
-                copy, folder, expected=options.expected, seconds=seconds
-            ) as answer:
-                ending = time.monotonic()
+            work_dir = Path(name)
+            point = await self._prepare_point(work_dir)
+            fetch_seconds, age = self._phase_seconds(), point.age()
+            self._phase, self._bytes, self._phase_started = "booting", 0, time.monotonic()
+            timeout = options.boot_timeout
+            async with sandbox_boot.boot_in_sandbox(
+                point, work_dir, expected=options.expected_text, timeout=timeout
+            ) as boot:
+                stop_started = time.monotonic()
             return {
                 "vm": options.vm,
-                "point": copy.record.place,
-                "age": round(age - got, 1),
-                "got": None if options.api is None else round(got, 3),
-                "answered": round(answer.seconds, 3),
-                "ended": round(time.monotonic() - ending, 3),
-                "by": answer.by,
+                "point": point.record.point_name,
+                "age": round(age - fetch_seconds, 1),
+                "got": None if options.api is None else round(fetch_seconds, 3),
+                "answered": round(boot.seconds, 3),
+                "ended": round(time.monotonic() - stop_started, 3),
+                "by": boot.responder,
                 "skipped": skipped_as_json(self._skipped),
                 "error": None,
             }
 
-    async def _copy(self, folder: Path) -> LocalCopy:
+    async def _prepare_point(self, work_dir: Path) -> LocalPoint:
         options = self._options
         if options.api is None:
-            assert options.folder is not None
-            point, skipped = local_points.select(options.folder, options.vm, options.point_in_time)
+            assert options.directory is not None
+            point, skipped = local_points.select(options.directory, options.vm, options.point_in_time)
             self._report_skipped(skipped)
-            return await local_points.verify(point, self._got)
-        from dwcp_runtime.vms.recover.region_client import Region
+            return await local_points.verify(point, self._count_bytes)
+        from dwcp_runtime.vms.recover.region_client import RegionClient
 
-        async with Region(options.api, options.token) as region:
-            history = await region.history(options.vm)
+        async with RegionClient(options.api, options.token) as region:
+            history = await region.list_points(options.vm)
             listed, skipped = choose(history, options.point_in_time)
             if listed is None and skipped:
-                raise DamagedError(*next(iter(skipped.items())))
+                raise DamagedPointError(*next(iter(skipped.items())))
             if listed is None:
-                reason = why_none(history, options.point_in_time, skipped)
-                raise NotNowError(f"{options.vm!r} has no usable recovery point: {reason}")
+                reason = explain_no_point(history, options.point_in_time, skipped)
+                raise RetryableError(f"{options.vm!r} has no usable recovery point: {reason}")
             self._report_skipped(skipped)
             record = await region.record(options.vm, listed.point)
-            return await region.copy(options.vm, listed.point, record, folder, self._got)
+            return await region.download(options.vm, listed.point, record, work_dir, self._count_bytes)
 
     def _report_skipped(self, skipped: Mapping[str, str]) -> None:
         self._skipped = skipped
         if skipped:
-            watched_transfer.tell(f"{self._options.vm}: warning: {describe_skipped(skipped)}")
+            watched_transfer.notify(f"{self._options.vm}: warning: {describe_skipped(skipped)}")
 
-    def _got(self, count: int) -> None:
+    def _count_bytes(self, count: int) -> None:
         self._bytes += count
 
 
-def _failed(options: DrillOptions, why: str, code: int, *, point: str | None = None) -> int:
-    console.err(line(f"dwcp: {options.vm}: {why}"))
+def _report_failure(options: DrillOptions, reason: str, code: int, *, point: str | None = None) -> int:
+    console.err(escape_line(f"dwcp: {options.vm}: {reason}"))
     if options.as_json:
-        console.out(json.dumps({"vm": options.vm, "point": point, "error": why}))
+        console.out(json.dumps({"vm": options.vm, "point": point, "error": reason}))
     return code
 
 
-def _words(told: dict[str, Any]) -> str:
-    got = "" if told["got"] is None else f"downloaded the disks in {told['got']:.1f} s, "
-    return line(
-        f"{told['vm']}: test failover passed with recovery point {told['point']} ({duration(told['age'])} "
-        f"old): {got}{sandbox_boot.ANSWERED_BY[told['by']]} responded {told['answered']:.1f} s after the start, "
-        f"and stopping the VM took {told['ended']:.1f} s"
+def _format_result(result: dict[str, Any]) -> str:
+    download = "" if result["got"] is None else f"downloaded the disks in {result['got']:.1f} s, "
+    return escape_line(
+        f"{result['vm']}: test failover passed with recovery point {result['point']} ({format_duration(result['age'])} "
+        f"old): {download}{sandbox_boot.RESPONDER_LABELS[result['by']]} responded {result['answered']:.1f} s after the start, "
+        f"and stopping the VM took {result['ended']:.1f} s"
     )

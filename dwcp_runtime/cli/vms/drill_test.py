@@ -15,68 +15,70 @@ from tests.fakes.point_store import PointStore
 def run(tmp_path, monkeypatch, capsys):
     """`dwcp drill` of a receiver's folder, where this shell script is QEMU."""
     store, scratch, programs = (tmp_path / name for name in ("store", "scratch", "bin"))
-    for folder in (store, scratch, programs):
-        folder.mkdir()
+    for directory in (store, scratch, programs):
+        directory.mkdir()
 
-    def drill(script, *words, store=store):
+    def drill(script, *options, store=store):
         qemu = programs / "qemu-system-x86_64"
         qemu.write_text(f"#!/bin/sh\n{script}\n")
         qemu.chmod(0o755)
-        code = main(["drill", "web-1", "--from", str(store), "--json", "--scratch", str(scratch), *words])
+        code = main(["drill", "web-1", "--from", str(store), "--json", "--scratch", str(scratch), *options])
         assert not list(scratch.iterdir())
-        told = capsys.readouterr()
-        return code, json.loads(told.out), told.err
+        output = capsys.readouterr()
+        return code, json.loads(output.out), output.err
 
     monkeypatch.setenv("PATH", str(programs), prepend=os.pathsep)
     drill.store = PointStore(store)
     return drill
 
 
-def test_a_copy_that_asks_for_a_login_has_started(run):
+def test_drill_passes_when_console_shows_login_prompt(run):
     point = run.store.seal(disks={"vda": b"disk"}, definition='["-m", "64"]')
-    code, told, _ = run("echo web-1 login:; sleep 60")
-    assert (code, told["point"], told["by"], told["error"]) == (0, point.name, "console", None)
-    assert told["answered"] > 0 and told["age"] > 0
+    code, result, _ = run("echo web-1 login:; sleep 60")
+    assert (code, result["point"], result["by"], result["error"]) == (0, point.name, "console", None)
+    assert result["answered"] > 0 and result["age"] > 0
     assert (point / "vda.raw").read_bytes() == b"disk"
 
 
-def test_a_folder_may_be_named_from_where_somebody_stands(run, monkeypatch):
+def test_drill_accepts_relative_directory(run, monkeypatch):
     run.store.seal(disks={"vda": b"disk"}, definition='["-m", "64"]')
-    monkeypatch.chdir(run.store.folder.parent)
-    opens = 'for word; do case $word in file=*) file=${word#file=}; cat "${file%%,*}"; sleep 60 ;; esac; done'
-    code, told, _ = run(opens, "--expect", "disk", store=run.store.folder.name)
-    assert (code, told["error"]) == (0, None)
+    monkeypatch.chdir(run.store.directory.parent)
+    print_disk = (
+        'for word; do case $word in file=*) file=${word#file=}; cat "${file%%,*}"; sleep 60 ;; esac; done'
+    )
+    code, result, _ = run(print_disk, "--expect", "disk", store=run.store.directory.name)
+    assert (code, result["error"]) == (0, None)
 
 
 @pytest.mark.needs("swtpm")
-def test_a_machine_has_its_tpm_for_the_time_of_the_drill(run):
-    run.store.seal(definition='["-m", "64"]', kept={"tpm": b"a key"})
-    code, told, _ = run("[ -S tpm/socket ] && cat tpm/tpm2-00.permall; sleep 60", "--expect", "a key")
-    assert (code, told["error"]) == (0, None)
+def test_drill_provides_the_tpm_state_to_the_vm(run):
+    run.store.seal(definition='["-m", "64"]', firmware_state={"tpm": b"a key"})
+    code, result, _ = run("[ -S tpm/socket ] && cat tpm/tpm2-00.permall; sleep 60", "--expect", "a key")
+    assert (code, result["error"]) == (0, None)
 
 
-def test_a_copy_that_does_not_start_says_what_was_seen_last(run):
+def test_drill_that_does_not_boot_reports_last_console_output(run):
     run.store.seal(definition='["-m", "64"]')
-    code, told, said = run("echo no bootable device; sleep 60", "--within", "1")
+    code, result, stderr = run("echo no bootable device; sleep 60", "--within", "1")
     assert code == drill.NOT_STARTED
-    assert "did not respond within 1 s; last console output: no bootable device" in said
-    assert told["error"] in said
-    code, told, _ = run("echo out of memory >&2")
-    assert (code, told["error"]) == (
+    assert "did not respond within 1 s; last console output: no bootable device" in stderr
+    assert result["error"] in stderr
+    code, result, _ = run("echo out of memory >&2")
+    assert (code, result["error"]) == (
         drill.NOT_STARTED,
         "the VM stopped before it responded; last console output: out of memory",
     )
 
 
-def test_without_a_copy_or_what_it_starts_with_nothing_is_tried(run):
-    code, told, _ = run("")
-    assert (code, told["error"].partition("has ")[2]) == (
-        drill.NO_COPY,
+def test_drill_fails_without_recovery_point_or_required_kernel(run):
+    code, result, _ = run("")
+    assert (code, result["error"].partition("has ")[2]) == (
+        drill.NO_RECOVERY_POINT,
         "no recovery points of 'web-1'. VMs in that directory: none",
     )
     run.store.seal(definition='["-kernel", "/no/kernel"]')
-    code, told, _ = run("")
-    assert (code, told["error"].partition(" to ")[0]) == (exit_codes.BAD_INPUT, "web-1 needs /no/kernel")
+    code, result, _ = run("")
+    assert (code, result["error"].partition(" to ")[0]) == (exit_codes.BAD_INPUT, "web-1 needs /no/kernel")
 
 
 BOOTS = "echo login:; sleep 60"
@@ -128,7 +130,7 @@ def test_directory_restored_by_tar_passes(run, tmp_path, options):
     _, newer = two_points(run.store)
     archive, restored = tmp_path / "backup.tar", tmp_path / "restored"
     restored.mkdir()
-    subprocess.run(["tar", "-cSf", archive, "-C", run.store.folder, "."], check=True)
+    subprocess.run(["tar", "-cSf", archive, "-C", run.store.directory, "."], check=True)
     subprocess.run(["tar", "-xf", archive, "-C", restored, *options], check=True)
     code, result, _ = run(BOOTS, store=restored)
     assert (code, result["point"]) == (0, newer.name)
@@ -137,5 +139,5 @@ def test_directory_restored_by_tar_passes(run, tmp_path, options):
 def test_point_in_time_before_the_oldest_point_names_that_point(run):
     two_points(run.store)
     code, result, _ = run(BOOTS, "--point-in-time", "2026-12-01T00:00Z")
-    assert code == drill.NO_COPY
+    assert code == drill.NO_RECOVERY_POINT
     assert result["error"].endswith("the oldest one is from 2026-12-22T06:25:37Z")

@@ -15,9 +15,9 @@ from charts_py.contract.program.exit_code import ExitCode
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.shared import exit_codes
 from dwcp_runtime.cli.shared.program import run_async, user_errors
-from dwcp_runtime.cli.shared.target import address
+from dwcp_runtime.cli.shared.target import parse_receiver
 
-MOST_BYTES: Final = 1 << 20
+MAX_BUNDLE_BYTES: Final = 1 << 20
 
 _EXIT_CODES: Final = (
     ExitCode(0, "the certificate is installed, and the region accepts it"),
@@ -29,7 +29,7 @@ _EXIT_CODES: Final = (
         exit_codes.REFUSED, "the certificate is installed, but one side rejected the other's certificate"
     ),
     exit_codes.PROTOCOL,
-    exit_codes.FAULT,
+    exit_codes.INTERNAL_ERROR,
     exit_codes.INTERRUPTED,
 )
 
@@ -71,10 +71,10 @@ def _run(arguments: argparse.Namespace) -> int:
             "join reads an enrollment bundle from standard input. In the repository with the region's "
             "fleet file, run: novacron host NAME | ssh root@NAME dwcp join"
         )
-    told = host_enrollment.read(sys.stdin.buffer.read(MOST_BYTES).decode(errors="replace"))
+    bundle = host_enrollment.parse_bundle(sys.stdin.buffer.read(MAX_BUNDLE_BYTES).decode(errors="replace"))
     with user_errors(ValueError):
-        receiver = address(told.receiver)
-    folder = arguments.tls.absolute()
-    files = TlsFiles(*(told.files[name].encode() for name in names.TLS_FILES))
-    join_run.put(files, folder, replace=arguments.replace)
-    return run_async(join_run.try_region(told, receiver, folder, as_json=arguments.json))
+        receiver = parse_receiver(bundle.receiver)
+    directory = arguments.tls.absolute()
+    files = TlsFiles(*(bundle.files[name].encode() for name in names.TLS_FILES))
+    join_run.install_certificate(files, directory, replace=arguments.replace)
+    return run_async(join_run.verify_enrollment(bundle, receiver, directory, as_json=arguments.json))

@@ -12,128 +12,141 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.access import ports
-from charts_py.contract.access.certificates import holders
+from charts_py.contract.access.certificates import parse_identities
 from charts_py.contract.processes import commands
-from charts_py.contract.processes.host_enrollment import Invitation
+from charts_py.contract.processes.host_enrollment import EnrollmentBundle
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.shared import console, exit_codes
 from dwcp_runtime.process import tls_context, tls_files
-from dwcp_runtime.process.certificate_names import leaf, names_of
+from dwcp_runtime.process.certificate_names import leaf_certificate, subject_alt_names
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.process.tls_files import TlsFiles
-from dwcp_runtime.transport.connection.channel import Channel, reason
+from dwcp_runtime.transport.connection.channel import Channel, describe_os_error
 from dwcp_runtime.transport.connection.dial import dial
-from dwcp_runtime.transport.connection.frame_connection import dial_and_greet
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.frame_connection import dial_and_negotiate
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.wire.capabilities import Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.vms.recovery_points.identity import is_called
+from dwcp_runtime.vms.recovery_points.identity import host_matches_name
 
-PATIENCE_SECONDS: Final = 150.0
+ACCEPT_TIMEOUT_SECONDS: Final = 150.0
 """How long a region may take until it lets a new host in: the kubelet brings settings within two minutes."""
 
-AGAIN_SECONDS: Final = 3.0
+RETRY_INTERVAL_SECONDS: Final = 3.0
 
 
-def put(files: TlsFiles, folder: Path, *, replace: bool) -> None:
+def install_certificate(files: TlsFiles, directory: Path, *, replace: bool) -> None:
     """Raises UserError where the folder has somebody else's certificate, and for files that can't be used or
     written. Nothing was changed then."""
     try:
-        there = any((folder / name).exists() for name in names.TLS_FILES)
-        present = tls_files.read(folder)
-        if there and not replace and (present is None or not is_same(present, files)):
+        has_files = any((directory / name).exists() for name in names.TLS_FILES)
+        existing = tls_files.read(directory)
+        if has_files and not replace and (existing is None or not has_same_identity(existing, files)):
             raise UserError(
-                f"{folder} already contains {_described(present)}; nothing was changed. Pass another "
+                f"{directory} already contains {_describe(existing)}; nothing was changed. Pass another "
                 "directory with --tls, here and to `dwcp protect`, or overwrite the files with --replace"
             )
-        tls_files.write(folder, files)
-    except OSError as problem:
+        tls_files.write(directory, files)
+    except OSError as error:
         raise UserError(
-            f"cannot write {problem.filename or folder}: {reason(problem)}; run this command as root, or "
+            f"cannot write {error.filename or directory}: {describe_os_error(error)}; run this command as root, or "
             "pass another directory with --tls"
-        ) from problem
+        ) from error
 
 
-def is_same(present: TlsFiles, new: TlsFiles) -> bool:
+def has_same_identity(existing: TlsFiles, new: TlsFiles) -> bool:
     """Whether both are of one host for one region. Names don't prove that: another region may be called the
     same, and have a host of this name. It has another authority."""
     try:
-        before, after = names_of(leaf(present.certificate)), names_of(leaf(new.certificate))
+        before, after = (
+            subject_alt_names(leaf_certificate(existing.certificate)),
+            subject_alt_names(leaf_certificate(new.certificate)),
+        )
     except ValueError:
         return False
-    return before <= after and holders(before) == holders(after) and present.shares_authority(new)
+    return before <= after and parse_identities(before) == parse_identities(after) and existing.shares_ca(new)
 
 
-def _described(present: TlsFiles | None) -> str:
+def _describe(existing: TlsFiles | None) -> str:
     try:
-        found = names_of(leaf(present.certificate)) if present else frozenset[str]()
+        subject_names = (
+            subject_alt_names(leaf_certificate(existing.certificate)) if existing else frozenset[str]()
+        )
     except ValueError:
-        found = frozenset()
-    return f"a different certificate (for {', '.join(sorted(found))})" if found else "other files"
+        subject_names = frozenset()
+    return (
+        f"a different certificate (for {', '.join(sorted(subject_names))})"
+        if subject_names
+        else "other files"
+    )
 
 
-async def try_region(told: Invitation, receiver: Address, folder: Path, *, as_json: bool) -> int:
+async def verify_enrollment(
+    bundle: EnrollmentBundle, receiver: Address, directory: Path, *, as_json: bool
+) -> int:
     """See whether it lets this host in, and say what comes next."""
-    own_name = platform.node()
-    if not is_called(own_name, told.host):
-        console.err(f"dwcp: this host's name is {own_name}, but the region will know it as {told.host}")
+    hostname = platform.node()
+    if not host_matches_name(hostname, bundle.host):
+        console.err(f"dwcp: this host's name is {hostname}, but the region will know it as {bundle.host}")
     try:
-        renews, has_name = await _let_in(told, receiver, folder)
+        renews, has_name = await _wait_until_accepted(bundle, receiver, directory)
     except DwcpError as error:
         console.err(
-            f"dwcp: the certificate is installed in {folder}, but connecting to the region failed: "
-            f"{error.told}"
+            f"dwcp: the certificate is installed in {directory}, but connecting to the region failed: "
+            f"{error.display_message}"
         )
-        return exit_codes.of(error)
-    end = f"{leaf((folder / names.TLS_FILES[0]).read_bytes()).not_valid_after_utc:%Y-%m-%d}"
-    following = shlex.join(protect_command(receiver, folder, peer=None if has_name else told.region))
+        return exit_codes.for_error(error)
+    expiry = f"{leaf_certificate((directory / names.TLS_FILES[0]).read_bytes()).not_valid_after_utc:%Y-%m-%d}"
+    next_command = shlex.join(protect_command(receiver, directory, peer=None if has_name else bundle.region))
     if as_json:
-        facts = {"host": told.host, "receiver": str(receiver), "tls": str(folder), "end": end}
-        console.out(json.dumps({**facts, "renews": renews, "next": following}))
+        result = {"host": bundle.host, "receiver": str(receiver), "tls": str(directory), "end": expiry}
+        console.out(json.dumps({**result, "renews": renews, "next": next_command}))
         return exit_codes.OK
-    how = (
+    renewal_note = (
         "`dwcp protect` renews it"
         if renews
         else "the region cannot renew it until you upgrade NovaCron there"
     )
     console.out(
-        f"{told.host} is enrolled. Its certificate expires on {end}, and {how}. To replicate its VMs, "
-        f"run:\n  {following}"
+        f"{bundle.host} is enrolled. Its certificate expires on {expiry}, and {renewal_note}. To replicate its VMs, "
+        f"run:\n  {next_command}"
     )
     return exit_codes.OK
 
 
-async def _let_in(told: Invitation, receiver: Address, folder: Path) -> tuple[bool, bool]:
+async def _wait_until_accepted(
+    bundle: EnrollmentBundle, receiver: Address, directory: Path
+) -> tuple[bool, bool]:
     """Whether the region renews certificates, and whether its own one has the receiver's name. DwcpError."""
-    contexts, loop = tls_context.load(folder), asyncio.get_running_loop()
+    contexts, loop = tls_context.load(directory), asyncio.get_running_loop()
 
-    async def connect(plan: SocketPlan) -> Channel:
-        where = receiver.host, receiver.port
-        return await dial(*where, contexts=contexts, expected=told.region, plan=plan)
+    async def connect(plan: SocketOptions) -> Channel:
+        endpoint = receiver.host, receiver.port
+        return await dial(*endpoint, contexts=contexts, expected=bundle.region, plan=plan)
 
-    until, waits = loop.time() + PATIENCE_SECONDS, False
+    deadline, is_waiting = loop.time() + ACCEPT_TIMEOUT_SECONDS, False
     while True:
         try:
-            channel, agreement = await dial_and_greet(connect, Offer())
+            channel, agreement = await dial_and_negotiate(connect, Offer())
         except DwcpError as error:
-            is_new = error.from_peer and error.code is ErrorCode.UNAUTHORISED
-            if not is_new or loop.time() > until:
+            is_unknown_host = error.from_peer and error.code is ErrorCode.UNAUTHORISED
+            if not is_unknown_host or loop.time() > deadline:
                 raise
-            if not waits:
+            if not is_waiting:
                 console.err(
                     "dwcp: waiting for the region to accept this host; a new host can take up to two minutes"
                 )
-            waits = True
-            await asyncio.sleep(AGAIN_SECONDS)
+            is_waiting = True
+            await asyncio.sleep(RETRY_INTERVAL_SECONDS)
             continue
         channel.close()
         return Capability.RENEWAL in agreement.capabilities, receiver.host.lower() in channel.peer_names
 
 
-def protect_command(receiver: Address, folder: Path, *, peer: str | None) -> Sequence[str]:
+def protect_command(receiver: Address, directory: Path, *, peer: str | None) -> Sequence[str]:
     """What protects its machines from then on. peer: the region's name, where its certificate doesn't have
     that of the receiver."""
-    usual = receiver.port == ports.DWCP_TRANSPORT.number and ":" not in receiver.host
-    tls = () if str(folder) == commands.TLS_MOUNT else ("--tls", str(folder))
-    where = receiver.host if usual else str(receiver)
-    return ("dwcp", "protect", "--all", where, *tls, *(() if peer is None else ("--peer", peer)))
+    can_omit_port = receiver.port == ports.DWCP_TRANSPORT.number and ":" not in receiver.host
+    tls = () if str(directory) == commands.TLS_MOUNT else ("--tls", str(directory))
+    endpoint = receiver.host if can_omit_port else str(receiver)
+    return ("dwcp", "protect", "--all", endpoint, *tls, *(() if peer is None else ("--peer", peer)))

@@ -11,24 +11,24 @@ from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import ExitCode
 from dwcp_runtime.cli.shared import exit_codes, tls_options
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
-from dwcp_runtime.cli.shared.target import address
+from dwcp_runtime.cli.shared.target import parse_receiver
 from dwcp_runtime.cli.vms import drill, protect
-from dwcp_runtime.vms.recovery_points.store_layout import encoded
+from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name
 
-_IMAGES: Final = "/var/lib/libvirt/images"
+_LIBVIRT_IMAGES_DIR: Final = "/var/lib/libvirt/images"
 """Where libvirt and the guards around it let a machine read."""
 
 OK: Final = ExitCode(0, "the VM runs on the target host. Without --to: the VM is off and fully replicated")
-LACKING: Final = ExitCode(
+PREREQUISITE_MISSING: Final = ExitCode(
     exit_codes.BAD_INPUT,
     "an argument is invalid, or the target host lacks a prerequisite; the VM keeps running here",
 )
-NOT_NOW: Final = ExitCode(
+TRY_AGAIN: Final = ExitCode(
     exit_codes.UNREACHABLE,
     "the VM did not shut down, or a host is unreachable; the VM keeps running here, so try again",
 )
-UNCLEAR: Final = ExitCode(
-    exit_codes.NOT_WHOLE,
+MANUAL_CHECK_REQUIRED: Final = ExitCode(
+    exit_codes.VERIFICATION_FAILED,
     "the VM was not started because it may be running elsewhere; the message explains how to check",
 )
 UNFINISHED: Final = ExitCode(
@@ -36,14 +36,14 @@ UNFINISHED: Final = ExitCode(
 )
 _EXIT_CODES: Final = (
     OK,
-    LACKING,
-    NOT_NOW,
+    PREREQUISITE_MISSING,
+    TRY_AGAIN,
     ExitCode(exit_codes.REFUSED, "the API rejected the token, or the receiver rejected the certificate"),
     exit_codes.NO_SPACE,
-    UNCLEAR,
+    MANUAL_CHECK_REQUIRED,
     exit_codes.PROTOCOL,
     UNFINISHED,
-    exit_codes.FAULT,
+    exit_codes.INTERNAL_ERROR,
     ExitCode(
         exit_codes.INTERRUPTED,
         "interrupted by Ctrl-C or SIGTERM; the VM keeps running here unless the message says otherwise",
@@ -68,7 +68,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     parser.add_argument(
         "receiver", metavar="HOST[:PORT]", help="receiver that stores the VM's recovery points"
     )
-    drill.add_api(parser, "receiver's region")
+    drill.add_api_options(parser, "receiver's region")
     add_options(
         parser,
         {
@@ -87,7 +87,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             "flushed is lost",
             "--network NAME": "libvirt network on the target host to use instead of the VM's own",
             "--cpu MODEL": "CPU model for the VM on the target host",
-            "--folder DIR": f"directory for the VM's disks on the target host (default: {_IMAGES}/NAME)",
+            "--folder DIR": f"directory for the VM's disks on the target host (default: {_LIBVIRT_IMAGES_DIR}/NAME)",
             "--dry-run": "report what the target host lacks, and change nothing. Requires an existing "
             "recovery point",
             "--json": "print the result as a JSON line",
@@ -107,31 +107,31 @@ def _run(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.cli.vms import move_run
 
     with user_errors(ValueError):
-        for each in filter(None, (arguments.receiver, arguments.back)):
-            if "/" in each or not address(each):
-                raise ValueError(f"{each!r} is not a valid receiver; expected HOST or HOST:PORT")
-        api = drill.api_url(arguments.api)
+        for receiver in filter(None, (arguments.receiver, arguments.back)):
+            if "/" in receiver or not parse_receiver(receiver):
+                raise ValueError(f"{receiver!r} is not a valid receiver; expected HOST or HOST:PORT")
+        api = drill.check_api_url(arguments.api)
         options = move_run.MoveOptions(
             vm=arguments.vm,
             receiver=arguments.receiver,
-            protect=_protect(arguments),
+            protect_command=_protect_command(arguments),
             api=api,
-            token=drill.token(arguments.token_file),
-            api_there=drill.api_url(arguments.api_there) if arguments.api_there else None,
-            to=_host(arguments),
-            back=arguments.back,
-            seconds=drill.timeout(arguments),
-            force=arguments.force_off,
-            folder=_folder(arguments),
-            wishes={key: wish for key in ("network", "cpu") if (wish := getattr(arguments, key))},
-            state=arguments.state or protect.STATE,
+            token=drill.read_token(arguments.token_file),
+            target_api=drill.check_api_url(arguments.api_there) if arguments.api_there else None,
+            target_host=_target_host(arguments),
+            reprotect_receiver=arguments.back,
+            shutdown_timeout=drill.parse_timeout(arguments),
+            force_off=arguments.force_off,
+            target_dir=_target_directory(arguments),
+            overrides={key: value for key in ("network", "cpu") if (value := getattr(arguments, key))},
+            state_dir=arguments.state or protect.ROOT_STATE_DIR,
             dry_run=arguments.dry_run,
             as_json=arguments.json,
         )
     return move_run.run(options)
 
 
-def _protect(arguments: argparse.Namespace) -> tuple[str, ...]:
+def _protect_command(arguments: argparse.Namespace) -> tuple[str, ...]:
     """The command that makes one copy."""
     command = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", "protect", arguments.vm, arguments.receiver]
     command += ["--once", "--json", "--tls", str(arguments.tls)]
@@ -144,7 +144,7 @@ def _protect(arguments: argparse.Namespace) -> tuple[str, ...]:
     return tuple(command)
 
 
-def _host(arguments: argparse.Namespace) -> str | None:
+def _target_host(arguments: argparse.Namespace) -> str | None:
     host: str | None = arguments.to
     if host is None:
         for option in ("back", "api_there", "network", "cpu", "folder"):
@@ -157,8 +157,8 @@ def _host(arguments: argparse.Namespace) -> str | None:
     return host
 
 
-def _folder(arguments: argparse.Namespace) -> str:
-    folder = arguments.folder or f"{_IMAGES}/{encoded(arguments.vm)}"
-    if not folder.startswith("/") or not folder.isprintable():
-        raise ValueError(f"invalid value {folder!r} for --folder: expected an absolute path")
-    return str(folder).rstrip("/")
+def _target_directory(arguments: argparse.Namespace) -> str:
+    directory = arguments.folder or f"{_LIBVIRT_IMAGES_DIR}/{encode_vm_name(arguments.vm)}"
+    if not directory.startswith("/") or not directory.isprintable():
+        raise ValueError(f"invalid value {directory!r} for --folder: expected an absolute path")
+    return str(directory).rstrip("/")

@@ -18,15 +18,15 @@ from dwcp_runtime.cli.shared import (
     transfer_options,
 )
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
-from dwcp_runtime.cli.shared.target import address
+from dwcp_runtime.cli.shared.target import parse_receiver
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
 
-STATE: Final = Path("/var/lib/dwcp-protect")
+ROOT_STATE_DIR: Final = Path("/var/lib/dwcp-protect")
 
-DEFAULT_EVERY: Final = "60s"
-LEAST_EVERY_SECONDS: Final = 1.0
-MOST_EVERY_SECONDS: Final = 30 * 24 * 3600.0
+DEFAULT_INTERVAL: Final = "60s"
+MIN_INTERVAL_SECONDS: Final = 1.0
+MAX_INTERVAL_SECONDS: Final = 30 * 24 * 3600.0
 
 _EXIT_CODES: Final = (
     ExitCode(0, "the receiver has a new recovery point. Without --once: stopped by Ctrl-C or SIGTERM"),
@@ -40,9 +40,9 @@ _EXIT_CODES: Final = (
     ),
     exit_codes.REFUSED,
     exit_codes.NO_SPACE,
-    exit_codes.NOT_WHOLE,
+    exit_codes.VERIFICATION_FAILED,
     exit_codes.PROTOCOL,
-    exit_codes.FAULT,
+    exit_codes.INTERNAL_ERROR,
     exit_codes.INTERRUPTED,
 )
 
@@ -70,7 +70,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     receiver = parser.add_argument(
         "receiver", metavar="HOST[:PORT]", help="receiver that stores the recovery points"
     )
-    # With --all there is one word, and `_words` says whose it is.
+    # With --all there is one word, and `_vm_and_receiver` says whose it is.
     vm.required = receiver.required = False
     parser.add_argument(
         "--all",
@@ -99,7 +99,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         {
             "--qmp PATH": "QMP socket of a QEMU process that libvirt does not manage",
             "--every DURATION": "replication interval, for example 30s, 5m or 2h; determines the RPO "
-            f"(default: {DEFAULT_EVERY}). With --once, pass the interval at which you run the command, so "
+            f"(default: {DEFAULT_INTERVAL}). With --once, pass the interval at which you run the command, so "
             "that the receiver reports a missed run as overdue",
             "--keep N": (
                 "number of recent recovery points to retain, in addition to the receiver's own retention "
@@ -115,7 +115,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             ),
             "--state DIR": (
                 "directory for the replication state, and for the blocks that the VM overwrites during a "
-                f"sync (default: {STATE} for root, otherwise ~/.local/state/dwcp-protect)"
+                f"sync (default: {ROOT_STATE_DIR} for root, otherwise ~/.local/state/dwcp-protect)"
             ),
             "--without-tpm": (
                 "do not replicate the TPM state. With that state, anyone who can read a recovery point can "
@@ -151,12 +151,12 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
 def _run(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.cli.vms import protect_all, protect_run
     from dwcp_runtime.vms.recovery_points.record import PointsError
-    from dwcp_runtime.vms.recovery_points.store_layout import encoded
+    from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name
 
     with user_errors(ValueError, PointsError):
-        vm, receiver = _words(arguments)
+        vm, receiver = _vm_and_receiver(arguments)
         if not arguments.all:
-            encoded(vm)
+            encode_vm_name(vm)
         if arguments.unit and arguments.once:
             raise ValueError(
                 "--unit cannot be combined with --once, because systemd would restart the command every "
@@ -164,84 +164,84 @@ def _run(arguments: argparse.Namespace) -> int:
             )
         if arguments.compare_all and not arguments.once:
             raise ValueError("--compare-all requires --once, because it would read all disks in every sync")
-        without = _without(arguments)
+        excludes = _exclude_patterns(arguments)
         if "/" in receiver:
             raise ValueError(
                 f"{receiver!r} is not a valid receiver; expected HOST or HOST:PORT, without a path"
             )
-        where = address(receiver)
-        every = quantities.seconds(
-            DEFAULT_EVERY if arguments.every is None else arguments.every,
-            least=LEAST_EVERY_SECONDS,
-            most=MOST_EVERY_SECONDS,
+        receiver_address = parse_receiver(receiver)
+        interval = quantities.parse_duration(
+            DEFAULT_INTERVAL if arguments.every is None else arguments.every,
+            minimum=MIN_INTERVAL_SECONDS,
+            maximum=MAX_INTERVAL_SECONDS,
             option="--every/--interval",
         )
         if not arguments.keep.isdecimal() or int(arguments.keep) < 1:
             raise ValueError(f"invalid value {arguments.keep!r} for --keep: expected a number of at least 1")
         request = SendRequest(
             name=vm,
-            peer=str(where),
+            peer=str(receiver_address),
             streams=transfer_options.streams(arguments),
             level=transfer_options.level(arguments),
-            rate_now=transfer_options.rate_by_time(arguments).now,
-            patience=transfer_options.patience(arguments),
+            current_rate_limit=transfer_options.rate_by_time(arguments).current_rate,
+            retry_timeout=transfer_options.retry_timeout(arguments),
             needs=Capability.POINTS,
         )
         options = protect_run.ProtectOptions(
             request=request,
-            dial=tls_options.dialling(arguments, where),
-            tls=tls_options.used_folder(arguments),
+            dial=tls_options.create_dialer(arguments, receiver_address),
+            tls=tls_options.certificate_dir(arguments),
             qmp=arguments.qmp and Path(arguments.qmp),
-            every=None if arguments.once else every,
-            once_every=every if arguments.once and arguments.every is not None else None,
+            interval=None if arguments.once else interval,
+            once_interval=interval if arguments.once and arguments.every is not None else None,
             keep=int(arguments.keep),
-            state=Path(arguments.state or _state()),
+            state_dir=Path(arguments.state or _default_state_dir()),
             as_json=arguments.json,
             compare_all=arguments.compare_all,
             without_tpm=arguments.without_tpm,
-            without=without,
+            excludes=excludes,
         )
         if arguments.unit:
-            console.out(_unit("all VMs" if arguments.all else f"VM {vm}", str(where)))
+            console.out(_service_unit("all VMs" if arguments.all else f"VM {vm}", str(receiver_address)))
             return exit_codes.OK
     return protect_all.run(options) if arguments.all else protect_run.run(options)
 
 
-def _words(arguments: argparse.Namespace) -> tuple[str, str]:
+def _vm_and_receiver(arguments: argparse.Namespace) -> tuple[str, str]:
     """The machine, which is none with --all, and the receiver. ValueError."""
-    words = [each for each in (arguments.vm, arguments.receiver) if each is not None]
-    if len(words) != (1 if arguments.all else 2):
-        given = f"`{' '.join(words)}`" if words else "no arguments"
+    positionals = [each for each in (arguments.vm, arguments.receiver) if each is not None]
+    if len(positionals) != (1 if arguments.all else 2):
+        given = f"`{' '.join(positionals)}`" if positionals else "no arguments"
         raise ValueError(
             f"expected `dwcp protect NAME HOST[:PORT]` or `dwcp protect --all HOST[:PORT]`, but got {given}"
         )
-    return ("", words[0]) if arguments.all else (words[0], words[1])
+    return ("", positionals[0]) if arguments.all else (positionals[0], positionals[1])
 
 
-def _without(arguments: argparse.Namespace) -> list[str]:
+def _exclude_patterns(arguments: argparse.Namespace) -> list[str]:
     """Patterns of what is left out, as `ProtectOptions` has them. ValueError."""
-    machines, disks = arguments.without, arguments.without_disks
-    if machines and not arguments.all:
+    vms, disks = arguments.without, arguments.without_disks
+    if vms and not arguments.all:
         raise ValueError("--except requires --all; to exclude a disk of a single VM, use --except-disk")
     if arguments.qmp and (disks or arguments.all):
         raise ValueError(
             "--qmp replicates one VM with all of its disks; --all and --except-disk require libvirt or "
             "Proxmox VE"
         )
-    return [*machines, *(f"*:{each}" for each in disks)] if arguments.all else disks
+    return [*vms, *(f"*:{each}" for each in disks)] if arguments.all else disks
 
 
-def _state() -> Path:
+def _default_state_dir() -> Path:
     if os.geteuid() == 0:
-        return STATE
-    return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state") / STATE.name
+        return ROOT_STATE_DIR
+    return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state") / ROOT_STATE_DIR.name
 
 
-def _unit(what: str, receiver: str) -> str:
+def _service_unit(subject: str, receiver: str) -> str:
     """Return a systemd service that runs this command. ValueError if no unit can express it."""
     return f"""\
 [Unit]
-Description={systemd_unit.setting(f"Replication of {what} to {receiver}")}
+Description={systemd_unit.setting(f"Replication of {subject} to {receiver}")}
 Wants=network-online.target
 After=network-online.target libvirtd.service virtqemud.service pve-cluster.service
 # Stop before the guests when the host shuts down, so that they are not recorded as stopped.

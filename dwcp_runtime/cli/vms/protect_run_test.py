@@ -2,37 +2,37 @@ from datetime import UTC, datetime
 
 import pytest
 
-from dwcp_runtime.cli.vms.protect_run import Teller, own_memory
-from dwcp_runtime.vms.protect.disk_source import Memory
-from dwcp_runtime.vms.protect.point_in_time import Kept, View, ViewedDisk
+from dwcp_runtime.cli.vms.protect_run import ProtectReporter, socket_digest_file
+from dwcp_runtime.vms.protect.disk_source import DigestCache
+from dwcp_runtime.vms.protect.point_in_time import DiskView, FirmwareState, PointInTimeView
 
 
 @pytest.fixture
-def begins(capsys):
+def start_sync(capsys):
     """What is said of a machine when a copy of it begins."""
-    teller = Teller("web-1", as_json=False)
+    reporter = ProtectReporter("web-1", as_json=False)
 
-    def said(*, first=False, not_frozen_why=None, kept=None, **disks):
+    def start(*, first=False, not_frozen_reason=None, firmware_state=None, **disks):
         """Disks that are as usual but for what is told of them."""
-        usual = {"connections": (), "changes": "changes"}
-        view = View(
-            instant=datetime.now(UTC),
+        defaults = {"connections": (), "changes": "changes"}
+        view = PointInTimeView(
+            timestamp=datetime.now(UTC),
             uuid=None,
-            disks=tuple(ViewedDisk(name=name, **{**usual, **facts}) for name, facts in disks.items()),
+            disks=tuple(DiskView(name=name, **{**defaults, **fields}) for name, fields in disks.items()),
             hypervisor="libvirt",
             definition="<domain/>",
-            not_frozen_why=not_frozen_why,
-            given_up=None,
-            kept=kept or Kept(),
+            not_frozen_reason=not_frozen_reason,
+            wait_for_abort=None,
+            firmware_state=firmware_state or FirmwareState(),
         )
-        teller.begun(view, Memory(mark=None if first else "old"))
+        reporter.on_started(view, DigestCache(checkpoint_id=None if first else "old"))
         return capsys.readouterr().err
 
-    return said
+    return start
 
 
 @pytest.mark.parametrize(
-    ("facts", "told"),
+    ("fields", "message"),
     [
         ({"first": True, "vda": {"changes": None}}, "web-1: starting the initial sync of all disks"),
         ({"first": True}, "before you run `virsh snapshot-revert`, delete the VM's checkpoints"),
@@ -41,29 +41,29 @@ def begins(capsys):
         ({"not_frozen_why": "no guest agent runs"}, "not quiesced: no guest agent runs"),
     ],
 )
-def test_what_is_not_as_usual_is_said_when_a_copy_begins(begins, facts, told):
-    assert begins(vda={}) == ""
-    assert told in begins(**{"vda": {}, **facts})
+def test_unusual_conditions_are_reported_when_a_sync_starts(start_sync, fields, message):
+    assert start_sync(vda={}) == ""
+    assert message in start_sync(**{"vda": {}, **fields})
 
 
-def test_what_copies_show_or_lack_is_said_when_protection_begins_and_when_it_changes(begins):
+def test_encryption_and_tpm_notices_are_reported_only_when_they_first_apply(start_sync):
     vda = {"encrypted": True}
-    assert "web-1: vda: encrypted on this host, but NOT in the recovery points" in begins(vda=vda)
-    assert begins(vda=vda) == ""
-    said = begins(vda=vda, kept=Kept(missing=("the TPM state: why",)))
-    assert said == "dwcp: web-1: recovery points do not include the TPM state: why\n"
-    said = begins(vda=vda, kept=Kept(contents={"tpm": b"a key"}))
-    assert "--without-tpm" in said
-    assert "a key" not in said
+    assert "web-1: vda: encrypted on this host, but NOT in the recovery points" in start_sync(vda=vda)
+    assert start_sync(vda=vda) == ""
+    stderr = start_sync(vda=vda, firmware_state=FirmwareState(missing=("the TPM state: why",)))
+    assert stderr == "dwcp: web-1: recovery points do not include the TPM state: why\n"
+    stderr = start_sync(vda=vda, firmware_state=FirmwareState(contents={"tpm": b"a key"}))
+    assert "--without-tpm" in stderr
+    assert "a key" not in stderr
 
 
-def test_two_machines_of_one_name_behind_two_sockets_have_a_memory_each(tmp_path):
+def test_vms_with_the_same_name_behind_different_sockets_get_separate_digest_files(tmp_path):
     released = tmp_path / "db@there"
     one, two = tmp_path / "1.qmp", tmp_path / "2.qmp"
-    assert not own_memory(released, one).exists()
+    assert not socket_digest_file(released, one).exists()
     released.write_text("of one")
-    assert own_memory(released, one).read_text() == "of one"
-    own_memory(released, one).unlink()
-    own_memory(released, one).write_text("newer")
-    assert own_memory(released, one).read_text() == "newer"
-    assert own_memory(released, one) != own_memory(released, two)
+    assert socket_digest_file(released, one).read_text() == "of one"
+    socket_digest_file(released, one).unlink()
+    socket_digest_file(released, one).write_text("newer")
+    assert socket_digest_file(released, one).read_text() == "newer"
+    assert socket_digest_file(released, one) != socket_digest_file(released, two)

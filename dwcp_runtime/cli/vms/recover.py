@@ -14,7 +14,7 @@ from dwcp_runtime.cli.shared import console, exit_codes, systemd_unit
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
 from dwcp_runtime.cli.vms import drill
 
-_IMAGES: Final = "/var/lib/libvirt/images"
+_LIBVIRT_IMAGES_DIR: Final = "/var/lib/libvirt/images"
 """Where libvirt and the guards around it let a machine read."""
 
 _SERVICE: Final = """\
@@ -59,7 +59,7 @@ _EXIT_CODES: Final = (
         exit_codes.PARTIAL,
         "some VMs did not start or boot, or a prerequisite is missing; the output has the details",
     ),
-    exit_codes.FAULT,
+    exit_codes.INTERNAL_ERROR,
     ExitCode(exit_codes.INTERRUPTED, "interrupted by Ctrl-C or SIGTERM; run the command again to resume"),
 )
 
@@ -79,7 +79,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         "dwcp recover --api http://localhost:8080 --token-file token --point-in-time 2026-12-22T06:00Z",
         exit_codes=_EXIT_CODES,
     )
-    drill.add_api(parser, "region that stores the recovery points")
+    drill.add_api_options(parser, "region that stores the recovery points")
     parser.add_argument(
         "--only",
         action="append",
@@ -112,7 +112,10 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     )
     parser.set_defaults(expect="login:", within="5m", at_a_time="4")
     parser.add_argument(
-        "--folder", type=Path, metavar="DIR", help=f"directory for the VMs' disks (default: {_IMAGES})"
+        "--folder",
+        type=Path,
+        metavar="DIR",
+        help=f"directory for the VMs' disks (default: {_LIBVIRT_IMAGES_DIR})",
     )
     parser.add_argument(
         "--scratch",
@@ -144,24 +147,24 @@ def _run(arguments: argparse.Namespace) -> int:
 
     with user_errors(ValueError):
         options = recover_run.RecoverOptions(
-            api=drill.api_url(arguments.api),
-            token=drill.token(arguments.token_file),
+            api=drill.check_api_url(arguments.api),
+            token=drill.read_token(arguments.token_file),
             only=tuple(arguments.only),
-            wanted=recover_run.Wanted(
-                images=_images(arguments.folder),
-                wishes={} if arguments.network is None else {"network": arguments.network},
-                expected=drill.expected(arguments.expect),
-                seconds=drill.timeout(arguments),
+            settings=recover_run.Wanted(
+                images_dir=_images_dir(arguments.folder),
+                overrides={} if arguments.network is None else {"network": arguments.network},
+                expected_output=drill.check_expected_text(arguments.expect),
+                boot_timeout=drill.parse_timeout(arguments),
                 again=arguments.again,
-                point_in_time=drill.point_in_time_of(arguments),
+                point_in_time=drill.parse_point_in_time(arguments),
                 boot_stopped=arguments.boot_stopped,
             ),
-            at_a_time=_count(arguments.at_a_time),
+            parallelism=_parse_parallelism(arguments.at_a_time),
             strict=arguments.strict,
             dry_run=arguments.dry_run,
-            scratch=drill.folder(arguments.scratch, "--scratch") if arguments.drill else None,
+            scratch=drill.resolve_directory(arguments.scratch, "--scratch") if arguments.drill else None,
             as_json=arguments.json,
-            asks=not (arguments.dry_run or arguments.drill or arguments.old_side_is_off),
+            needs_confirmation=not (arguments.dry_run or arguments.drill or arguments.old_side_is_off),
         )
         if arguments.dry_run and arguments.drill:
             raise ValueError("--dry-run cannot be combined with --drill")
@@ -172,7 +175,7 @@ def _run(arguments: argparse.Namespace) -> int:
                 "--unit cannot be combined with --point-in-time: a scheduled test must use the latest "
                 "recovery points"
             )
-        if options.asks and not (sys.stdin.isatty() and sys.stderr.isatty()):
+        if options.needs_confirmation and not (sys.stdin.isatty() and sys.stderr.isatty()):
             raise ValueError(
                 "nothing was started. Two running instances of a VM would have the same addresses, and "
                 "their data would diverge. Shut down the source VMs, then confirm that with "
@@ -185,11 +188,11 @@ def _run(arguments: argparse.Namespace) -> int:
     return recover_run.run(options)
 
 
-def _images(folder: Path | None) -> Path:
-    return Path(_IMAGES) if folder is None else drill.folder(folder, "--folder")
+def _images_dir(directory: Path | None) -> Path:
+    return Path(_LIBVIRT_IMAGES_DIR) if directory is None else drill.resolve_directory(directory, "--folder")
 
 
-def _count(text: str) -> int:
+def _parse_parallelism(text: str) -> int:
     if not text.isdecimal() or not 1 <= int(text) <= 100:
         raise ValueError(f"invalid value {text!r} for --at-a-time: expected a number from 1 to 100")
     return int(text)

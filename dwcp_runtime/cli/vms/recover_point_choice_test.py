@@ -14,7 +14,7 @@ from dwcp_runtime.cli.vms import recover_test
 from dwcp_runtime.cli.vms.recover_run import recover
 from dwcp_runtime.cli.vms.recover_test import DEFINITION, states
 from dwcp_runtime.vms.recover import script_runner
-from dwcp_runtime.vms.recover.region_client import Region
+from dwcp_runtime.vms.recover.region_client import RegionClient
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import FIRST
 from tests.fakes.regional_api import ADMIN
@@ -37,16 +37,16 @@ def add_point(host, minute, name="web", **fields):
 async def cache_checksums(host, point):
     """Leave the checksums in the store, as an earlier drill does."""
     path = f"/v1/vms/web/points/{point.name}/SHA256SUMS-qcow2.txt"
-    assert (await host.place.ask(path, token=ADMIN.token))[0] == 200
+    assert (await host.api.request(path, token=ADMIN.token))[0] == 200
 
 
-def holds(disk, point):
+def contains_point(disk, point):
     return (point / "vda.raw").read_bytes() in disk.read_bytes()
 
 
-def wanted(host, *, minute=None, **fields):
+def settings_with(host, *, minute=None, **fields):
     limit = None if minute is None else FIRST + timedelta(minutes=minute)
-    return replace(host.options.wanted, point_in_time=limit, **fields)
+    return replace(host.options.settings, point_in_time=limit, **fields)
 
 
 def skipped(result):
@@ -68,13 +68,13 @@ async def test_damaged_points_are_skipped_and_their_downloads_removed(host, chec
     assert (code, result["machines"][0]["point"], host.started) == (0, good.name, ["web"])
     assert skipped(result) == [each.name for each in reversed(damaged)]
     assert list(host.images.rglob("*.qcow2")) == [host.images / "web/vda.qcow2"]
-    assert holds(host.images / "web/vda.qcow2", good)
+    assert contains_point(host.images / "web/vda.qcow2", good)
     assert (host.images / "web/notes.txt").exists()
-    _, _, vm = await host.place.ask("/v1/vms/web")
+    _, _, vm = await host.api.request("/v1/vms/web")
     assert (vm["takeover"]["point"], sorted(vm["damaged"])) == (good.name, [each.name for each in damaged])
     # A second run reports the same and starts nothing.
-    code, again = await host.recover()
-    assert (code, skipped(again), host.started) == (0, skipped(result), ["web"])
+    code, second_result = await host.recover()
+    assert (code, skipped(second_result), host.started) == (0, skipped(result), ["web"])
 
 
 async def test_fallback_is_reported_in_text(host, capsys):
@@ -96,11 +96,11 @@ async def test_point_without_block_checksums_is_skipped(host):
 
 
 async def test_damaged_tpm_state_counts_as_damage_of_its_point(host):
-    good, damaged = add_point(host, 0), add_point(host, 1, kept={"tpm": b"a key"})
+    good, damaged = add_point(host, 0), add_point(host, 1, firmware_state={"tpm": b"a key"})
     record = json.loads((damaged / "point.json").read_text())
     record["contents"]["tpm"] = ""
     (damaged / "point.json").write_text(json.dumps(record))
-    async with Region(host.place.base, ADMIN.token) as region:
+    async with RegionClient(host.api.base, ADMIN.token) as region:
         assert await region.damage("web", damaged.name) == "tpm: its checksum does not match"
         assert await region.damage("web", good.name) is None
 
@@ -109,7 +109,7 @@ async def test_store_that_cannot_reread_still_falls_back(host, monkeypatch):
     async def ignored(*_):
         pass
 
-    monkeypatch.setattr(Region, "reread", ignored)
+    monkeypatch.setattr(RegionClient, "reread", ignored)
     good, damaged = add_point(host, 0), add_point(host, 1)
     await cache_checksums(host, damaged)
     flip_bit(damaged / "vda.raw")
@@ -124,12 +124,12 @@ async def test_corrupted_download_of_good_point_is_repeated_a_limited_number_of_
     *_, newest = (add_point(host, minute) for minute in range(5))
     run, downloads = script_runner.run, []
 
-    async def corrupting(script, **how):
+    async def corrupting(script, **options):
         if "sha256sum -c" in script:
             downloads.append(script)
             if len(downloads) <= bad_downloads:
                 script = script.replace('put "$part"', 'printf x >> "$part" && put "$part"')
-        return await run(script, **how)
+        return await run(script, **options)
 
     monkeypatch.setattr(script_runner, "run", corrupting)
     actual, result = await host.recover()
@@ -152,21 +152,21 @@ async def test_vm_whose_points_are_all_damaged_fails_alone(host):
 async def test_fallback_keeps_a_foreign_disk_with_the_same_name(host):
     good, damaged = add_point(host, 0), add_point(host, 1)
     flip_bit(damaged / "vda.raw")
-    await host.recover(only=("web",), wanted=wanted(host, wishes={"network": "missing"}))
+    await host.recover(only=("web",), settings=settings_with(host, overrides={"network": "missing"}))
     foreign = host.images / "web/vda.qcow2"
     foreign.write_text("a neighbour's disk")
-    code, _ = await host.recover(wanted=wanted(host, minute=0))
+    code, _ = await host.recover(settings=settings_with(host, minute=0))
     assert (code, foreign.read_text()) == (0, "a neighbour's disk")
-    assert holds(host.images / f"web.{good.name}/vda.qcow2", good)
+    assert contains_point(host.images / f"web.{good.name}/vda.qcow2", good)
 
 
 async def test_point_in_time_applies_to_all_vms_and_reports_a_vm_without_such_a_point(host):
     good, damaged, _ = (add_point(host, minute) for minute in (0, 5, 10))
     flip_bit(damaged / "vda.raw")
     add_point(host, 8, "db-1")
-    code, plan = await host.recover(dry_run=True, wanted=wanted(host, minute=7))
+    code, plan = await host.recover(dry_run=True, settings=settings_with(host, minute=7))
     assert (code, [each["point"] for each in plan["plan"]]) == (exit_codes.PARTIAL, [None, damaged.name])
-    code, result = await host.recover(wanted=wanted(host, minute=7))
+    code, result = await host.recover(settings=settings_with(host, minute=7))
     database, web = result["machines"]
     assert (code, host.started, web["point"]) == (exit_codes.PARTIAL, ["web"], good.name)
     assert database["error"].endswith(
@@ -175,19 +175,19 @@ async def test_point_in_time_applies_to_all_vms_and_reports_a_vm_without_such_a_
     )
 
 
-async def test_going_back_after_a_failover_needs_the_vm_off_and_again(host):
+async def test_earlier_point_after_a_failover_requires_stopped_vm_and_again_option(host):
     older, newer = add_point(host, 0), add_point(host, 5)
     assert (await host.recover())[0] == 0
-    code, result = await host.recover(wanted=wanted(host, minute=1, again=True))
+    code, result = await host.recover(settings=settings_with(host, minute=1, again=True))
     assert code == exit_codes.PARTIAL
     assert f"already restored the VM from recovery point {newer.name}" in result["machines"][0]["error"]
     (host.libvirt / "web.on").unlink()
-    assert (await host.recover(wanted=wanted(host, minute=1)))[0] == exit_codes.PARTIAL
+    assert (await host.recover(settings=settings_with(host, minute=1)))[0] == exit_codes.PARTIAL
     assert host.started == ["web"]
 
-    assert (await host.recover(wanted=wanted(host, minute=1, again=True)))[0] == 0
-    assert holds(host.images / "web/vda.qcow2", newer)
-    assert holds(host.images / f"web.{older.name}/vda.qcow2", older)
+    assert (await host.recover(settings=settings_with(host, minute=1, again=True)))[0] == 0
+    assert contains_point(host.images / "web/vda.qcow2", newer)
+    assert contains_point(host.images / f"web.{older.name}/vda.qcow2", older)
     # Without a point in time, the running VM is left alone and reported with its actual recovery point.
     code, result = await host.recover()
     assert (code, result["machines"][0]["point"], host.started) == (0, older.name, ["web", "web"])
@@ -201,25 +201,25 @@ async def test_stopped_vm_is_defined_and_starts_only_with_boot_stopped(host):
         assert (code, states(result), host.started) == (0, {"db-1": "answered", "web": "stopped"}, ["db-1"])
     assert (host.libvirt / "web.xml").exists()
     assert not list(host.libvirt.glob("*.autostart"))
-    code, result = await host.recover(wanted=wanted(host, boot_stopped=True))
+    code, result = await host.recover(settings=settings_with(host, boot_stopped=True))
     assert (code, states(result)["web"], host.started) == (0, "answered", ["db-1", "web"])
     assert [each.stem for each in host.libvirt.glob("*.autostart")] == ["web"]
 
 
-async def test_invalid_entry_in_the_regions_answer_fails_only_its_vm(host, monkeypatch):
+async def test_invalid_entry_in_the_api_response_fails_only_its_vm(host, monkeypatch):
     add_point(host, 0)
     add_point(host, 0, "db-1")
-    read = Region._read
+    read = RegionClient._read
 
-    async def with_invalid_entries(self, method, path, *more, **how):
-        text = await read(self, method, path, *more, **how)
+    async def with_invalid_entries(self, method, path, *more, **options):
+        text = await read(self, method, path, *more, **options)
         if path != "/v1/recovery":
             return text
         database, web = json.loads(text)["machines"]
         entries = [database | {"age": "old"}, web, web | {"name": "\ud800"}, web | {"name": "../x"}, None]
         return json.dumps({"machines": entries}).encode()
 
-    monkeypatch.setattr(Region, "_read", with_invalid_entries)
+    monkeypatch.setattr(RegionClient, "_read", with_invalid_entries)
     code, result = await host.recover()
     assert (code, host.started) == (exit_codes.PARTIAL, ["web"])
     failed = [
@@ -235,6 +235,9 @@ async def test_drill_by_api_exits_6_and_makes_the_store_record_the_damage(host, 
     flip_bit(damaged / "vda.raw")
     # Signal handlers can be installed only in the main thread.
     monkeypatch.setattr(asyncio.SelectorEventLoop, "add_signal_handler", lambda *_: None)
-    code = await asyncio.to_thread(main, ["drill", "web", *host.words[:4], "--json"])
-    assert (code, json.loads(capsys.readouterr().out)["point"]) == (exit_codes.NOT_WHOLE, damaged.name)
-    assert list((await host.place.ask("/v1/vms/web"))[2]["damaged"]) == [damaged.name]
+    code = await asyncio.to_thread(main, ["drill", "web", *host.argv[:4], "--json"])
+    assert (code, json.loads(capsys.readouterr().out)["point"]) == (
+        exit_codes.VERIFICATION_FAILED,
+        damaged.name,
+    )
+    assert list((await host.api.request("/v1/vms/web"))[2]["damaged"]) == [damaged.name]

@@ -16,24 +16,31 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.api.models.recovery import Machine
 from dwcp_runtime.cli.shared import console, exit_codes, watched_transfer
-from dwcp_runtime.cli.shared.quantities import duration
-from dwcp_runtime.vms.errors import MachineError, NeverError, NotNowError, RefusedError
-from dwcp_runtime.vms.protect.host_resources import last_will
+from dwcp_runtime.cli.shared.quantities import format_duration
+from dwcp_runtime.vms.errors import PermanentError, RetryableError, TokenRejectedError, VmError
+from dwcp_runtime.vms.protect.host_resources import run_if_killed
 from dwcp_runtime.vms.protect.virsh import PROGRAM
 from dwcp_runtime.vms.recover import hypervisor
-from dwcp_runtime.vms.recover.drill import Trial, site
-from dwcp_runtime.vms.recover.failover import HINDRANCES, Attempt, Recovery, chosen, groups, words
-from dwcp_runtime.vms.recover.failover import Wanted as Wanted
-from dwcp_runtime.vms.recover.preflight import AT_A_TIME, look
-from dwcp_runtime.vms.recover.region_client import Region
-from dwcp_runtime.vms.recover.sandbox_boot import ANSWERED_BY
+from dwcp_runtime.vms.recover.drill import DrillVm, drill_environment
+from dwcp_runtime.vms.recover.failover import (
+    FAILOVER_ERRORS,
+    FailoverResult,
+    VmFailover,
+    boot_groups,
+    describe_error,
+    filter_vms,
+)
+from dwcp_runtime.vms.recover.failover import FailoverOptions as Wanted
+from dwcp_runtime.vms.recover.preflight import MAX_CONCURRENT_CHECKS, check_host
+from dwcp_runtime.vms.recover.region_client import RegionClient
+from dwcp_runtime.vms.recover.sandbox_boot import RESPONDER_LABELS
 from dwcp_runtime.vms.recover.selection import Selection, describe_skipped, select, skipped_as_json
 
-NOT_TRIED: Final = "skipped because a VM in an earlier group failed and --strict is set"
-_LEFT_OFF: Final = "restored but not started, because it was shut off at its recovery point"
+SKIPPED_BY_STRICT: Final = "skipped because a VM in an earlier group failed and --strict is set"
+_NOT_STARTED_NOTE: Final = "restored but not started, because it was shut off at its recovery point"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,31 +48,33 @@ class RecoverOptions:
     api: str
     token: str
     only: tuple[str, ...]
-    wanted: Wanted
-    at_a_time: int
+    settings: Wanted
+    parallelism: int
     strict: bool
     dry_run: bool
     scratch: Path | None
     """For the disks of a drill; None: the machines are started to stay."""
     as_json: bool
-    asks: bool
+    needs_confirmation: bool
     """Whether somebody at this terminal has yet to say that the old machines are off."""
 
 
 def run(options: RecoverOptions) -> int:
     try:
-        if options.scratch is None and (why := _unfit(options.wanted.images)):
-            return console.fail(f"dwcp: {why}")
-        if options.asks and not _confirmed(asyncio.run(_machines(options)), options.wanted):
+        if options.scratch is None and (reason := _host_problem(options.settings.images_dir)):
+            return console.fail(f"dwcp: {reason}")
+        if options.needs_confirmation and not _confirm_sources_off(
+            asyncio.run(_fetch_selections(options)), options.settings
+        ):
             return console.fail("dwcp: nothing was started")
         return asyncio.run(recover(options))
-    except MachineError as error:
-        return _failed(error)
+    except VmError as error:
+        return _report_failure(error)
     except OSError as error:
-        return console.fail(line(f"dwcp: {error.filename}: {error.strerror}"))
+        return console.fail(escape_line(f"dwcp: {error.filename}: {error.strerror}"))
 
 
-def _unfit(images: Path) -> str | None:
+def _host_problem(images: Path) -> str | None:
     """Why no machine can be started here by libvirt. OSError."""
     if shutil.which(PROGRAM) is None:
         return (
@@ -79,34 +88,34 @@ def _unfit(images: Path) -> str | None:
     return None
 
 
-def _failed(error: MachineError) -> int:
-    console.err(line(f"dwcp: {error}"))
-    codes = {RefusedError: exit_codes.REFUSED, NeverError: exit_codes.PARTIAL}
+def _report_failure(error: VmError) -> int:
+    console.err(escape_line(f"dwcp: {error}"))
+    codes = {TokenRejectedError: exit_codes.REFUSED, PermanentError: exit_codes.PARTIAL}
     return codes.get(type(error), exit_codes.UNREACHABLE)
 
 
-async def _machines(options: RecoverOptions) -> list[Selection]:
-    async with Region(options.api, options.token) as region:
-        return await _chosen(region, options)
+async def _fetch_selections(options: RecoverOptions) -> list[Selection]:
+    async with RegionClient(options.api, options.token) as region:
+        return await _select_points(region, options)
 
 
-async def _chosen(region: Region, options: RecoverOptions) -> list[Selection]:
+async def _select_points(region: RegionClient, options: RecoverOptions) -> list[Selection]:
     """MachineError where there are none."""
-    slots = asyncio.Semaphore(AT_A_TIME)
+    slots = asyncio.Semaphore(MAX_CONCURRENT_CHECKS)
 
-    async def select_point(machine: Machine) -> Selection:
+    async def select_point(vm: Machine) -> Selection:
         async with slots:
-            return await select(region, machine, options.wanted.point_in_time)
+            return await select(region, vm, options.settings.point_in_time)
 
-    if found := chosen(await region.machines(), options.only):
-        return await asyncio.gather(*map(select_point, found))
-    which = f" that match {' or '.join(options.only)}" if options.only else ""
-    raise NotNowError(f"{options.api} has no recovery points for any VMs{which}")
+    if vms := filter_vms(await region.list_vms(), options.only):
+        return await asyncio.gather(*map(select_point, vms))
+    filter_note = f" that match {' or '.join(options.only)}" if options.only else ""
+    raise RetryableError(f"{options.api} has no recovery points for any VMs{filter_note}")
 
 
-def _confirmed(selections: Sequence[Selection], wanted: Wanted) -> bool:
+def _confirm_sources_off(selections: Sequence[Selection], settings: Wanted) -> bool:
     """Whether somebody says that the old ones are off."""
-    console.err("\n".join(plan_table(selections, wanted)))
+    console.err("\n".join(plan_table(selections, settings)))
     console.err(
         "\nThe source VMs must be shut down, or cut off from power and network. Two running instances of a "
         "VM would have the same addresses, and their data would diverge.\nAre all source VMs off? Type "
@@ -118,153 +127,178 @@ def _confirmed(selections: Sequence[Selection], wanted: Wanted) -> bool:
 
 async def recover(options: RecoverOptions) -> int:
     """The exit code."""
-    run = _Run(options)
-    work = asyncio.ensure_future(run.tell())
-    await watched_transfer.watch(work, bar=lambda width: run.state()[:width], line=run.state)
+    failover = _Failover(options)
+    work = asyncio.ensure_future(failover.run_and_report())
+    await watched_transfer.watch(
+        work, bar=lambda width: failover.status_line()[:width], line=failover.status_line
+    )
     return exit_codes.INTERRUPTED if work.cancelled() else work.result()
 
 
-class _Run:
+class _Failover:
     def __init__(self, options: RecoverOptions) -> None:
         self._options = options
-        self._begun = time.monotonic()
-        self._does: dict[str, str] = {}
+        self._started = time.monotonic()
+        self._activities: dict[str, str] = {}
         """What is done now with each machine."""
-        self._count = 0
-        self._ended = 0
+        self._total = 0
+        self._finished = 0
 
-    async def tell(self) -> int:
+    async def run_and_report(self) -> int:
         """Do it, and print the outcome."""
         try:
             return await self._run()
-        except MachineError as error:
-            return _failed(error)
+        except VmError as error:
+            return _report_failure(error)
 
     async def _run(self) -> int:
         options = self._options
-        async with Region(options.api, options.token) as region:
-            selections = await _chosen(region, options)
-            self._count = len(selections)
+        async with RegionClient(options.api, options.token) as region:
+            selections = await _select_points(region, options)
+            self._total = len(selections)
             if options.scratch is None:
                 # What is wrong with libvirt is wrong for all of them.
                 try:
-                    await hypervisor.domains()
-                except HINDRANCES as error:
-                    return console.fail(f"dwcp: cannot query libvirt: {words(error)}")
+                    await hypervisor.list_domains()
+                except FAILOVER_ERRORS as error:
+                    return console.fail(f"dwcp: cannot query libvirt: {describe_error(error)}")
             if options.dry_run:
-                return self._tell_missing(selections, await look(region, options.wanted, selections))
+                return self._print_dry_run(selections, await check_host(region, options.settings, selections))
             if options.scratch is not None:
                 return await self._drill(region, selections, options.scratch)
-            return self._tell(await self._all(selections, partial(self._recovery, region)), "running")
+            return self._print_results(
+                await self._start_all(selections, partial(self._create_recovery, region)), "running"
+            )
 
-    def _recovery(self, region: Region, selection: Selection) -> Recovery:
-        name = selection.machine.name
-        return Recovery(
+    def _create_recovery(self, region: RegionClient, selection: Selection) -> VmFailover:
+        name = selection.vm.name
+        return VmFailover(
             region,
-            self._options.wanted,
+            self._options.settings,
             selection,
-            does=partial(self._note, name),
-            warn=lambda message: watched_transfer.tell(f"{name}: warning: {message}"),
+            on_status=partial(self._set_activity, name),
+            warn=lambda message: watched_transfer.notify(f"{name}: warning: {message}"),
         )
 
-    async def _all(
-        self, selections: Sequence[Selection], make: Callable[[Selection], Recovery | Trial]
-    ) -> list[Attempt]:
+    async def _start_all(
+        self, selections: Sequence[Selection], create_job: Callable[[Selection], VmFailover | DrillVm]
+    ) -> list[FailoverResult]:
         """Start group after group as soon as it has its disks, which come several at a time. A machine that
         fails holds up no other one, unless `strict`: then the groups behind its own wait."""
-        slots = asyncio.Semaphore(self._options.at_a_time)
+        slots = asyncio.Semaphore(self._options.parallelism)
 
-        async def bring(one: Recovery | Trial) -> None:
+        async def fetch(job: VmFailover | DrillVm) -> None:
             async with slots:
-                await one.bring()
+                await job.restore()
 
-        def failed(one: Recovery | Trial, why: str) -> Attempt:
-            return Attempt(selection=one.selection, state="failed", got=one.got, why=why)
+        def failed(job: VmFailover | DrillVm, reason: str) -> FailoverResult:
+            return FailoverResult(
+                selection=job.selection, state="failed", download_seconds=job.download_seconds, error=reason
+            )
 
-        async def start(one: Recovery | Trial, brought: asyncio.Task[None]) -> Attempt:
+        async def start(job: VmFailover | DrillVm, fetched: asyncio.Task[None]) -> FailoverResult:
             try:
-                await brought
-                found = await one.start()
-            except HINDRANCES as error:
-                found = failed(one, words(error))
-            self._tell_ended(found)
-            return found
+                await fetched
+                attempt = await job.start()
+            except FAILOVER_ERRORS as error:
+                attempt = failed(job, describe_error(error))
+            self._report_attempt(attempt)
+            return attempt
 
         # Whoever asks first for a slot gets it first.
         all_groups = [
-            [(one := make(each), asyncio.create_task(bring(one))) for each in group]
+            [(job := create_job(each), asyncio.create_task(fetch(job))) for each in group]
             for group in _in_boot_order(selections)
         ]
-        outcomes: list[Attempt] = []
+        outcomes: list[FailoverResult] = []
         try:
             for group in all_groups:
                 if self._options.strict and any(each.state == "failed" for each in outcomes):
-                    outcomes += [failed(one, NOT_TRIED) for one, _ in group]
+                    outcomes += [failed(job, SKIPPED_BY_STRICT) for job, _ in group]
                 else:
                     outcomes += await asyncio.gather(*(start(*each) for each in group))
         finally:
-            tasks = [brought for group in all_groups for _, brought in group]
+            tasks = [fetched for group in all_groups for _, fetched in group]
             for each in tasks:
                 each.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
         return outcomes
 
-    async def _drill(self, region: Region, selections: Sequence[Selection], scratch: Path) -> int:
+    async def _drill(self, region: RegionClient, selections: Sequence[Selection], scratch: Path) -> int:
         options = self._options
-        with TemporaryDirectory(prefix="dwcp-drill-", dir=scratch) as name, last_will(["rm", "-rf", name]):
-            async with site(region, selections, Path(name), options.wanted) as found:
-                outcomes = await self._all(
+        with (
+            TemporaryDirectory(prefix="dwcp-drill-", dir=scratch) as name,
+            run_if_killed(["rm", "-rf", name]),
+        ):
+            async with drill_environment(region, selections, Path(name), options.settings) as drill_site:
+                outcomes = await self._start_all(
                     selections,
-                    lambda each: Trial(region, found, each, partial(self._note, each.machine.name)),
+                    lambda each: DrillVm(region, drill_site, each, partial(self._set_activity, each.vm.name)),
                 )
-                seconds = time.monotonic() - self._begun
-        answered = sum(each.state == "answered" for each in outcomes)
-        code = self._tell(outcomes, "booted")
+                seconds = time.monotonic() - self._started
+        booted = sum(each.state == "answered" for each in outcomes)
+        code = self._print_results(outcomes, "booted")
         # Only a test of all VMs at their latest recovery points shows that a failover would work today.
-        if not options.only and options.wanted.point_in_time is None:
+        if not options.only and options.settings.point_in_time is None:
             tested = sum(each.state != "stopped" for each in outcomes)
-            await region.drill_ended(machines=tested, answered=answered, seconds=seconds)
+            await region.report_drill(vm_count=tested, booted_count=booted, seconds=seconds)
         return code
 
-    def _note(self, name: str, does: str) -> None:
-        self._does[name] = does
+    def _set_activity(self, name: str, activity: str) -> None:
+        self._activities[name] = activity
 
-    def _tell_ended(self, found: Attempt) -> None:
-        name = found.machine.name
-        self._does.pop(name, None)
-        self._ended += 1
-        watched_transfer.tell(f"{name}: {ended(found)}")
+    def _report_attempt(self, attempt: FailoverResult) -> None:
+        name = attempt.vm.name
+        self._activities.pop(name, None)
+        self._finished += 1
+        watched_transfer.notify(f"{name}: {describe_attempt(attempt)}")
 
-    def state(self) -> str:
-        since = duration(time.monotonic() - self._begun)
-        now = ", ".join(f"{name} {what}" for name, what in self._does.items())
-        return line(f"dwcp: {self._ended} of {self._count} VMs finished after {since}{now and f'; {now}'}")
+    def status_line(self) -> str:
+        elapsed = format_duration(time.monotonic() - self._started)
+        activities = ", ".join(f"{name} {activity}" for name, activity in self._activities.items())
+        return escape_line(
+            f"dwcp: {self._finished} of {self._total} VMs finished after {elapsed}{activities and f'; {activities}'}"
+        )
 
-    def _tell(self, outcomes: Sequence[Attempt], did: str) -> int:
-        seconds = time.monotonic() - self._begun
-        run = Counter(each.state for each in outcomes)
+    def _print_results(self, outcomes: Sequence[FailoverResult], verb: str) -> int:
+        seconds = time.monotonic() - self._started
+        counts = Counter(each.state for each in outcomes)
         if self._options.as_json:
-            told = {"seconds": round(seconds, 1), "machines": [as_json(each) for each in outcomes]}
-            console.out(json.dumps(told))
+            result = {"seconds": round(seconds, 1), "machines": [attempt_as_json(each) for each in outcomes]}
+            console.out(json.dumps(result))
         else:
             console.out("\n".join(outcomes_table(outcomes)))
-            runs = len(outcomes) - run["failed"] - run["stopped"]
-            off = f"; {run['stopped']} left off (use --boot-stopped to start them)" if run["stopped"] else ""
-            console.out(f"{runs} of {len(outcomes)} VMs {did} after {duration(seconds)}{off}")
-        return exit_codes.PARTIAL if run["failed"] else exit_codes.OK
+            started = len(outcomes) - counts["failed"] - counts["stopped"]
+            stopped_note = (
+                f"; {counts['stopped']} left off (use --boot-stopped to start them)"
+                if counts["stopped"]
+                else ""
+            )
+            console.out(
+                f"{started} of {len(outcomes)} VMs {verb} after {format_duration(seconds)}{stopped_note}"
+            )
+        return exit_codes.PARTIAL if counts["failed"] else exit_codes.OK
 
-    def _tell_missing(self, selections: Sequence[Selection], missing: Mapping[str, Sequence[str]]) -> int:
+    def _print_dry_run(self, selections: Sequence[Selection], missing: Mapping[str, Sequence[str]]) -> int:
         if not self._options.as_json:
-            console.out("\n".join(plan_table(selections, self._options.wanted)))
+            console.out("\n".join(plan_table(selections, self._options.settings)))
         if self._options.as_json:
-            lacks = [{"what": what, "machines": list(names)} for what, names in missing.items()]
-            names = [each.machine.name for each in selections]
+            missing_json = [
+                {"what": requirement, "machines": list(names)} for requirement, names in missing.items()
+            ]
+            names = [each.vm.name for each in selections]
             plan = [_selection_as_json(each) for each in selections]
-            console.out(json.dumps({"machines": names, "missing": lacks, "plan": plan}))
+            console.out(json.dumps({"machines": names, "missing": missing_json, "plan": plan}))
         elif missing:
             console.out(
                 "\n".join(
-                    ("Missing:", *(line(f"- {names_of(names)}: {what}") for what, names in missing.items()))
+                    (
+                        "Missing:",
+                        *(
+                            escape_line(f"- {abbreviate_names(names)}: {requirement}")
+                            for requirement, names in missing.items()
+                        ),
+                    )
                 )
             )
         else:
@@ -272,52 +306,52 @@ class _Run:
         return exit_codes.PARTIAL if missing else exit_codes.OK
 
 
-def names_of(names: Sequence[str]) -> str:
+def abbreviate_names(names: Sequence[str]) -> str:
     """Those for whom something is missing."""
     return ", ".join(names) if len(names) <= 5 else f"{', '.join(names[:4])} and {len(names) - 4} more"
 
 
-def ended(found: Attempt) -> str:
-    if found.state == "failed":
-        return f"failed: {found.why}"
-    if found.state == "stopped":
-        return _LEFT_OFF
-    if found.answered is None:
+def describe_attempt(attempt: FailoverResult) -> str:
+    if attempt.state == "failed":
+        return f"failed: {attempt.error}"
+    if attempt.state == "stopped":
+        return _NOT_STARTED_NOTE
+    if attempt.boot_seconds is None:
         return "running, but it has no console or guest agent to confirm that it has booted"
-    return f"running: {ANSWERED_BY[found.by or 'console']} responded {found.answered:.1f} s after the start"
+    return f"running: {RESPONDER_LABELS[attempt.responder or 'console']} responded {attempt.boot_seconds:.1f} s after the start"
 
 
-def outcomes_table(outcomes: Iterable[Attempt]) -> list[str]:
-    head = ("GROUP", "NAME", "RECOVERY POINT", "AGE", "DOWNLOAD TIME", "BOOT TIME", "NOTE")
+def outcomes_table(outcomes: Iterable[FailoverResult]) -> list[str]:
+    header = ("GROUP", "NAME", "RECOVERY POINT", "AGE", "DOWNLOAD TIME", "BOOT TIME", "NOTE")
     rows = [
         (
-            str(each.machine.group),
-            line(each.machine.name),
-            line(each.machine.point or "-"),
-            _seconds(each.machine.age),
-            _seconds(each.got),
-            _seconds(each.answered),
-            _remark(each),
+            str(each.vm.group),
+            escape_line(each.vm.name),
+            escape_line(each.vm.point or "-"),
+            _format_optional_duration(each.vm.age),
+            _format_optional_duration(each.download_seconds),
+            _format_optional_duration(each.boot_seconds),
+            _attempt_notes(each),
         )
         for each in outcomes
     ]
-    return _table(head, rows)
+    return _table(header, rows)
 
 
 def _in_boot_order(selections: Iterable[Selection]) -> list[list[Selection]]:
-    by_machine = {each.machine: each for each in selections}
-    return [[by_machine[machine] for machine in group] for group in groups(by_machine)]
+    by_vm = {each.vm: each for each in selections}
+    return [[by_vm[vm] for vm in group] for group in boot_groups(by_vm)]
 
 
-def plan_table(selections: Iterable[Selection], wanted: Wanted) -> list[str]:
+def plan_table(selections: Iterable[Selection], settings: Wanted) -> list[str]:
     """What is about to be started, in order."""
     rows = [
         (
-            str(each.machine.group),
-            line(each.machine.name),
-            line(each.machine.point or "-"),
-            _seconds(each.machine.age),
-            _notes(each, each.machine.why, "was shut off and stays off" if wanted.leaves_off(each) else None),
+            str(each.vm.group),
+            escape_line(each.vm.name),
+            escape_line(each.vm.point or "-"),
+            _format_optional_duration(each.vm.age),
+            _notes(each, each.vm.why, "was shut off and stays off" if settings.leaves_off(each) else None),
         )
         for group in _in_boot_order(selections)
         for each in group
@@ -325,12 +359,12 @@ def plan_table(selections: Iterable[Selection], wanted: Wanted) -> list[str]:
     return _table(("GROUP", "NAME", "RECOVERY POINT", "AGE", "NOTE"), rows)
 
 
-def _seconds(value: float | None) -> str:
-    return "-" if value is None else duration(value)
+def _format_optional_duration(value: float | None) -> str:
+    return "-" if value is None else format_duration(value)
 
 
-def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
-    cells = [head, *rows]
+def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
+    cells = [header, *rows]
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     return [
         "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
@@ -338,39 +372,39 @@ def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
     ]
 
 
-def _remark(found: Attempt) -> str:
+def _attempt_notes(attempt: FailoverResult) -> str:
     remarks = {
-        "failed": f"FAILED: {found.why}",
+        "failed": f"FAILED: {attempt.error}",
         "started": "boot not confirmed: no console or guest agent",
-        "stopped": _LEFT_OFF,
+        "stopped": _NOT_STARTED_NOTE,
     }
-    return _notes(found.selection, remarks.get(found.state))
+    return _notes(attempt.selection, remarks.get(attempt.state))
 
 
 def _notes(selection: Selection, *notes: str | None) -> str:
-    has_fallback = selection.skipped and selection.machine.point is not None
+    has_fallback = selection.skipped and selection.vm.point is not None
     fallback = describe_skipped(selection.skipped) if has_fallback else None
-    return line("; ".join(filter(None, (*notes, fallback))) or "-")
+    return escape_line("; ".join(filter(None, (*notes, fallback))) or "-")
 
 
 def _selection_as_json(selection: Selection) -> dict[str, object]:
-    machine = selection.machine
+    vm = selection.vm
     return {
-        "vm": machine.name,
-        "group": machine.group,
-        "point": machine.point,
-        "age": machine.age,
+        "vm": vm.name,
+        "group": vm.group,
+        "point": vm.point,
+        "age": vm.age,
         "stopped": selection.stopped,
         "skipped": skipped_as_json(selection.skipped),
     }
 
 
-def as_json(found: Attempt) -> dict[str, object]:
+def attempt_as_json(attempt: FailoverResult) -> dict[str, object]:
     return {
-        **_selection_as_json(found.selection),
-        "state": found.state,
-        "got": None if found.got is None else round(found.got, 3),
-        "answered": None if found.answered is None else round(found.answered, 3),
-        "by": found.by,
-        "error": found.why,
+        **_selection_as_json(attempt.selection),
+        "state": attempt.state,
+        "got": None if attempt.download_seconds is None else round(attempt.download_seconds, 3),
+        "answered": None if attempt.boot_seconds is None else round(attempt.boot_seconds, 3),
+        "by": attempt.responder,
+        "error": attempt.error,
     }

@@ -9,24 +9,24 @@ from typing import Any, Final, assert_never
 
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
-from charts_py.contract.access.certificates import Holder
+from charts_py.contract.access.certificates import Identity
 from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus.decisions import callers
-from dwcp_runtime.consensus.decisions.callers import Kind
-from dwcp_runtime.consensus.decisions.key_permissions import Right
-from dwcp_runtime.consensus.decisions.member_names import EVERYBODYS
+from dwcp_runtime.consensus.decisions.callers import CallerKind
+from dwcp_runtime.consensus.decisions.key_permissions import KeyPermission
+from dwcp_runtime.consensus.decisions.member_names import LOOPBACK_NAMES
 from dwcp_runtime.consensus.etcd import lease_ids
 from dwcp_runtime.process import certificate_names, host_header
 from dwcp_runtime.process.http_error import HttpError
 
 _, _LIVE, _READY = ports.HEALTH_PATHS[names.CONSENSUS]
 
-OPEN: Final = frozenset(
+PUBLIC_PATHS: Final = frozenset(
     {_LIVE, _READY, http_paths.CONSENSUS_HEALTH, http_paths.CONSENSUS_STATUS, http_paths.METRICS}
 )
 """How the member and its group are. Probes and everybody who asks for it have no certificate."""
 
-OURS: Final = Right(name=names.API, writes=True, prefix=b"api/")
+API_PERMISSION: Final = KeyPermission(name=names.API, writes=True, prefix=b"api/")
 """What the region's API needs, whatever else is given."""
 
 
@@ -34,122 +34,126 @@ OURS: Final = Right(name=names.API, writes=True, prefix=b"api/")
 class Caller:
     """Whose request it is. Every method raises HttpError where it may not."""
 
-    rights: Collection[Right] | None = None
+    permissions: Collection[KeyPermission] | None = None
     """None: it may everything."""
     names: frozenset[str] = frozenset()
     """In its certificate."""
 
     @property
-    def maker(self) -> str | None:
+    def lease_owner(self) -> str | None:
         """The name by which its leases are its own: a short one, as others come and go with renewals."""
-        own = self.names - EVERYBODYS or self.names
-        return min(own, key=lambda name: (len(name), name), default=None)
+        candidates = self.names - LOOPBACK_NAMES or self.names
+        return min(candidates, key=lambda name: (len(name), name), default=None)
 
-    def check_lease(self, lease: int) -> None:
+    def require_lease_access(self, lease: int) -> None:
         """For a lease that it names."""
-        if self.rights is None:
+        if self.permissions is None:
             return
-        made = lease_ids.made_by(lease, self.names)
-        if made is None:
-            self.check_writes_some()
-        elif not made:
-            raise self._refused("this lease was created with a different certificate")
+        owned = lease_ids.is_owned_by(lease, self.names)
+        if owned is None:
+            self.require_any_write()
+        elif not owned:
+            raise self._forbidden("this lease was created with a different certificate")
 
-    def check_reads(self, key: bytes) -> None:
+    def require_read(self, key: bytes) -> None:
         """For a key, or for all that begin with it."""
-        self._check("read", key, writes=False)
+        self._require("read", key, writes=False)
 
-    def check_writes(self, key: bytes) -> None:
-        self._check("change", key, writes=True)
+    def require_write(self, key: bytes) -> None:
+        self._require("change", key, writes=True)
 
-    def check_writes_some(self) -> None:
+    def require_any_write(self) -> None:
         """For what only those need who change keys."""
-        if self.rights is not None and not any(right.writes for right in self.rights):
-            raise self._refused("this certificate has no write permission")
+        if self.permissions is not None and not any(permission.writes for permission in self.permissions):
+            raise self._forbidden("this certificate has no write permission")
 
-    def check_everything(self) -> None:
+    def require_full_access(self) -> None:
         """For what concerns the whole group."""
-        if self.rights is not None:
-            raise self._refused("changing the membership or taking a snapshot requires full access")
+        if self.permissions is not None:
+            raise self._forbidden("changing the membership or taking a snapshot requires full access")
 
-    def _check(self, what: str, key: bytes, *, writes: bool) -> None:
-        if self.rights is None:
+    def _require(self, action: str, key: bytes, *, writes: bool) -> None:
+        if self.permissions is None:
             return
-        if not any(key.startswith(right.prefix) and right.writes >= writes for right in self.rights):
-            raise self._refused(
-                f"this certificate is not permitted to {what} {key_encoding.encode(key) or 'all keys'!r}"
+        if not any(
+            key.startswith(permission.prefix) and permission.writes >= writes
+            for permission in self.permissions
+        ):
+            raise self._forbidden(
+                f"this certificate is not permitted to {action} {key_encoding.encode(key) or 'all keys'!r}"
             )
 
-    def _refused(self, error: str) -> HttpError:
-        told = (
-            ", ".join(map(str, self.rights or ())) or "no keys; grant access with the member's --right option"
+    def _forbidden(self, error: str) -> HttpError:
+        allowed = (
+            ", ".join(map(str, self.permissions or ()))
+            or "no keys; grant access with the member's --right option"
         )
-        return HttpError(HTTPStatus.FORBIDDEN, error, allowed=told, outcome="not done")
+        return HttpError(HTTPStatus.FORBIDDEN, error, allowed=allowed, outcome="not done")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Rights:
+class PermissionPolicy:
     """Of all certificates."""
 
-    given: Collection[Right] | None = None
-    """By name, beside that of `OURS`. None: programs of users may everything."""
+    configured: Collection[KeyPermission] | None = None
+    """By name, beside that of `API_PERMISSION`. None: programs of users may everything."""
     members: Callable[[], frozenset[str]]
     """Who has one of these names may everything, as the operator does."""
-    me: Holder | None = None
+    me: Identity | None = None
     hosts: Callable[[], frozenset[str]] = frozenset
     """See `callers.kind_of`."""
 
-    def caller(self, certified: frozenset[str]) -> Caller:
+    def caller(self, cert_names: frozenset[str]) -> Caller:
         """Who shows a certificate with these names."""
-        kind = callers.kind_of(certified, members=self.members(), me=self.me, hosts=self.hosts())
-        rights: list[Right] | None
-        given = [right for right in self.given or () if right.name in certified]
+        kind = callers.classify_caller(cert_names, members=self.members(), me=self.me, hosts=self.hosts())
+        permissions: list[KeyPermission] | None
+        configured = [permission for permission in self.configured or () if permission.name in cert_names]
         match kind:
-            case Kind.MEMBER:
-                rights = None
-            case Kind.API:
-                rights = [OURS, *given]
-            case Kind.PLATFORM:
-                rights = given
-            case Kind.ELSEWHERE:
-                rights = []
-            case Kind.PROGRAM:
-                rights = None if self.given is None else given
+            case CallerKind.MEMBER:
+                permissions = None
+            case CallerKind.API:
+                permissions = [API_PERMISSION, *configured]
+            case CallerKind.PLATFORM:
+                permissions = configured
+            case CallerKind.ELSEWHERE:
+                permissions = []
+            case CallerKind.PROGRAM:
+                permissions = None if self.configured is None else configured
             case _:
                 assert_never(kind)
-        return Caller(rights=rights, names=certified)
+        return Caller(permissions=permissions, names=cert_names)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Guard:
+class AccessControl:
     """What a request must bring along. By default no certificate, and none but a private name."""
 
-    certificates: bool = False
-    """Whether all that isn't `OPEN` needs a connection with a certificate."""
-    rights: Rights | None = None
+    require_certificates: bool = False
+    """Whether all that isn't `PUBLIC_PATHS` needs a connection with a certificate."""
+    permissions: PermissionPolicy | None = None
     """What each certificate may do; None: there are none."""
     names: Collection[str] = ()
     """What the member is called; see `host_header.is_own`. More may come."""
 
     def caller(self, certificate: Mapping[str, Any] | None) -> Caller:
         """Whose request it is that was let in. `certificate`: as `SSLObject.getpeercert` gives it."""
-        if self.rights is None or certificate is None:
+        if self.permissions is None or certificate is None:
             return Caller()
-        return self.rights.caller(certificate_names.of_peer(certificate))
+        return self.permissions.caller(certificate_names.peer_certificate_names(certificate))
 
     def check(self, *, host: str | None, path: str | None) -> None:
         """For a request without a certificate. `path`: as the route has it; None where there is no such path.
         Raises HttpError."""
-        if host is not None and not host_header.is_own(host, self.names):
+        if host is not None and not host_header.is_allowed(host, self.names):
             raise HttpError(
-                host_header.REFUSED,
-                host_header.refusal(host),
-                allowed=host_header.allowed(self.names, "--allow-host"),
+                host_header.REJECTED_STATUS,
+                host_header.rejection_message(host),
+                allowed=host_header.describe_allowed(self.names, "--allow-host"),
             )
-        if self.certificates and path is not None and path not in OPEN:
+        if self.require_certificates and path is not None and path not in PUBLIC_PATHS:
             raise HttpError(
                 HTTPStatus.FORBIDDEN,
                 "access to keys, members and snapshots requires a client certificate",
                 allowed="use https:// on this port with a certificate signed by the region's CA; these "
-                f"paths need no certificate: {', '.join(sorted(OPEN - {http_paths.METRICS}))}",
+                f"paths need no certificate: {', '.join(sorted(PUBLIC_PATHS - {http_paths.METRICS}))}",
             )

@@ -1,81 +1,83 @@
 import pytest
 
 from charts_py.contract.program.user_error import UserError
-from dwcp_runtime.consensus.api.access_control import Caller, Rights
+from dwcp_runtime.consensus.api.access_control import Caller, PermissionPolicy
 from dwcp_runtime.consensus.decisions import key_permissions
-from dwcp_runtime.consensus.etcd.lease_ids import clients_lease
+from dwcp_runtime.consensus.etcd.lease_ids import new_client_lease_id
 from dwcp_runtime.process.http_error import HttpError
 
-RIGHTS = Rights(
-    given=[key_permissions.parse(text) for text in ("api:write:api/", "api:read:vm/", "all:read:")],
+POLICY = PermissionPolicy(
+    configured=[key_permissions.parse(text) for text in ("api:write:api/", "api:read:vm/", "all:read:")],
     members=lambda: frozenset({"member"}),
 )
 
 
-def refused(work) -> str:
-    with pytest.raises(HttpError) as found:
-        work()
-    assert found.value.status == 403
-    return found.value.fields["allowed"]
+def denial_hint(check) -> str:
+    with pytest.raises(HttpError) as raised:
+        check()
+    assert raised.value.status == 403
+    return raised.value.fields["allowed"]
 
 
-def test_a_certificate_may_what_its_names_may():
-    api = RIGHTS.caller(frozenset({"api", "api.novacron"}))
-    api.check_reads(b"api/orders")
-    api.check_writes(b"api/")
-    api.check_writes_some()
-    api.check_reads(b"vm/42")
-    for work in (
-        lambda: api.check_writes(b"vm/42"),
-        lambda: api.check_reads(b"api"),
-        lambda: api.check_reads(b""),
-        api.check_everything,
+def test_certificate_has_the_permissions_of_its_names():
+    api = POLICY.caller(frozenset({"api", "api.novacron"}))
+    api.require_read(b"api/orders")
+    api.require_write(b"api/")
+    api.require_any_write()
+    api.require_read(b"vm/42")
+    for check in (
+        lambda: api.require_write(b"vm/42"),
+        lambda: api.require_read(b"api"),
+        lambda: api.require_read(b""),
+        api.require_full_access,
     ):
-        assert refused(work) == "write api/, read vm/"
-    reader = RIGHTS.caller(frozenset({"all"}))
-    reader.check_reads(b"")
-    assert refused(reader.check_writes_some) == "read all keys"
+        assert denial_hint(check) == "write api/, read vm/"
+    reader = POLICY.caller(frozenset({"all"}))
+    reader.require_read(b"")
+    assert denial_hint(reader.require_any_write) == "read all keys"
 
 
-def test_a_member_may_everything_and_a_stranger_nothing():
-    assert RIGHTS.caller(frozenset({"member", "x"})) == Caller(names=frozenset({"member", "x"}))
-    stranger = RIGHTS.caller(frozenset({"host"}))
-    assert "--right" in refused(lambda: stranger.check_reads(b"api/"))
+def test_member_has_full_access_and_unknown_certificate_has_none():
+    assert POLICY.caller(frozenset({"member", "x"})) == Caller(names=frozenset({"member", "x"}))
+    unknown = POLICY.caller(frozenset({"host"}))
+    assert "--right" in denial_hint(lambda: unknown.require_read(b"api/"))
 
 
-def test_without_rights_the_platforms_own_api_has_no_more_than_it_needs():
-    rights = Rights(members=lambda: frozenset({"member"}))
-    assert rights.caller(frozenset({"anybody"})).rights is None
-    api = rights.caller(frozenset({"novacron-api"}))
-    api.check_writes(b"api/orders")
-    assert refused(lambda: api.check_reads(b"vm/42")) == "write api/"
-    refused(api.check_everything)
+def test_regional_api_is_limited_to_its_prefix_without_configured_permissions():
+    policy = PermissionPolicy(members=lambda: frozenset({"member"}))
+    assert policy.caller(frozenset({"anybody"})).permissions is None
+    api = policy.caller(frozenset({"novacron-api"}))
+    api.require_write(b"api/orders")
+    assert denial_hint(lambda: api.require_read(b"vm/42")) == "write api/"
+    denial_hint(api.require_full_access)
 
 
-def test_a_lease_is_kept_and_ended_by_who_made_it_and_by_who_may_everything():
-    api, all_, host, member = (RIGHTS.caller(frozenset({name})) for name in ("api", "all", "host", "member"))
-    made, older = clients_lease(api.maker), clients_lease()
+def test_lease_can_be_used_only_by_its_owner_or_with_full_access():
+    api, all_, host, member = (POLICY.caller(frozenset({name})) for name in ("api", "all", "host", "member"))
+    owned, legacy = new_client_lease_id(api.lease_owner), new_client_lease_id()
     for caller in (api, member):
-        caller.check_lease(made)
-        caller.check_lease(older)
+        caller.require_lease_access(owned)
+        caller.require_lease_access(legacy)
     for caller in (all_, host):
-        refused(lambda caller=caller: caller.check_lease(made))
-        refused(lambda caller=caller: caller.check_lease(older))
+        denial_hint(lambda caller=caller: caller.require_lease_access(owned))
+        denial_hint(lambda caller=caller: caller.require_lease_access(legacy))
 
 
-def test_renewed_certificates_with_more_names_still_have_their_leases():
-    before = RIGHTS.caller(frozenset({"api", "localhost"}))
-    RIGHTS.caller(frozenset({"api", "here.test.api.novacron.io"})).check_lease(clients_lease(before.maker))
+def test_renewed_certificate_with_more_names_still_owns_its_leases():
+    before = POLICY.caller(frozenset({"api", "localhost"}))
+    POLICY.caller(frozenset({"api", "here.test.api.novacron.io"})).require_lease_access(
+        new_client_lease_id(before.lease_owner)
+    )
 
 
 @pytest.mark.parametrize(
     "text", ["", "api", "api:write", "api:all:x", ":read:x", "api:read:%zz", "a b:read:"]
 )
-def test_what_is_no_right_is_refused_with_an_example(text):
+def test_invalid_permission_is_rejected_with_an_example(text):
     with pytest.raises(UserError, match="novacron-api:write:api/"):
         key_permissions.parse(text)
 
 
-def test_a_prefix_has_any_bytes():
+def test_permission_prefix_is_percent_decoded_and_name_is_lowercased():
     assert key_permissions.parse("API:read:a%2F%FF:b").prefix == b"a/\xff:b"
     assert key_permissions.parse("API:read:").name == "api"

@@ -19,23 +19,23 @@ from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.formats.messages import Event
 
-KEPT_BYTES: Final = 2 << 20
+BUFFER_BYTES: Final = 2 << 20
 """Of changes that one feed keeps, beside what its foremost client has yet to take."""
 
-AHEAD_BYTES: Final = 1 << 20
+MAX_READ_AHEAD_BYTES: Final = 1 << 20
 """A feed stops reading while its foremost client has so much before it."""
 
-MOST_FEEDS: Final = 8
+MAX_FEEDS: Final = 8
 """Each is one stream of etcd, which holds some megabytes there, too."""
 
-MOST_NARROW_FEEDS: Final = 5
+MAX_NARROW_FEEDS: Final = 5
 """Further ones are of all keys, so that they serve every client."""
 
-_CHANGE_BYTES: Final = 500
+_CHANGE_OVERHEAD_BYTES: Final = 500
 """What a small change takes beside its text."""
 
 
-class BusyError(Exception):
+class TooManyFeedsError(Exception):
     """Clients follow changes at too many places."""
 
 
@@ -46,10 +46,10 @@ class Change:
     revision: int
     events: tuple[tuple[bytes, bytes], ...]
     """Each with its stored key, and as JSON."""
-    ends: int
+    end_offset: int
     """How many bytes the feed has read up to its end."""
 
-    def within(self, start: bytes, end: bytes) -> list[bytes]:
+    def events_in_range(self, start: bytes, end: bytes) -> list[bytes]:
         return [text for key, text in self.events if start <= key < end]
 
 
@@ -60,42 +60,42 @@ class Feed:
         self.start, self.end = start, end
         self.base = base
         """What came after it is here, as far as it was read."""
-        self.stands = False
+        self.established = False
         """Whether etcd has said so."""
-        self.told = base
+        self.progress_revision = base
         """Up to here etcd has said that nothing is missing."""
-        self.marks = 0
+        self.progress_count = 0
         """How often it has said so."""
         self.clients = 0
         self.error: Exception | None = None
         """Why it reads no more."""
         self._etcd = etcd
         self._changes: list[Change] = []
-        self._read = 0
-        self._taken = 0
-        self._room = asyncio.Event()
-        self._news: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._reading = asyncio.get_running_loop().create_task(self._run())
+        self._bytes_read = 0
+        self._bytes_consumed = 0
+        self._space_available = asyncio.Event()
+        self._updated: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._read_task = asyncio.get_running_loop().create_task(self._run())
 
     @property
-    def news(self) -> asyncio.Future[None]:
+    def updated(self) -> asyncio.Future[None]:
         """Done when something has changed here. Take a new one each time, and don't cancel it."""
-        return self._news
+        return self._updated
 
-    def after(self, revision: int) -> Change | None:
+    def next_change(self, revision: int) -> Change | None:
         """The next change. None: it has not come yet."""
-        place = bisect_right(self._changes, revision, key=lambda change: change.revision)
-        return self._changes[place] if place < len(self._changes) else None
+        index = bisect_right(self._changes, revision, key=lambda change: change.revision)
+        return self._changes[index] if index < len(self._changes) else None
 
-    def taken(self, revision: int) -> None:
+    def mark_consumed(self, revision: int) -> None:
         """A client has all up to `revision`."""
-        place = bisect_right(self._changes, revision, key=lambda change: change.revision)
-        if place and self._changes[place - 1].ends > self._taken:
-            self._taken = self._changes[place - 1].ends
-            self._room.set()
+        index = bisect_right(self._changes, revision, key=lambda change: change.revision)
+        if index and self._changes[index - 1].end_offset > self._bytes_consumed:
+            self._bytes_consumed = self._changes[index - 1].end_offset
+            self._space_available.set()
 
     def close(self) -> None:
-        self._reading.cancel()
+        self._read_task.cancel()
 
     async def _run(self) -> None:
         try:
@@ -103,44 +103,44 @@ class Feed:
             async with aclosing(stream) as changes:  # type: ignore[type-var]
                 async for revision, events in changes:
                     if events:
-                        self._keep(revision, events)
+                        self._append(revision, events)
                     else:
                         # The first one without changes has the store's revision, though older changes may
                         # still follow. Later ones come when all changes up to their revision have been sent.
-                        if self.stands:
-                            self.told = max(self.told, revision)
-                            self.marks += 1
-                        self.stands = True
-                    self._tell()
-                    while self._read - self._taken > AHEAD_BYTES:
-                        self._room.clear()
-                        await self._room.wait()
+                        if self.established:
+                            self.progress_revision = max(self.progress_revision, revision)
+                            self.progress_count += 1
+                        self.established = True
+                    self._notify()
+                    while self._bytes_read - self._bytes_consumed > MAX_READ_AHEAD_BYTES:
+                        self._space_available.clear()
+                        await self._space_available.wait()
         except Exception as error:
             self.error = error
-            self._tell()
+            self._notify()
 
-    def _keep(self, revision: int, events: Iterable[Event]) -> None:
+    def _append(self, revision: int, events: Iterable[Event]) -> None:
         texts = tuple((event.kv.key, _as_json(event)) for event in events)
-        self._read += _CHANGE_BYTES + sum(len(text) for _, text in texts)
-        self._changes.append(Change(revision=revision, events=texts, ends=self._read))
-        old = 0
+        self._bytes_read += _CHANGE_OVERHEAD_BYTES + sum(len(text) for _, text in texts)
+        self._changes.append(Change(revision=revision, events=texts, end_offset=self._bytes_read))
+        drop_count = 0
         # What the foremost client lacks stays: it would come back for it, and again find it gone.
-        droppable = min(self._taken, self._read - KEPT_BYTES)
-        while self._changes[old].ends <= droppable:
-            old += 1
-        if old:
-            self.base = self._changes[old - 1].revision
-            del self._changes[:old]
+        droppable = min(self._bytes_consumed, self._bytes_read - BUFFER_BYTES)
+        while self._changes[drop_count].end_offset <= droppable:
+            drop_count += 1
+        if drop_count:
+            self.base = self._changes[drop_count - 1].revision
+            del self._changes[:drop_count]
 
-    def _tell(self) -> None:
-        news, self._news = self._news, asyncio.get_running_loop().create_future()
-        news.set_result(None)
+    def _notify(self) -> None:
+        updated, self._updated = self._updated, asyncio.get_running_loop().create_future()
+        updated.set_result(None)
 
 
 def _as_json(event: Event) -> bytes:
     fields: dict[str, Any] = {
         "type": "delete",
-        "key": key_encoding.encode(key_encoding.from_stored(event.kv.key)),
+        "key": key_encoding.encode(key_encoding.from_etcd_key(event.kv.key)),
     }
     if event.kind == "PUT":
         value = b64encode(event.kv.value).decode()
@@ -148,27 +148,27 @@ def _as_json(event: Event) -> bytes:
     return json.dumps(fields).encode()
 
 
-class Feeds:
+class FeedPool:
     def __init__(self, etcd: EtcdClient) -> None:
         self._etcd = etcd
-        self._open: list[Feed] = []
+        self._feeds: list[Feed] = []
 
     def join(self, start: bytes, end: bytes, revision: int) -> Feed:
         """A feed of at least these keys that has all after `revision`. Leave it. Raises BusyError."""
-        fitting = [
+        candidates = [
             each
-            for each in self._open
+            for each in self._feeds
             if each.error is None and each.start <= start and end <= each.end and each.base <= revision
         ]
-        feed = next((each for each in fitting if (each.start, each.end) == (start, end)), None)
-        if feed is None and len(self._open) >= MOST_NARROW_FEEDS:
-            feed = max(fitting, key=lambda each: each.base, default=None)
-            start, end = key_encoding.below(b"")
+        feed = next((each for each in candidates if (each.start, each.end) == (start, end)), None)
+        if feed is None and len(self._feeds) >= MAX_NARROW_FEEDS:
+            feed = max(candidates, key=lambda each: each.base, default=None)
+            start, end = key_encoding.prefix_range(b"")
         if feed is None:
-            if len(self._open) >= MOST_FEEDS:
-                raise BusyError
+            if len(self._feeds) >= MAX_FEEDS:
+                raise TooManyFeedsError
             feed = Feed(self._etcd, start, end, revision)
-            self._open.append(feed)
+            self._feeds.append(feed)
         feed.clients += 1
         return feed
 
@@ -176,4 +176,4 @@ class Feeds:
         feed.clients -= 1
         if not feed.clients:
             feed.close()
-            self._open.remove(feed)
+            self._feeds.remove(feed)

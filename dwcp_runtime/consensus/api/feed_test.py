@@ -7,20 +7,20 @@ from contextlib import aclosing
 import pytest
 
 from dwcp_runtime.consensus.api import feed, key_encoding
-from dwcp_runtime.consensus.api.feed import Feeds
-from dwcp_runtime.consensus.api.watch_test import follow, lines
+from dwcp_runtime.consensus.api.feed import FeedPool
+from dwcp_runtime.consensus.api.watch_test import open_watch, read_lines
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 
 
-class Counted(EtcdClient):
+class CountingClient(EtcdClient):
     """Knows how many watches it has had, and how many at the same time."""
 
-    begun = open = most = 0
+    started = open = max_open = 0
 
     async def watch(self, key, end=b"", revision=0):
-        self.begun += 1
+        self.started += 1
         self.open += 1
-        self.most = max(self.most, self.open)
+        self.max_open = max(self.max_open, self.open)
         try:
             async with aclosing(super().watch(key, end, revision)) as batches:  # type: ignore[type-var]
                 async for batch in batches:
@@ -29,57 +29,57 @@ class Counted(EtcdClient):
             self.open -= 1
 
 
-async def test_whoever_follows_whatever_from_wherever_misses_nothing_and_few_watches_serve_all(etcd):
-    async with Counted(etcd.client_url) as client:
-        feeds = Feeds(client)
+async def test_watchers_of_many_keys_and_revisions_share_feeds_and_miss_nothing(etcd):
+    async with CountingClient(etcd.client_url) as client:
+        feeds = FeedPool(client)
         names = [b"vm/%02d" % number for number in range(20)]
-        old = {name: await client.put(key_encoding.stored(name), b"old") for name in names}
+        old = {name: await client.put(key_encoding.to_etcd_key(name), b"old") for name in names}
         first = old[names[0]]
-        following = [
-            asyncio.ensure_future(lines(follow(client, name, start, feeds), 2, changes=True))
+        watchers = [
+            asyncio.ensure_future(read_lines(open_watch(client, name, start, feeds), 2, changes=True))
             for name in names
             for start in (first, old[name])
         ]
         await asyncio.sleep(0.5)
-        new = {name: await client.put(key_encoding.stored(name), b"new") for name in names}
-        told = await asyncio.gather(*following)
-        assert [[line["revision"] for line in each] for each in told] == [
+        new = {name: await client.put(key_encoding.to_etcd_key(name), b"new") for name in names}
+        received = await asyncio.gather(*watchers)
+        assert [[line["revision"] for line in each] for each in received] == [
             [old[name], new[name]] for name in names for _ in range(2)
         ]
-        assert client.most <= feed.MOST_FEEDS
+        assert client.max_open <= feed.MAX_FEEDS
         while client.open:
             await asyncio.sleep(0.01)
 
 
 @pytest.mark.slow
-async def test_the_rest_of_a_line_is_read_again_when_others_are_far_ahead(etcd, monkeypatch):
-    monkeypatch.setattr(feed, "KEPT_BYTES", 1)
-    async with Counted(etcd.client_url) as client:
-        feeds = Feeds(client)
+async def test_partly_sent_line_is_read_again_after_the_feed_drops_it(etcd, monkeypatch):
+    monkeypatch.setattr(feed, "BUFFER_BYTES", 1)
+    async with CountingClient(etcd.client_url) as client:
+        feeds = FeedPool(client)
         first = (await client.status()).revision + 1
-        slow = follow(client, b"", first, feeds)
+        slow = open_watch(client, b"", first, feeds)
         assert json.loads(await anext(slow)) == {"revision": first - 1, "events": []}
-        ahead = asyncio.ensure_future(lines(follow(client, b"", first, feeds), 5, changes=True))
+        ahead = asyncio.ensure_future(read_lines(open_watch(client, b"", first, feeds), 5, changes=True))
         for number in range(5):
-            await client.put(key_encoding.stored(b"%d" % number), bytes([number]) * 300_000)
+            await client.put(key_encoding.to_etcd_key(b"%d" % number), bytes([number]) * 300_000)
             if not number:
-                begun = await anext(slow)
-        seen = await ahead
-        while begun.count(b"\n") < 5:
-            begun += await anext(slow)
-        assert [json.loads(line) for line in begun.splitlines()] == seen
-        assert client.begun == 2
+                slow_output = await anext(slow)
+        fast_lines = await ahead
+        while slow_output.count(b"\n") < 5:
+            slow_output += await anext(slow)
+        assert [json.loads(line) for line in slow_output.splitlines()] == fast_lines
+        assert client.started == 2
         await slow.aclose()
 
 
-async def test_who_cannot_be_served_is_told_where_to_go_on(client, monkeypatch):
-    monkeypatch.setattr(feed, "MOST_FEEDS", 1)
-    feeds = Feeds(client)
-    first = await client.put(key_encoding.stored(b"a"), b"1")
-    last = await client.put(key_encoding.stored(b"a"), b"2")
-    newest = follow(client, b"", last, feeds)
+async def test_watch_beyond_the_feed_limit_ends_with_a_resume_revision(client, monkeypatch):
+    monkeypatch.setattr(feed, "MAX_FEEDS", 1)
+    feeds = FeedPool(client)
+    first = await client.put(key_encoding.to_etcd_key(b"a"), b"1")
+    last = await client.put(key_encoding.to_etcd_key(b"a"), b"2")
+    newest = open_watch(client, b"", last, feeds)
     await anext(newest)
-    (said,) = await lines(follow(client, b"", first, feeds), 1, changes=True)
-    assert (said["reason"], said["resume"]) == ("busy", first)
+    (last_line,) = await read_lines(open_watch(client, b"", first, feeds), 1, changes=True)
+    assert (last_line["reason"], last_line["resume"]) == ("busy", first)
     await newest.aclose()
-    assert len(await lines(follow(client, b"", first, feeds), 2, changes=True)) == 2
+    assert len(await read_lines(open_watch(client, b"", first, feeds), 2, changes=True)) == 2

@@ -6,21 +6,21 @@ import signal
 
 import pytest
 
-from dwcp_runtime.consensus.api.transactions import MOST_VALUE_BYTES
+from dwcp_runtime.consensus.api.transactions import MAX_VALUE_BYTES
 from dwcp_runtime.consensus.conftest import add_voter
 from tests.fakes.consensus_api import serving
 
-VALUE = bytes(MOST_VALUE_BYTES)
+VALUE = bytes(MAX_VALUE_BYTES)
 
 
-async def pending(etcd):
+async def pending_proposals(etcd):
     """Writes that the member has proposed and that are not committed yet."""
-    found = re.search(rb"^etcd_server_proposals_pending (\d+)", await etcd.metrics(), re.MULTILINE)
-    return int(found[1])
+    match = re.search(rb"^etcd_server_proposals_pending (\d+)", await etcd.metrics(), re.MULTILINE)
+    return int(match[1])
 
 
 @pytest.mark.slow
-async def test_a_lock_that_took_the_store_over_its_limit_is_not_called_not_done(start_etcd):
+async def test_write_that_exceeds_the_quota_is_not_reported_as_not_done(start_etcd):
     # After every write the size is known anew. No election comes while the second voter stands still.
     options = ("--quota-backend-bytes", str(5 << 19), "--backend-batch-limit", "1")
     options += ("--election-timeout", "4000")
@@ -30,13 +30,15 @@ async def test_a_lock_that_took_the_store_over_its_limit_is_not_called_not_done(
         second = await add_voter(client.agent.etcd, start_etcd, "second", etcd, options=options)
         # Nothing is committed until it goes on. So etcd lets all locks in while there is room.
         second.process.send_signal(signal.SIGSTOP)
-        taking = asyncio.gather(*(client.ask("PUT", path, VALUE, If_None_Match="*") for path in paths))
-        while await pending(client.agent.etcd) < len(paths):
+        puts = asyncio.gather(*(client.request("PUT", path, VALUE, If_None_Match="*") for path in paths))
+        while await pending_proposals(client.agent.etcd) < len(paths):
             await asyncio.sleep(0.05)
         second.process.send_signal(signal.SIGCONT)
-        told = [(status, body.get("outcome")) for status, _, body in await taking]
-        held = [(await client.ask("GET", path))[0] == 200 for path in paths]
-        assert (504, "unknown") in [answer for answer, there in zip(told, held, strict=True) if there]
-        assert set(told) <= {(200, None), (504, "unknown")}
-        status, _, body = await client.ask("PUT", "/v1/keys/late", b"1")
+        outcomes = [(status, body.get("outcome")) for status, _, body in await puts]
+        exists = [(await client.request("GET", path))[0] == 200 for path in paths]
+        assert (504, "unknown") in [
+            outcome for outcome, written in zip(outcomes, exists, strict=True) if written
+        ]
+        assert set(outcomes) <= {(200, None), (504, "unknown")}
+        status, _, body = await client.request("PUT", "/v1/keys/late", b"1")
         assert (status, body["outcome"]) == (507, "not done")

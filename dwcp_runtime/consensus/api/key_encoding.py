@@ -24,64 +24,69 @@ from dwcp_runtime.process.http_error import bad_request
 PREFIX: Final = b"/novacron/keys/"
 """Before every key of the API, in etcd."""
 
-MOST_KEY_BYTES: Final = 1024
+MAX_KEY_BYTES: Final = 1024
 """Of a key, decoded and without the prefix."""
 
-ALLOWED: Final = f"1 to {MOST_KEY_BYTES} bytes after percent-decoding"
+ALLOWED: Final = f"1 to {MAX_KEY_BYTES} bytes after percent-decoding"
 
-_PLAIN: Final = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-~/\n"
-_BROKEN: Final = re.compile(r"%(?![0-9A-Fa-f]{2})")
+_UNESCAPED_BYTES: Final = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-~/\n"
+_INVALID_ESCAPE: Final = re.compile(r"%(?![0-9A-Fa-f]{2})")
 _CURSOR: Final = re.compile(rb"\.+([A-Za-z0-9_-]+)")
 
 
-def decode(text: str, what: str = "the key") -> bytes:
+def decode(text: str, label: str = "the key") -> bytes:
     """The bytes that a percent-encoded text stands for; may be empty. `what` names it. Raises HttpError."""
-    if broken := _BROKEN.search(text):
+    if invalid := _INVALID_ESCAPE.search(text):
         raise bad_request(
-            f"{what}: '%' at character {broken.start() + 1} is not followed by two hexadecimal digits",
+            f"{label}: '%' at character {invalid.start() + 1} is not followed by two hexadecimal digits",
             "percent-encoding (RFC 3986, section 2.1); write a literal percent sign as %25",
         )
     data = unquote_to_bytes(text)
-    if len(data) > MOST_KEY_BYTES:
-        raise bad_request(f"{what} is too long: {len(data)} bytes", ALLOWED)
+    if len(data) > MAX_KEY_BYTES:
+        raise bad_request(f"{label} is too long: {len(data)} bytes", ALLOWED)
     return data
 
 
 def encode_all(keys: Sequence[bytes]) -> list[str]:
     """Each percent-encoded. Most keys need nothing, and one look at thousands tells that."""
     lines = b"\n".join([b"", *keys])
-    if lines.translate(None, _PLAIN) or b"\n." in lines or b"/." in lines or lines.count(b"\n") > len(keys):
+    if (
+        lines.translate(None, _UNESCAPED_BYTES)
+        or b"\n." in lines
+        or b"/." in lines
+        or lines.count(b"\n") > len(keys)
+    ):
         return [encode(key) for key in keys]
     return lines.decode("ascii").split("\n")[1:]
 
 
-def cursor(key: bytes) -> str:
+def to_cursor(key: bytes) -> str:
     """The one behind a key."""
     plain = quote_from_bytes(key)
     if "%" not in plain:
         return plain
-    return f".{urlsafe_b64encode(key).decode().rstrip('=')}".rjust(MOST_KEY_BYTES + 1, ".")
+    return f".{urlsafe_b64encode(key).decode().rstrip('=')}".rjust(MAX_KEY_BYTES + 1, ".")
 
 
 def from_cursor(text: str) -> bytes:
     """The key of a cursor, or of a percent-encoded key. Raises HttpError."""
-    written = _CURSOR.fullmatch(unquote_to_bytes(text))
-    if written is None or written.end() <= MOST_KEY_BYTES:
+    match = _CURSOR.fullmatch(unquote_to_bytes(text))
+    if match is None or match.end() <= MAX_KEY_BYTES:
         return decode(text, "after")
-    found = written[1]
-    key = urlsafe_b64decode(found + b"=" * (-len(found) % 4)) if len(found) % 4 != 1 else b""
+    encoded = match[1]
+    key = urlsafe_b64decode(encoded + b"=" * (-len(encoded) % 4)) if len(encoded) % 4 != 1 else b""
     # Any other text of this length is a key that is too long.
-    return key if cursor(key) == written[0].decode() else decode(text, "after")
+    return key if to_cursor(key) == match[0].decode() else decode(text, "after")
 
 
-def stored(key: bytes) -> bytes:
+def to_etcd_key(key: bytes) -> bytes:
     return PREFIX + key
 
 
-def from_stored(stored_key: bytes) -> bytes:
-    return stored_key[len(PREFIX) :]
+def from_etcd_key(etcd_key: bytes) -> bytes:
+    return etcd_key[len(PREFIX) :]
 
 
-def below(prefix: bytes) -> tuple[bytes, bytes]:
+def prefix_range(prefix: bytes) -> tuple[bytes, bytes]:
     """The range in etcd, its end left out, of all keys of the API that begin with `prefix`."""
     return PREFIX + prefix, prefix_end(PREFIX + prefix)

@@ -6,16 +6,16 @@ from hypothesis import strategies as st
 from yarl import URL
 
 from dwcp_runtime.consensus.api.key_encoding import (
-    MOST_KEY_BYTES,
+    MAX_KEY_BYTES,
     PREFIX,
-    below,
-    cursor,
     decode,
     encode,
     encode_all,
     from_cursor,
-    from_stored,
-    stored,
+    from_etcd_key,
+    prefix_range,
+    to_cursor,
+    to_etcd_key,
 )
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import prefix_end
@@ -23,36 +23,36 @@ from dwcp_runtime.process.http_error import HttpError
 
 
 @given(st.binary(max_size=64))
-def test_every_key_survives_its_way_through_a_path(key: bytes):
+def test_key_round_trips_through_path_and_etcd_encodings(key: bytes):
     assert decode(encode(key)) == key
-    assert from_stored(stored(key)) == key
+    assert from_etcd_key(to_etcd_key(key)) == key
 
 
 @given(st.binary(max_size=64))
 @example(b"a/../b")
 @example(b".")
-def test_no_client_would_resolve_a_part_of_an_encoded_key(key: bytes):
+def test_encoded_key_has_no_dot_segments(key: bytes):
     assert not {".", ".."} & set(encode(key).split("/"))
 
 
 @given(st.lists(st.text("./a\n%é").map(str.encode), max_size=3))
 @example([b"a\n", b"b"])
 @example([b"a", b"./b"])
-def test_many_keys_are_encoded_as_each_of_them(keys: list[bytes]):
+def test_encode_all_matches_encoding_each_key(keys: list[bytes]):
     assert encode_all(keys) == [encode(key) for key in keys]
 
 
 @given(st.text("./a%", min_size=1, max_size=8).filter(lambda key: key not in (".", "..")))
 @example("a/../b")
-def test_a_client_that_resolves_encoded_dots_too_asks_for_the_same_key(key: str):
-    front = "http://x/v1/keys/"
-    asked = URL(front + encode(key.encode())).raw_path
-    assert decode(asked.removeprefix("/v1/keys/")) == key.encode()
+def test_key_survives_a_client_that_normalizes_encoded_dots(key: str):
+    base_url = "http://x/v1/keys/"
+    path = URL(base_url + encode(key.encode())).raw_path
+    assert decode(path.removeprefix("/v1/keys/")) == key.encode()
 
 
 @given(st.binary(max_size=64))
-def test_no_range_of_the_api_reaches_beyond_its_own_keys(prefix: bytes):
-    start, end = below(prefix)
+def test_prefix_range_never_includes_reserved_keys(prefix: bytes):
+    start, end = prefix_range(prefix)
     assert start >= PREFIX
     assert end <= prefix_end(PREFIX)
     reserved = cluster_keys.PREFIX
@@ -62,25 +62,25 @@ def test_no_range_of_the_api_reaches_beyond_its_own_keys(prefix: bytes):
 @given(st.binary(max_size=8), st.binary(max_size=8))
 @example(b"a", b"a\xff\xff")
 @example(b"\xff", b"\xff\xff")
-def test_a_range_holds_exactly_the_keys_that_begin_so(prefix: bytes, key: bytes):
-    start, end = below(prefix)
-    assert (start <= stored(key) < end) == key.startswith(prefix)
+def test_prefix_range_contains_exactly_the_keys_with_that_prefix(prefix: bytes, key: bytes):
+    start, end = prefix_range(prefix)
+    assert (start <= to_etcd_key(key) < end) == key.startswith(prefix)
 
 
 @pytest.mark.parametrize("text", ["%", "a%2", "a%zz", "100%"])
-def test_a_percent_sign_that_encodes_nothing_is_refused_with_its_place(text):
+def test_invalid_percent_escape_is_rejected_with_its_position(text):
     with pytest.raises(HttpError, match=rf"character {text.index('%') + 1} "):
         decode(text)
 
 
-def test_a_long_key_is_refused_with_the_bound():
-    assert len(decode("%ff" * MOST_KEY_BYTES)) == MOST_KEY_BYTES
+def test_overlong_key_is_rejected_with_the_limit():
+    assert len(decode("%ff" * MAX_KEY_BYTES)) == MAX_KEY_BYTES
     with pytest.raises(HttpError) as caught:
-        decode("k" * (MOST_KEY_BYTES + 1))
-    assert f"1 to {MOST_KEY_BYTES} bytes" in caught.value.fields["allowed"]
+        decode("k" * (MAX_KEY_BYTES + 1))
+    assert f"1 to {MAX_KEY_BYTES} bytes" in caught.value.fields["allowed"]
 
 
-KEYS = st.binary(min_size=1, max_size=MOST_KEY_BYTES)
+KEYS = st.binary(min_size=1, max_size=MAX_KEY_BYTES)
 
 
 @given(KEYS)
@@ -88,22 +88,22 @@ KEYS = st.binary(min_size=1, max_size=MOST_KEY_BYTES)
 @example(b"%2F")
 @example(b"a b+c/~d")
 @example(b"..")
-@example(b"\xff" * MOST_KEY_BYTES)
-@example(b"." * MOST_KEY_BYTES)
-def test_a_cursor_means_its_key_as_it_is_and_however_a_library_encodes_it(key):
-    text = cursor(key)
+@example(b"\xff" * MAX_KEY_BYTES)
+@example(b"." * MAX_KEY_BYTES)
+def test_cursor_decodes_to_its_key_with_or_without_url_encoding(key):
+    text = to_cursor(key)
     encoded = [text, quote(text), quote(text, safe=""), urlencode({"after": text}).partition("=")[2]]
     assert [from_cursor(each) for each in encoded] == [key] * 4
     assert parse_qs(f"after={text}") == {"after": [text]}
 
 
 @given(KEYS)
-def test_a_percent_encoded_key_is_read_as_a_key(key):
+def test_percent_encoded_key_is_accepted_as_a_cursor(key):
     assert from_cursor(encode(key)) == key
 
 
-@pytest.mark.parametrize("length", range(MOST_KEY_BYTES + 1, MOST_KEY_BYTES + 5))
-def test_a_text_that_is_too_long_for_a_key_and_no_cursor_is_refused(length):
+@pytest.mark.parametrize("length", range(MAX_KEY_BYTES + 1, MAX_KEY_BYTES + 5))
+def test_overlong_text_that_is_not_a_cursor_is_rejected(length):
     for text in ("k" * length, "." * length, "%", "%zz"):
         with pytest.raises(HttpError):
             from_cursor(text)

@@ -19,12 +19,12 @@ from aiohttp import web
 
 from charts_py.contract.access import http_paths
 from dwcp_runtime.consensus.api import key_encoding, request_parsing, responses, transactions
-from dwcp_runtime.consensus.api.listing import MOST_LISTED, MOST_LISTED_WITH_VALUES, Listing
-from dwcp_runtime.consensus.api.request_context import Requests
-from dwcp_runtime.consensus.api.responses import answer, revised, revision_headers
+from dwcp_runtime.consensus.api.listing import MAX_PAGE_KEYS, MAX_PAGE_KEYS_WITH_VALUES, KeyLister
+from dwcp_runtime.consensus.api.request_context import RequestContext
+from dwcp_runtime.consensus.api.responses import json_response, json_with_revision, revision_headers
 from dwcp_runtime.consensus.api.transactions import (
-    MOST_BODY_BYTES,
-    MOST_VALUE_BYTES,
+    MAX_BODY_BYTES,
+    MAX_VALUE_BYTES,
     Condition,
     Delete,
     Put,
@@ -39,11 +39,11 @@ from dwcp_runtime.process.http_error import HttpError, not_found
 DEFAULT_PAGE_KEYS: Final = 100
 """Keys of a page without values if the request doesn't say how many."""
 
-CHECK_SECONDS: Final = 0.5
+ALARM_POLL_INTERVAL_SECONDS: Final = 0.5
 """How often etcd is asked while its store is full."""
 
 
-class FreeSpace:
+class QuotaMonitor:
     """Knows whether the store has room for puts. Belongs to one event loop. Close it.
 
     When the store is full, etcd says "no space" to a put that it refused, and also to the put that took the
@@ -54,112 +54,118 @@ class FreeSpace:
     def __init__(self, etcd: EtcdClient) -> None:
         self.full = False
         self._etcd = etcd
-        self._asking: asyncio.Task[None] | None = None
+        self._poll_task: asyncio.Task[None] | None = None
 
     def write_failed(self, error: EtcdError) -> None:
         if messages.NO_SPACE in str(error) and not self.full:
             self.full = True
-            self._asking = asyncio.get_running_loop().create_task(self._ask())
+            self._poll_task = asyncio.get_running_loop().create_task(self._poll_alarm())
 
     def close(self) -> None:
-        if self._asking is not None:
-            self._asking.cancel()
+        if self._poll_task is not None:
+            self._poll_task.cancel()
 
-    async def _ask(self) -> None:
+    async def _poll_alarm(self) -> None:
         while self.full:
             # A member that says nothing has not said that there is room.
             with suppress(EtcdError):
                 self.full = messages.NO_SPACE_ALARM in str((await self._etcd.status()).errors)
             if self.full:
-                await asyncio.sleep(CHECK_SECONDS)
+                await asyncio.sleep(ALARM_POLL_INTERVAL_SECONDS)
 
 
 class KeyHandlers:
     """`committed` is told how many seconds each write took. Close it."""
 
-    def __init__(self, requests: Requests, committed: Callable[[float], None]) -> None:
-        self._requests = requests
-        self._committed = committed
-        self._etcd = requests.agent.etcd
-        self._space = FreeSpace(self._etcd)
-        self._listing = Listing(self._etcd, lambda: requests.agent.status().db_in_use)
+    def __init__(self, context: RequestContext, on_commit: Callable[[float], None]) -> None:
+        self._context = context
+        self._on_commit = on_commit
+        self._etcd = context.agent.etcd
+        self._quota = QuotaMonitor(self._etcd)
+        self._lister = KeyLister(self._etcd, lambda: context.agent.status().db_in_use)
 
     def close(self) -> None:
-        self._space.close()
+        self._quota.close()
 
     async def get(self, request: web.Request) -> web.Response:
         """Returns the raw value of the key."""
         key = request_parsing.path_key(request.raw_path)
-        revision = request_parsing.revision(request_parsing.query(request.raw_path, "revision"))
-        self._requests.caller(request).check_reads(key)
-        with self._requests.asking():
-            found = await self._etcd.range(key_encoding.stored(key), revision=revision)
-        read_at = revision or found.revision
-        if not found.kvs:
+        revision = request_parsing.query_revision(request_parsing.parse_query(request.raw_path, "revision"))
+        self._context.caller(request).require_read(key)
+        with self._context.etcd_request():
+            result = await self._etcd.range(key_encoding.to_etcd_key(key), revision=revision)
+        read_at = revision or result.revision
+        if not result.kvs:
             raise not_found(
                 "no such key",
                 f"create the key with PUT, or list keys with GET {http_paths.CONSENSUS_KEYS}",
                 headers=revision_headers(read_at),
                 revision=read_at,
             )
-        return responses.value(found.kvs[0].value, revision_headers(read_at, found.kvs[0].mod_revision))
+        return responses.value_response(
+            result.kvs[0].value, revision_headers(read_at, result.kvs[0].mod_revision)
+        )
 
     async def put(self, request: web.Request) -> web.Response:
         """Stores the request body as the value of the key."""
         key, expected = _key_and_condition(request)
-        query = request_parsing.query(request.raw_path, "lease")
-        lease = request_parsing.lease(query["lease"]) if "lease" in query else 0
-        self._requests.caller(request).check_writes(key)
-        with self._requests.writing(request, MOST_VALUE_BYTES):
-            value = await self._requests.body(request, MOST_VALUE_BYTES)
-            done = await self._write(Put(key=key, value=value, lease=lease), expected)
-        return answer({"revision": done.revision}, headers=revision_headers(done.revision, done.revision))
+        query = request_parsing.parse_query(request.raw_path, "lease")
+        lease = request_parsing.parse_lease(query["lease"]) if "lease" in query else 0
+        self._context.caller(request).require_write(key)
+        with self._context.reserve_memory(request, MAX_VALUE_BYTES):
+            value = await self._context.read_body(request, MAX_VALUE_BYTES)
+            result = await self._write(Put(key=key, value=value, lease=lease), expected)
+        return json_response(
+            {"revision": result.revision}, headers=revision_headers(result.revision, result.revision)
+        )
 
     async def delete(self, request: web.Request) -> web.Response:
         """Deletes the key. `deleted` is false if the key did not exist."""
         key, expected = _key_and_condition(request)
-        request_parsing.query(request.raw_path)
-        self._requests.caller(request).check_writes(key)
-        done = await self._write(Delete(key=key), expected)
-        return revised({"revision": done.revision, "deleted": done.deleted > 0}, done.revision)
+        request_parsing.parse_query(request.raw_path)
+        self._context.caller(request).require_write(key)
+        result = await self._write(Delete(key=key), expected)
+        return json_with_revision(
+            {"revision": result.revision, "deleted": result.deleted > 0}, result.revision
+        )
 
     async def list(self, request: web.Request) -> web.Response:
         """Lists the keys that start with `?prefix=`, in key order."""
-        query = request_parsing.query(request.raw_path, "prefix", "after", "limit", "revision", "values")
+        query = request_parsing.parse_query(
+            request.raw_path, "prefix", "after", "limit", "revision", "values"
+        )
         prefix = key_encoding.decode(query.get("prefix", ""), "prefix")
-        self._requests.caller(request).check_reads(prefix)
+        self._context.caller(request).require_read(prefix)
         after = key_encoding.from_cursor(query["after"]) if "after" in query else None
-        values = request_parsing.number(query, "values", default=0, most=1) == 1
-        most = MOST_LISTED_WITH_VALUES if values else MOST_LISTED
-        default = most if values else DEFAULT_PAGE_KEYS
-        limit = request_parsing.number(query, "limit", default=default, most=most, least=1)
-        revision = request_parsing.revision(query)
-        with self._requests.asking():
-            page = await self._listing.page(
-                prefix, after=after, limit=limit, revision=revision, values=values
-            )
+        values = request_parsing.query_int(query, "values", default=0, maximum=1) == 1
+        max_limit = MAX_PAGE_KEYS_WITH_VALUES if values else MAX_PAGE_KEYS
+        default = max_limit if values else DEFAULT_PAGE_KEYS
+        limit = request_parsing.query_int(query, "limit", default=default, maximum=max_limit, minimum=1)
+        revision = request_parsing.query_revision(query)
+        with self._context.etcd_request():
+            page = await self._lister.page(prefix, after=after, limit=limit, revision=revision, values=values)
         more = page.more and page.entries
-        following = {"after": key_encoding.cursor(page.last), "revision": page.revision} if more else None
-        fields = {"revision": page.revision, "keys": page.entries, "count": page.count, "next": following}
-        return revised(fields, page.revision)
+        next_page = {"after": key_encoding.to_cursor(page.last), "revision": page.revision} if more else None
+        fields = {"revision": page.revision, "keys": page.entries, "count": page.count, "next": next_page}
+        return json_with_revision(fields, page.revision)
 
     async def delete_prefix(self, request: web.Request) -> web.Response:
         """Atomically deletes up to 20000 keys that start with `?prefix=`."""
-        query = request_parsing.query(request.raw_path, "prefix")
+        query = request_parsing.parse_query(request.raw_path, "prefix")
         # Never all keys: the prefix may come from a script's empty variable.
-        prefix = request_parsing.key(query.get("prefix", ""))
-        self._requests.caller(request).check_writes(prefix)
+        prefix = request_parsing.parse_key(query.get("prefix", ""))
+        self._context.caller(request).require_write(prefix)
         return await self._write_all(Transaction(writes=(Delete(key=prefix, prefix=True),)))
 
     async def commit(self, request: web.Request) -> web.Response:
         """Applies several writes atomically if all conditions are met."""
-        with self._requests.writing(request, MOST_BODY_BYTES):
-            transaction = transactions.read(await self._requests.body(request, MOST_BODY_BYTES))
-            caller = self._requests.caller(request)
+        with self._context.reserve_memory(request, MAX_BODY_BYTES):
+            transaction = transactions.parse(await self._context.read_body(request, MAX_BODY_BYTES))
+            caller = self._context.caller(request)
             for condition in transaction.conditions:
-                caller.check_reads(condition.key)
+                caller.require_read(condition.key)
             for write in transaction.writes:
-                caller.check_writes(write.key)
+                caller.require_write(write.key)
             return await self._write_all(transaction)
 
     async def _write(self, write: Put | Delete, expected: int | None) -> TxnResult:
@@ -170,7 +176,7 @@ class KeyHandlers:
         if result.succeeded:
             return result
         current = transaction.conflicts(result)[0].revision
-        raise _not_as_expected(
+        raise _precondition_failed(
             f"the key was last written at revision {current}" if current else "the key does not exist",
             f'If-Match: "{current}"' if current else "If-None-Match: *",
             headers=revision_headers(result.revision, current or None),
@@ -180,9 +186,11 @@ class KeyHandlers:
     async def _write_all(self, transaction: Transaction) -> web.Response:
         result = await self._commit(transaction)
         if result.succeeded:
-            return revised({"revision": result.revision, "deleted": result.deleted}, result.revision)
+            return json_with_revision(
+                {"revision": result.revision, "deleted": result.deleted}, result.revision
+            )
         conflicts = transaction.conflicts(result)
-        raise _not_as_expected(
+        raise _precondition_failed(
             "nothing was written: the transaction's conditions were not met",
             "retry with the revisions listed in conflicts; revision 0 means that the key does not exist",
             headers=revision_headers(result.revision),
@@ -193,8 +201,8 @@ class KeyHandlers:
         )
 
     async def _commit(self, transaction: Transaction) -> TxnResult:
-        with self._requests.asking(writes=True):
-            if self._space.full and transaction.puts:
+        with self._context.etcd_request(writes=True):
+            if self._quota.full and transaction.puts:
                 raise HttpError(
                     HTTPStatus.INSUFFICIENT_STORAGE,
                     "not written: the etcd database is full",
@@ -202,33 +210,33 @@ class KeyHandlers:
                     retry_after=1,
                     outcome=responses.NOT_DONE,
                 )
-            for each in transaction.deletions:
-                if each.prefix:
-                    await self._check_few(each.key)
-            begun = time.monotonic()
+            for deletion in transaction.deletions:
+                if deletion.prefix:
+                    await self._check_deletion_limit(deletion.key)
+            started_at = time.monotonic()
             try:
-                result = await self._etcd.txn(*transaction.request())
+                result = await self._etcd.txn(*transaction.etcd_request())
             except EtcdError as error:
-                self._space.write_failed(error)
+                self._quota.write_failed(error)
                 raise
-            self._committed(time.monotonic() - begun)
+            self._on_commit(time.monotonic() - started_at)
             return result
 
-    async def _check_few(self, prefix: bytes) -> None:
+    async def _check_deletion_limit(self, prefix: bytes) -> None:
         """Raises HttpError if more keys begin with `prefix` than are deleted at once."""
-        start, end = key_encoding.below(prefix)
+        start, end = key_encoding.prefix_range(prefix)
         request = {"key": start, "range_end": end, "count_only": True}
         count = (await self._etcd.call("/v3/kv/range", request, RangeResult)).count
-        if count > transactions.MOST_DELETED:
+        if count > transactions.MAX_DELETED_KEYS:
             raise HttpError(
                 HTTPStatus.UNPROCESSABLE_ENTITY,
                 f"nothing was deleted: {count} keys begin with {key_encoding.encode(prefix)}",
-                f"at most {transactions.MOST_DELETED} keys per request; use longer prefixes",
+                f"at most {transactions.MAX_DELETED_KEYS} keys per request; use longer prefixes",
                 outcome=responses.NOT_DONE,
             )
 
 
-_not_as_expected: Final = partial(HttpError, HTTPStatus.PRECONDITION_FAILED, outcome=responses.NOT_DONE)
+_precondition_failed: Final = partial(HttpError, HTTPStatus.PRECONDITION_FAILED, outcome=responses.NOT_DONE)
 
 
 def _key_and_condition(request: web.Request) -> tuple[bytes, int | None]:

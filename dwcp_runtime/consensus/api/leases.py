@@ -14,73 +14,75 @@ from aiohttp import web
 from msgspec import Meta, Struct
 
 from dwcp_runtime.consensus.api import key_encoding, request_parsing
-from dwcp_runtime.consensus.api.request_context import Requests
-from dwcp_runtime.consensus.api.responses import answer
+from dwcp_runtime.consensus.api.request_context import RequestContext
+from dwcp_runtime.consensus.api.responses import json_response
 from dwcp_runtime.consensus.etcd import lease_ids
 from dwcp_runtime.consensus.etcd.errors import LeaseEndedError
 from dwcp_runtime.consensus.etcd.formats.messages import LeaseEntry
 
-MOST_SECONDS: Final = 86400
+MAX_TTL_SECONDS: Final = 86400
 """For which a lease may stay without being kept."""
 
-MOST_BODY_BYTES: Final = 1024
+MAX_BODY_BYTES: Final = 1024
 
 
-class _Asked(Struct, forbid_unknown_fields=True):
-    seconds: Annotated[int, Meta(ge=1, le=MOST_SECONDS)]
+class _GrantRequest(Struct, forbid_unknown_fields=True):
+    seconds: Annotated[int, Meta(ge=1, le=MAX_TTL_SECONDS)]
 
 
 class LeaseHandlers:
-    def __init__(self, requests: Requests) -> None:
-        self._requests = requests
-        self._etcd = requests.agent.etcd
+    def __init__(self, context: RequestContext) -> None:
+        self._context = context
+        self._etcd = context.agent.etcd
 
     async def grant(self, request: web.Request) -> web.Response:
         """Creates a lease with the TTL in the body, such as `{"seconds": 15}`. The minimum TTL is about 1.5
         times etcd's election timeout. If you request less, the lease gets the minimum."""
-        caller = self._requests.caller(request)
-        caller.check_writes_some()
-        asked = request_parsing.body(
-            await self._requests.body(request, MOST_BODY_BYTES),
-            _Asked,
+        caller = self._context.caller(request)
+        caller.require_any_write()
+        body = request_parsing.parse_body(
+            await self._context.read_body(request, MAX_BODY_BYTES),
+            _GrantRequest,
             "the request body does not specify a valid lease TTL",
-            allowed=f'{{"seconds": 15}}, with a value from 1 to {MOST_SECONDS}',
+            allowed=f'{{"seconds": 15}}, with a value from 1 to {MAX_TTL_SECONDS}',
         )
-        with self._requests.asking(writes=True):
-            given = await self._etcd.grant_lease(asked.seconds, lease=lease_ids.clients_lease(caller.maker))
-        return answer(_fields(given, group=f"{given.group:x}"), status=HTTPStatus.CREATED)
+        with self._context.etcd_request(writes=True):
+            granted = await self._etcd.grant_lease(
+                body.seconds, lease=lease_ids.new_client_lease_id(caller.lease_owner)
+            )
+        return json_response(_fields(granted, group=f"{granted.cluster_id:x}"), status=HTTPStatus.CREATED)
 
-    async def keep(self, request: web.Request) -> web.Response:
+    async def renew(self, request: web.Request) -> web.Response:
         """Renews the lease for its full TTL."""
-        lease = self._named(request)
-        with self._requests.asking():
-            kept = await self._etcd.keep_lease(lease)
-        return answer(_fields(kept, group=f"{kept.group:x}"))
+        lease = self._authorized_lease(request)
+        with self._context.etcd_request():
+            renewed = await self._etcd.renew_lease(lease)
+        return json_response(_fields(renewed, group=f"{renewed.cluster_id:x}"))
 
     async def get(self, request: web.Request) -> web.Response:
         """Returns the remaining seconds of the lease and its keys."""
-        lease = self._named(request)
-        with self._requests.asking():
-            found = await self._etcd.lease_keys(lease)
-        keys = sorted(key_encoding.from_stored(key) for key in found.keys)
-        return answer(_fields(found, keys=[key_encoding.encode(key) for key in keys]))
+        lease = self._authorized_lease(request)
+        with self._context.etcd_request():
+            entry = await self._etcd.lease_keys(lease)
+        keys = sorted(key_encoding.from_etcd_key(key) for key in entry.keys)
+        return json_response(_fields(entry, keys=[key_encoding.encode(key) for key in keys]))
 
-    async def end(self, request: web.Request) -> web.Response:
+    async def revoke(self, request: web.Request) -> web.Response:
         """Revokes the lease and immediately deletes its keys."""
-        lease, ended = self._named(request), True
-        with self._requests.asking(writes=True):
+        lease, revoked = self._authorized_lease(request), True
+        with self._context.etcd_request(writes=True):
             try:
                 await self._etcd.revoke_lease(lease)
             except LeaseEndedError:
-                ended = False
-        return answer({"ended": ended})
+                revoked = False
+        return json_response({"ended": revoked})
 
-    def _named(self, request: web.Request) -> int:
+    def _authorized_lease(self, request: web.Request) -> int:
         """Raises HttpError where it is none, or another's."""
-        lease = request_parsing.lease(request.match_info["lease"])
-        self._requests.caller(request).check_lease(lease)
+        lease = request_parsing.parse_lease(request.match_info["lease"])
+        self._context.caller(request).require_lease_access(lease)
         return lease
 
 
-def _fields(lease: LeaseEntry, **more: Any) -> dict[str, Any]:
-    return {"lease": lease_ids.as_text(lease.id), "seconds": lease.seconds, **more}
+def _fields(lease: LeaseEntry, **extra: Any) -> dict[str, Any]:
+    return {"lease": lease_ids.as_text(lease.id), "seconds": lease.seconds, **extra}

@@ -7,7 +7,7 @@ import pytest
 from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus.etcd.formats.cluster_keys import JOINING
 from tests.fakes.consensus_api import serving
-from tests.fakes.consensus_statuses import ALONE
+from tests.fakes.consensus_statuses import NO_QUORUM
 
 
 @pytest.fixture
@@ -16,76 +16,78 @@ def client(etcd):
     return serving(etcd.client_url)
 
 
-async def granted(client, seconds: int) -> str:
-    status, _, told = await client.ask("POST", "/v1/leases", json.dumps({"seconds": seconds}).encode())
-    assert (status, told["seconds"]) == (201, seconds)
-    return told["lease"]
+async def grant_lease(client, seconds: int) -> str:
+    status, _, response = await client.request(
+        "POST", "/v1/leases", json.dumps({"seconds": seconds}).encode()
+    )
+    assert (status, response["seconds"]) == (201, seconds)
+    return response["lease"]
 
 
-async def test_keys_go_with_their_lease_when_it_is_ended(client):
-    lease = await granted(client, 60)
-    assert (await client.ask("PUT", f"/v1/keys/a?lease={lease}", b"1"))[0] == 200
+async def test_revoking_a_lease_deletes_its_keys(client):
+    lease = await grant_lease(client, 60)
+    assert (await client.request("PUT", f"/v1/keys/a?lease={lease}", b"1"))[0] == 200
     text = json.dumps({"do": [{"put": "b%FF", "text": "", "lease": lease}, {"put": "c", "text": ""}]})
-    assert (await client.ask("POST", "/v1/transactions", text.encode()))[0] == 200
-    assert (await client.ask("GET", f"/v1/leases/{lease}"))[2]["keys"] == ["a", "b%FF"]
-    assert (await client.ask("DELETE", f"/v1/leases/{lease}"))[2] == {"ended": True}
-    assert [each["key"] for each in (await client.ask("GET", "/v1/keys"))[2]["keys"]] == ["c"]
-    assert (await client.ask("DELETE", f"/v1/leases/{lease}"))[2] == {"ended": False}
+    assert (await client.request("POST", "/v1/transactions", text.encode()))[0] == 200
+    assert (await client.request("GET", f"/v1/leases/{lease}"))[2]["keys"] == ["a", "b%FF"]
+    assert (await client.request("DELETE", f"/v1/leases/{lease}"))[2] == {"ended": True}
+    assert [each["key"] for each in (await client.request("GET", "/v1/keys"))[2]["keys"]] == ["c"]
+    assert (await client.request("DELETE", f"/v1/leases/{lease}"))[2] == {"ended": False}
 
 
-async def test_who_keeps_a_lease_has_its_keys_and_who_was_away_is_told(client):
-    lease, away = await granted(client, 2), await granted(client, 1)
-    for name, of in (("kept", lease), ("away", away)):
-        await client.ask("PUT", f"/v1/keys/{name}?lease={of}", b"")
-    end = time.monotonic() + 30
-    while (await client.ask("GET", "/v1/keys/away"))[0] == 200:
-        told = (await client.ask("PUT", f"/v1/leases/{lease}"))[2]
-        assert (told["lease"], told["seconds"]) == (lease, 2)
-        assert time.monotonic() < end
+async def test_renewed_lease_keeps_its_keys_and_expired_lease_returns_410(client):
+    lease, expiring = await grant_lease(client, 2), await grant_lease(client, 1)
+    for name, lease_id in (("kept", lease), ("away", expiring)):
+        await client.request("PUT", f"/v1/keys/{name}?lease={lease_id}", b"")
+    deadline = time.monotonic() + 30
+    while (await client.request("GET", "/v1/keys/away"))[0] == 200:
+        response = (await client.request("PUT", f"/v1/leases/{lease}"))[2]
+        assert (response["lease"], response["seconds"]) == (lease, 2)
+        assert time.monotonic() < deadline
         await asyncio.sleep(0.2)
-    assert (await client.ask("GET", "/v1/keys/kept"))[0] == 200
-    for asked in (("PUT", f"/v1/leases/{away}"), ("GET", f"/v1/leases/{away}")):
-        status, _, told = await client.ask(*asked)
-        assert (status, told["error"]) == (
+    assert (await client.request("GET", "/v1/keys/kept"))[0] == 200
+    for request in (("PUT", f"/v1/leases/{expiring}"), ("GET", f"/v1/leases/{expiring}")):
+        status, _, response = await client.request(*request)
+        assert (status, response["error"]) == (
             410,
             "the lease has expired or was revoked, and its keys were deleted",
         )
-    status, _, told = await client.ask("PUT", f"/v1/keys/late?lease={away}", b"")
-    assert (status, told["outcome"]) == (410, "not done")
-    assert (await client.ask("GET", "/v1/keys/late"))[0] == 404
+    status, _, response = await client.request("PUT", f"/v1/keys/late?lease={expiring}", b"")
+    assert (status, response["outcome"]) == (410, "not done")
+    assert (await client.request("GET", "/v1/keys/late"))[0] == 404
 
 
-async def test_no_client_names_a_lease_of_the_agents(client):
+async def test_clients_cannot_use_a_lease_of_the_agents(client):
     member = client.agent.etcd
-    own = await member.grant_lease(60)
-    await member.put(JOINING + b"x", b"", lease=own.id)
-    for asked in (
-        ("DELETE", f"/v1/leases/{own.id:016x}"),
-        ("PUT", f"/v1/leases/{own.id:016x}"),
-        ("GET", f"/v1/leases/{own.id:016x}"),
-        ("PUT", f"/v1/keys/a?lease={own.id:016x}"),
+    agent_lease = await member.grant_lease(60)
+    await member.put(JOINING + b"x", b"", lease=agent_lease.id)
+    for request in (
+        ("DELETE", f"/v1/leases/{agent_lease.id:016x}"),
+        ("PUT", f"/v1/leases/{agent_lease.id:016x}"),
+        ("GET", f"/v1/leases/{agent_lease.id:016x}"),
+        ("PUT", f"/v1/keys/a?lease={agent_lease.id:016x}"),
     ):
-        status, _, told = await client.ask(*asked)
-        assert (status, "is not a valid lease ID" in told["error"]) == (400, True)
+        status, _, response = await client.request(*request)
+        assert (status, "is not a valid lease ID" in response["error"]) == (400, True)
     assert (await member.range(JOINING + b"x")).kvs
 
 
 @pytest.mark.parametrize("body", [b"", b"{}", b"[1]", b'{"seconds": "5"}', b'{"seconds": 0}'])
-async def test_a_lease_has_a_time(client, body):
-    status, _, told = await client.ask("POST", "/v1/leases", body)
-    assert (status, told["allowed"]) == (400, '{"seconds": 15}, with a value from 1 to 86400')
+async def test_lease_request_without_a_valid_ttl_is_rejected(client, body):
+    status, _, response = await client.request("POST", "/v1/leases", body)
+    assert (status, response["allowed"]) == (400, '{"seconds": 15}, with a value from 1 to 86400')
 
 
-async def test_without_a_group_nobody_is_told_that_a_lease_has_ended(client):
-    lease = await granted(client, 60)
-    await client.known(ALONE)
-    assert (await client.ask("PUT", f"/v1/leases/{lease}"))[0] == 503
+async def test_renewal_without_quorum_returns_503_instead_of_expired(client):
+    lease = await grant_lease(client, 60)
+    await client.set_status(NO_QUORUM)
+    assert (await client.request("PUT", f"/v1/leases/{lease}"))[0] == 503
 
 
-async def test_a_put_without_a_lease_makes_a_key_stay(client):
-    lease = await granted(client, 60)
-    await client.ask("PUT", f"/v1/keys/a?lease={lease}", b"1")
-    await client.ask("PUT", "/v1/keys/a", b"2")
-    await client.ask("DELETE", f"/v1/leases/{lease}")
-    assert (await client.ask("GET", "/v1/keys/a"))[2] == b"2"
-    assert (await client.agent.etcd.range(key_encoding.stored(b"a"))).kvs[0].lease == 0
+async def test_put_without_a_lease_detaches_the_key_from_its_lease(client):
+    lease = await grant_lease(client, 60)
+    await client.request("PUT", f"/v1/keys/a?lease={lease}", b"1")
+    await client.request("PUT", "/v1/keys/a", b"2")
+    await client.request("DELETE", f"/v1/leases/{lease}")
+    assert (await client.request("GET", "/v1/keys/a"))[2] == b"2"
+    assert (await client.agent.etcd.range(key_encoding.to_etcd_key(b"a"))).kvs[0].lease == 0

@@ -19,23 +19,23 @@ from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.formats.messages import prefix_end
 
-MOST_LISTED: Final = 1000
+MAX_PAGE_KEYS: Final = 1000
 
-MOST_LISTED_WITH_VALUES: Final = 5000
+MAX_PAGE_KEYS_WITH_VALUES: Final = 5000
 
-PAGE_BYTES: Final = 6 << 20
+MAX_PAGE_BYTES: Final = 6 << 20
 """Of keys and values: a page with more ends before its limit. As base64 they are 8 MB."""
 
-READ_AT_ONCE_BYTES: Final = 16 << 20
+SMALL_DATABASE_BYTES: Final = 16 << 20
 """A store of this size is read by whole pages."""
 
-FEW_KEYS: Final = 16
+SMALL_BATCH_KEYS: Final = 16
 """Of a larger store, at a time: each may have `transactions.MOST_VALUE_BYTES`."""
 
-MORE_KEYS: Final = 64
+LARGE_BATCH_KEYS: Final = 64
 """The same where those before had small values. The next ones may be large all the same."""
 
-SMALL_BYTES: Final = 1 << 18
+SMALL_RESPONSE_BYTES: Final = 1 << 18
 """Of all that are read at a time."""
 
 
@@ -51,79 +51,81 @@ class Page:
     more: bool
 
 
-class Listing:
+class KeyLister:
     """`store_bytes`: how large the store is, as far as is known. Raises EtcdError."""
 
-    def __init__(self, etcd: EtcdClient, store_bytes: Callable[[], int | None]) -> None:
+    def __init__(self, etcd: EtcdClient, database_bytes: Callable[[], int | None]) -> None:
         self._etcd = etcd
-        self._store_bytes = store_bytes
+        self._database_bytes = database_bytes
 
     async def page(
         self, prefix: bytes, *, after: bytes | None, limit: int, revision: int, values: bool
     ) -> Page:
         """Keys that begin with `prefix`; with `after`, only those that follow it. `revision` 0: as they are
         now."""
-        start, end = key_encoding.below(prefix)
+        start, end = key_encoding.prefix_range(prefix)
         if after is not None:
-            start = max(start, key_encoding.stored(after) + b"\0")
+            start = max(start, key_encoding.to_etcd_key(after) + b"\0")
         if start >= end:
             start = end
-        size = self._store_bytes()
-        at_once = size is not None and size <= READ_AT_ONCE_BYTES
-        each = limit if at_once else FEW_KEYS
+        size = self._database_bytes()
+        single_request = size is not None and size <= SMALL_DATABASE_BYTES
+        batch_size = limit if single_request else SMALL_BATCH_KEYS
         entries: list[Mapping[str, Any]] = []
-        last, count, taken = b"", 0, 0
-        alike, near = b"", end
-        async with self._etcd.reading() as read:
+        last, count, bytes_read = b"", 0, 0
+        shared_prefix, batch_end = b"", end
+        async with self._etcd.bulk_reader() as read:
             while True:
-                answer = await read(
+                response = await read(
                     key=start,
-                    range_end=near,
-                    limit=min(each, limit - len(entries)),
+                    range_end=batch_end,
+                    limit=min(batch_size, limit - len(entries)),
                     revision=revision,
                     # The member has come to this revision if it has answered with it.
                     serializable=bool(entries),
                     keys_only=not values,
                 )
-                kvs = list(answer.kvs)
-                revision = revision or answer.header.revision
-                count = count or answer.count
+                kvs = list(response.kvs)
+                revision = revision or response.header.revision
+                count = count or response.count
                 entries += _entries(kvs, values=values)
-                taken += answer.ByteSize()
+                bytes_read += response.ByteSize()
                 last = kvs[-1].key if kvs else last
-                if not at_once:
-                    each = MORE_KEYS if answer.ByteSize() <= SMALL_BYTES else FEW_KEYS
-                ends = not answer.more and near == end
-                if ends or len(entries) >= limit or taken >= PAGE_BYTES:
+                if not single_request:
+                    batch_size = (
+                        LARGE_BATCH_KEYS if response.ByteSize() <= SMALL_RESPONSE_BYTES else SMALL_BATCH_KEYS
+                    )
+                exhausted = not response.more and batch_end == end
+                if exhausted or len(entries) >= limit or bytes_read >= MAX_PAGE_BYTES:
                     return Page(
                         revision=revision,
                         entries=entries,
-                        last=key_encoding.from_stored(last),
+                        last=key_encoding.from_etcd_key(last),
                         count=count,
                         more=len(entries) < count,
                     )
-                if answer.more:
-                    start, alike = last + b"\0", _alike(kvs[0].key, last)
+                if response.more:
+                    start, shared_prefix = last + b"\0", _common_prefix(kvs[0].key, last)
                 else:
-                    start = near
-                near = min(end, _end_of_alike(alike, start))
+                    start = batch_end
+                batch_end = min(end, _narrow_range_end(shared_prefix, start))
 
 
-def _alike(one: bytes, other: bytes) -> bytes:
+def _common_prefix(first: bytes, second: bytes) -> bytes:
     """What both begin with."""
-    parts = (number for number, pair in enumerate(zip(one, other, strict=False)) if pair[0] != pair[1])
-    return one[: next(parts, len(one))]
+    mismatches = (index for index, pair in enumerate(zip(first, second, strict=False)) if pair[0] != pair[1])
+    return first[: next(mismatches, len(first))]
 
 
-def _end_of_alike(alike: bytes, start: bytes) -> bytes:
+def _narrow_range_end(prefix: bytes, start: bytes) -> bytes:
     """The end of the keys from `start` on that begin as much like `alike` as any can."""
-    while (end := prefix_end(alike)) <= start:
-        alike = alike[:-1]
+    while (end := prefix_end(prefix)) <= start:
+        prefix = prefix[:-1]
     return end
 
 
 def _entries(kvs: Sequence[Any], *, values: bool) -> list[Mapping[str, Any]]:
-    keys = key_encoding.encode_all([key_encoding.from_stored(kv.key) for kv in kvs])
+    keys = key_encoding.encode_all([key_encoding.from_etcd_key(kv.key) for kv in kvs])
     if values:
         return [
             {

@@ -6,9 +6,9 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from charts_py.contract import names
 from charts_py.contract.processes import metrics as contract
-from dwcp_runtime.consensus.api.metrics import commit_durations, figures
+from dwcp_runtime.consensus.api.metrics import commit_histogram, from_status
 from dwcp_runtime.consensus_client.status import (
-    GroupStatus,
+    ClusterStatus,
     MemberStatus,
     Phase,
     Quorum,
@@ -19,8 +19,8 @@ from dwcp_runtime.consensus_client.status import (
 from dwcp_runtime.process.metrics import AppCollector, exposition, registry
 from tests.fakes.consensus_statuses import ANY_STATUS
 
-OURS = {each.name: each for each in contract.METRICS if each.app == names.CONSENSUS}
-FULL = GroupStatus(
+DECLARED = {each.name: each for each in contract.METRICS if each.app == names.CONSENSUS}
+FULL = ClusterStatus(
     name="a",
     phase=Phase.RUNNING,
     role=Role.LEADER,
@@ -42,45 +42,47 @@ FULL = GroupStatus(
 )
 
 
-def scraped(status, commits=None):
-    collector = AppCollector(names.CONSENSUS, lambda: figures(status))
-    found = {}
+def scrape(status, commits=None):
+    collector = AppCollector(names.CONSENSUS, lambda: from_status(status))
+    samples = {}
     for family in text_string_to_metric_families(
-        exposition(registry(collector, commits or commit_durations())).decode()
+        exposition(registry(collector, commits or commit_histogram())).decode()
     ):
         for sample in family.samples:
-            names_of = OURS[sample.name].labels if sample.name in OURS else tuple(sample.labels)
-            found.setdefault(sample.name, {})[tuple(sample.labels[name] for name in names_of)] = sample.value
-    return found
+            label_names = DECLARED[sample.name].labels if sample.name in DECLARED else tuple(sample.labels)
+            samples.setdefault(sample.name, {})[tuple(sample.labels[name] for name in label_names)] = (
+                sample.value
+            )
+    return samples
 
 
-def test_every_metric_of_the_contract_is_emitted_and_no_other():
+def test_exported_metrics_match_the_contract_exactly():
     histogram = contract.COMMIT_DURATION.name
-    series = {histogram + end for end in ("_bucket", "_count", "_sum")}
-    assert scraped(FULL).keys() == (OURS.keys() - {histogram}) | series
+    series = {histogram + suffix for suffix in ("_bucket", "_count", "_sum")}
+    assert scrape(FULL).keys() == (DECLARED.keys() - {histogram}) | series
 
 
-def test_figures_arrive_in_base_units_under_their_names():
-    found = scraped(FULL)
-    assert found[contract.HEARTBEAT.name] == {(): 0.15}
-    assert found[contract.ELECTION.name] == {(): 1.5}
-    assert found[contract.LAG.name] == {("a",): 0, ("ff",): 7}
-    assert found[contract.MEMBERS.name][("voter", "yes")] == 1
-    assert found[contract.MEMBERS.name][("learner", "no")] == 1
-    assert found[contract.LAST_SNAPSHOT.name] == {(): 1_900_000_000}
+def test_metrics_are_exported_in_base_units():
+    samples = scrape(FULL)
+    assert samples[contract.HEARTBEAT.name] == {(): 0.15}
+    assert samples[contract.ELECTION.name] == {(): 1.5}
+    assert samples[contract.LAG.name] == {("a",): 0, ("ff",): 7}
+    assert samples[contract.MEMBERS.name][("voter", "yes")] == 1
+    assert samples[contract.MEMBERS.name][("learner", "no")] == 1
+    assert samples[contract.LAST_SNAPSHOT.name] == {(): 1_900_000_000}
 
 
-def test_a_member_without_a_leader_says_zero_and_does_not_fall_silent():
-    found = scraped(GroupStatus(name="a", phase=Phase.WAITING))
-    assert found[contract.HAS_LEADER.name] == {(): 0}
-    assert found[contract.QUORUM_HELD.name] == {(): 0}
+def test_member_without_a_leader_exports_zero_instead_of_no_sample():
+    samples = scrape(ClusterStatus(name="a", phase=Phase.WAITING))
+    assert samples[contract.HAS_LEADER.name] == {(): 0}
+    assert samples[contract.QUORUM_HELD.name] == {(): 0}
 
 
-def test_a_commit_counts_in_every_bucket_that_it_fits_in():
-    commits = commit_durations()
+def test_commit_duration_buckets_are_cumulative():
+    commits = commit_histogram()
     for seconds in (0.001, 0.2, 60.0):
         commits.observe(seconds)
-    buckets = scraped(FULL, commits)[contract.COMMIT_DURATION.buckets]
+    buckets = scrape(FULL, commits)[contract.COMMIT_DURATION.buckets]
     assert buckets[("0.001",)] == 1
     assert buckets[("0.1",)] == 1
     assert buckets[("0.25",)] == 2
@@ -90,5 +92,5 @@ def test_a_commit_counts_in_every_bucket_that_it_fits_in():
 
 @pytest.mark.slow
 @given(ANY_STATUS)
-def test_no_status_breaks_a_scrape(status):
-    assert scraped(replace(status, members=status.members[:1]))
+def test_scrape_succeeds_for_any_status(status):
+    assert scrape(replace(status, members=status.members[:1]))

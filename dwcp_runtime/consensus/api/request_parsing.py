@@ -12,11 +12,11 @@ from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus.etcd import lease_ids
 from dwcp_runtime.process.http_error import HttpError, bad_request
 
-MOST_REVISION: Final = (1 << 63) - 1
+MAX_REVISION: Final = (1 << 63) - 1
 """etcd's revisions have 63 bits."""
 
-_FRONT: Final = http_paths.CONSENSUS_KEYS + "/"
-_TAG: Final = re.compile(r'"(0|[1-9][0-9]{0,18})"')
+_KEY_PATH_PREFIX: Final = http_paths.CONSENSUS_KEYS + "/"
+_ETAG: Final = re.compile(r'"(0|[1-9][0-9]{0,18})"')
 
 _Body = TypeVar("_Body")
 
@@ -25,89 +25,89 @@ def path_key(target: str) -> bytes:
     """The key that a path names. `target`: path and query as they came, as a key may be any bytes. Raises
     HttpError."""
     path = target.partition("?")[0]
-    if not path.startswith(_FRONT):
-        raise bad_request("the path is not in origin form", f"{_FRONT}KEY")
-    return key(path[len(_FRONT) :])
+    if not path.startswith(_KEY_PATH_PREFIX):
+        raise bad_request("the path is not in origin form", f"{_KEY_PATH_PREFIX}KEY")
+    return parse_key(path[len(_KEY_PATH_PREFIX) :])
 
 
-def key(raw: str) -> bytes:
+def parse_key(raw: str) -> bytes:
     """The bytes of a key, of which there is at least one. Raises HttpError."""
-    found = key_encoding.decode(raw)
-    if not found:
+    key = key_encoding.decode(raw)
+    if not key:
         raise bad_request("the key is empty", key_encoding.ALLOWED)
-    return found
+    return key
 
 
-def query(target: str, *allowed: str) -> dict[str, str]:
+def parse_query(target: str, *allowed: str) -> dict[str, str]:
     """The query's values, still percent-encoded. Raises HttpError."""
-    _, mark, text = target.partition("?")
-    found: dict[str, str] = {}
-    for part in text.split("&") if mark else ():
+    _, separator, text = target.partition("?")
+    params: dict[str, str] = {}
+    for part in text.split("&") if separator else ():
         name, _, value = part.partition("=")
-        if name in found or name not in allowed:
-            wrong = "given twice" if name in found else "not supported"
+        if name in params or name not in allowed:
+            problem = "given twice" if name in params else "not supported"
             names_allowed = ", ".join(sorted(allowed)) or "no query parameters"
-            raise bad_request(f"query parameter {name[:40]!r} is {wrong}", names_allowed)
-        found[name] = value
-    return found
+            raise bad_request(f"query parameter {name[:40]!r} is {problem}", names_allowed)
+        params[name] = value
+    return params
 
 
-def number(values: dict[str, str], name: str, *, default: int, most: int, least: int = 0) -> int:
+def query_int(values: dict[str, str], name: str, *, default: int, maximum: int, minimum: int = 0) -> int:
     """A number of the query. Raises HttpError."""
     raw = values.get(name)
     if raw is None:
         return default
-    found = int(raw) if raw.isascii() and raw.isdigit() and len(raw) < 20 else -1
-    if not least <= found <= most:
-        raise bad_request(f"{name}={raw[:40]}", f"{least} to {most}")
-    return found
+    number = int(raw) if raw.isascii() and raw.isdigit() and len(raw) < 20 else -1
+    if not minimum <= number <= maximum:
+        raise bad_request(f"{name}={raw[:40]}", f"{minimum} to {maximum}")
+    return number
 
 
-def revision(values: dict[str, str]) -> int:
+def query_revision(values: dict[str, str]) -> int:
     """That of the query; 0: the newest one. Raises HttpError."""
-    return number(values, "revision", default=0, most=MOST_REVISION)
+    return query_int(values, "revision", default=0, maximum=MAX_REVISION)
 
 
-def lease(text: str) -> int:
+def parse_lease(text: str) -> int:
     """The lease that a client names. Raises HttpError."""
-    found = lease_ids.from_text(text)
-    if found is None:
+    lease_id = lease_ids.from_text(text)
+    if lease_id is None:
         raise bad_request(
             f"{text[:40]!r} is not a valid lease ID",
             f"a lease ID returned by POST {http_paths.CONSENSUS_LEASES}",
         )
-    return found
+    return lease_id
 
 
-def body(document: bytes, kind: type[_Body], wrong: str, *, allowed: str, **more: Any) -> _Body:
+def parse_body(document: bytes, kind: type[_Body], problem: str, *, allowed: str, **extra: Any) -> _Body:
     """The JSON of a request. Raises HttpError, which says `wrong`, and where, for any other."""
     try:
         return msgspec.json.decode(document, type=kind)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise bad_request(f"{wrong}: {error}", allowed, **more) from None
+        raise bad_request(f"{problem}: {error}", allowed, **extra) from None
 
 
 def expected_revision(if_match: str | None, if_none_match: str | None) -> int | None:
     """The revision at which the key must have been written last, by a request's headers; 0: there must be no
     such key; None: they don't say. Raises HttpError."""
     if if_match is not None and if_none_match is not None:
-        raise _no_condition("If-Match and If-None-Match cannot be combined")
+        raise _invalid_condition("If-Match and If-None-Match cannot be combined")
     if if_none_match is not None:
         if if_none_match.strip() != "*":
-            raise _no_condition(f"invalid If-None-Match header: {if_none_match:.40}")
+            raise _invalid_condition(f"invalid If-None-Match header: {if_none_match:.40}")
         return 0
     if if_match is None:
         return None
-    found = _TAG.fullmatch(if_match.strip())
-    if found is None:
-        raise _no_condition(f"invalid If-Match header: {if_match:.40}")
-    number = int(found[1])
+    match = _ETAG.fullmatch(if_match.strip())
+    if match is None:
+        raise _invalid_condition(f"invalid If-Match header: {if_match:.40}")
+    number = int(match[1])
     # 0 would mean a key that isn't there.
-    if not 0 < number <= MOST_REVISION:
-        raise _no_condition(f"invalid If-Match header: {if_match:.40}: the revision is out of range")
+    if not 0 < number <= MAX_REVISION:
+        raise _invalid_condition(f"invalid If-Match header: {if_match:.40}: the revision is out of range")
     return number
 
 
-def _no_condition(error: str) -> HttpError:
-    written = 'If-Match: "REVISION" to require the key\'s current revision'
-    return bad_request(error, f"{written}, or If-None-Match: * to require that the key does not exist")
+def _invalid_condition(error: str) -> HttpError:
+    if_match_hint = 'If-Match: "REVISION" to require the key\'s current revision'
+    return bad_request(error, f"{if_match_hint}, or If-None-Match: * to require that the key does not exist")

@@ -10,28 +10,28 @@ from dwcp_runtime.process.http_error import HttpError
 
 
 @given(st.text(max_size=80) | st.text("&=%f19٣é", max_size=9).map("/x?b={}".format))
-def test_any_target_gives_values_or_a_refusal(target):
+def test_any_query_is_parsed_or_raises_http_error(target):
     try:
-        found = request_parsing.query(target, "a", "b")
-        request_parsing.number(found, "a", default=1, most=9)
-        key_encoding.decode(found.get("b", ""))
+        params = request_parsing.parse_query(target, "a", "b")
+        request_parsing.query_int(params, "a", default=1, maximum=9)
+        key_encoding.decode(params.get("b", ""))
     except HttpError:
         return
-    assert set(found) <= {"a", "b"}
+    assert set(params) <= {"a", "b"}
 
 
 @pytest.mark.parametrize("raw", ["-1", "10", "1_0", " 1", "٣", "9" * 40, ""])
-def test_what_is_no_number_in_bounds_is_refused(raw):
+def test_invalid_or_out_of_range_number_is_rejected(raw):
     with pytest.raises(HttpError):
-        request_parsing.number({"n": raw}, "n", default=1, most=9)
+        request_parsing.query_int({"n": raw}, "n", default=1, maximum=9)
 
 
 @given(st.integers(1, 2**63 - 1))
-def test_a_tag_that_an_answer_bore_is_a_condition(revision):
+def test_etag_is_parsed_as_the_expected_revision(revision):
     assert expected_revision(f'"{revision}"', None) == revision
 
 
-def test_no_header_is_no_condition_and_a_star_is_a_key_that_is_not_there():
+def test_missing_headers_mean_no_condition_and_star_means_absent():
     assert expected_revision(None, None) is None
     assert expected_revision(None, "*") == 0
 
@@ -51,12 +51,12 @@ def test_no_header_is_no_condition_and_a_star_is_a_key_that_is_not_there():
         ('"1"', "*"),
     ],
 )
-def test_a_condition_that_would_be_taken_for_another_is_refused(if_match, if_none_match):
+def test_invalid_or_ambiguous_conditional_header_is_rejected(if_match, if_none_match):
     with pytest.raises(HttpError, match="If-"):
         expected_revision(if_match, if_none_match)
 
 
 @given(st.text(max_size=30))
-def test_any_other_text_is_refused_and_nothing_else_happens(text):
+def test_any_if_match_gives_a_positive_revision_or_http_error(text):
     with contextlib.suppress(HttpError):
         assert expected_revision(text, None) > 0

@@ -12,7 +12,7 @@ from charts_py.contract.access import http_paths
 from charts_py.contract.processes import commands
 from dwcp_runtime.consensus.etcd.errors import CompactedError, EtcdError, LeaseEndedError, RejectedError
 from dwcp_runtime.consensus_client.status import Condition, as_json
-from dwcp_runtime.consensus_client.wire import REVISION
+from dwcp_runtime.consensus_client.wire import REVISION_HEADER
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.http_error import HttpError, bad_request
 
@@ -21,81 +21,81 @@ NOT_DONE: Final = "not done"
 
 _log = logs.logger("api")
 
-_JSON: Final = {"Content-Type": "application/json", "Server": commands.RUNTIME}
-_OCTETS: Final = {"Content-Type": "application/octet-stream", "Server": commands.RUNTIME}
+_JSON_HEADERS: Final = {"Content-Type": "application/json", "Server": commands.RUNTIME}
+_BINARY_HEADERS: Final = {"Content-Type": "application/octet-stream", "Server": commands.RUNTIME}
 
-_ASKED_WRONG: Final = frozenset({3, 11})
+_CLIENT_ERROR_CODES: Final = frozenset({3, 11})
 """gRPC's codes for an invalid argument and one out of range. Whatever else etcd refuses a read for is not the
 client's doing."""
 
 
-def answer(
+def json_response(
     fields: dict[str, Any], *, status: HTTPStatus = HTTPStatus.OK, headers: dict[str, str] | None = None
 ) -> web.Response:
     body = msgspec.json.encode(fields) + b"\n"
-    return web.Response(body=body, status=status, headers={**_JSON, **(headers or {})})
+    return web.Response(body=body, status=status, headers={**_JSON_HEADERS, **(headers or {})})
 
 
-def value(data: bytes, headers: dict[str, str]) -> web.Response:
+def value_response(data: bytes, headers: dict[str, str]) -> web.Response:
     """Bytes as they were written."""
-    return web.Response(body=data, headers={**_OCTETS, **headers})
+    return web.Response(body=data, headers={**_BINARY_HEADERS, **headers})
 
 
-def revised(fields: dict[str, Any], revision: int) -> web.Response:
-    return answer(fields, headers=revision_headers(revision))
+def json_with_revision(fields: dict[str, Any], revision: int) -> web.Response:
+    return json_response(fields, headers=revision_headers(revision))
 
 
 def revision_headers(revision: int, tag: int | None = None) -> dict[str, str]:
-    headers = {REVISION: str(revision)}
+    headers = {REVISION_HEADER: str(revision)}
     return headers if tag is None else {**headers, "ETag": f'"{tag}"'}
 
 
-def unavailable(error: str, allowed: str = "retry the request", **more: Any) -> HttpError:
+def unavailable(error: str, allowed: str = "retry the request", **extra: Any) -> HttpError:
     """For what can't be served now."""
-    return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, error, allowed, **{"retry_after": 1, **more})
+    return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, error, allowed, **{"retry_after": 1, **extra})
 
 
-def not_tried(condition: Condition) -> HttpError:
+def not_attempted(condition: Condition) -> HttpError:
     """For a request that was not tried, because `condition` says that it can't be served now."""
     runbook = f"see {condition.runbook}" if condition.runbook else "or try another member"
     allowed = f"retry the request later; {runbook}"
     return unavailable(condition.message, allowed, outcome=NOT_DONE, condition=as_json(condition))
 
 
-def failed(error: EtcdError, condition: Condition | None, *, writes: bool) -> HttpError:
+def from_etcd_error(error: EtcdError, condition: Condition | None, *, writes: bool) -> HttpError:
     """What etcd did not answer, or refused. `condition`: what is known to be wrong, if anything. `writes`:
     whether it may have an effect. What may have taken effect is never called a failure."""
-    more: dict[str, Any]
+    extra: dict[str, Any]
     if isinstance(error, LeaseEndedError):
-        words, allowed = (
+        message, allowed = (
             "the lease has expired or was revoked, and its keys were deleted",
             "create a new lease with POST ",
         )
-        more = {"outcome": NOT_DONE} if writes else {}
-        return HttpError(HTTPStatus.GONE, words, allowed + http_paths.CONSENSUS_LEASES, **more)
+        extra = {"outcome": NOT_DONE} if writes else {}
+        return HttpError(HTTPStatus.GONE, message, allowed + http_paths.CONSENSUS_LEASES, **extra)
     if writes:
-        more = {} if condition is None else {"condition": as_json(condition)}
+        extra = {} if condition is None else {"condition": as_json(condition)}
         if error.outcome_unknown:
             return HttpError(
                 HTTPStatus.GATEWAY_TIMEOUT,
                 f"the outcome of the write is unknown: {error}",
                 "read the key to check, or retry the write with If-Match, which takes effect at most once",
                 outcome="unknown",
-                **more,
+                **extra,
             )
-        return unavailable(f"not written: {error}", outcome=NOT_DONE, **more)
+        return unavailable(f"not written: {error}", outcome=NOT_DONE, **extra)
     if isinstance(error, CompactedError):
         oldest = f"; the oldest available revision is {error.oldest}" if error.oldest else ""
-        words = f"the requested revision has been compacted{oldest}"
-        return HttpError(HTTPStatus.GONE, words, "read without a revision to get the current data")
-    if isinstance(error, RejectedError) and error.code in _ASKED_WRONG:
+        message = f"the requested revision has been compacted{oldest}"
+        return HttpError(HTTPStatus.GONE, message, "read without a revision to get the current data")
+    if isinstance(error, RejectedError) and error.code in _CLIENT_ERROR_CODES:
         return bad_request(f"etcd rejected the request: {error}", "correct the request and send it again")
     if condition is not None:
-        return not_tried(condition)
+        return not_attempted(condition)
     return unavailable(f"the etcd cluster did not respond in time: {error}")
 
 
-def fault(error: Exception, method: str, path: str) -> HttpError:
+def internal_error(error: Exception, method: str, path: str) -> HttpError:
     """For an error that the program doesn't expect. It is logged."""
     logs.fault(_log, "request-fault", error, method=method, path=path)
     return HttpError(

@@ -5,9 +5,14 @@ from pathlib import Path
 import pytest
 
 from dwcp_runtime.consensus.api import responses
-from dwcp_runtime.consensus.etcd.errors import CompactedError, NoAnswerError, RejectedError, UnreachableError
+from dwcp_runtime.consensus.etcd.errors import (
+    CompactedError,
+    NoResponseError,
+    RejectedError,
+    UnreachableError,
+)
 from dwcp_runtime.consensus.status import health
-from tests.fakes.consensus_statuses import ALONE
+from tests.fakes.consensus_statuses import NO_QUORUM
 
 CHECKOUT = Path(__file__).parents[3]
 
@@ -15,16 +20,16 @@ STOPPED = RejectedError(14, "etcdserver: server stopped")
 """As of a member that was removed while it waited for a proposal."""
 
 
-def told(refused):
-    return refused.status, refused.fields.get("outcome")
+def status_and_outcome(error):
+    return error.status, error.fields.get("outcome")
 
 
 @pytest.mark.parametrize(
-    "error", [STOPPED, NoAnswerError("no answer"), RejectedError(2, "raft proposal dropped")], ids=str
+    "error", [STOPPED, NoResponseError("no answer"), RejectedError(2, "raft proposal dropped")], ids=str
 )
-def test_a_write_that_may_take_effect_is_never_called_not_done_and_its_read_may_be_tried_again(error):
-    assert told(responses.failed(error, None, writes=True)) == (504, "unknown")
-    assert responses.failed(error, None, writes=False).status == 503
+def test_ambiguous_error_is_unknown_outcome_for_writes_and_retryable_for_reads(error):
+    assert status_and_outcome(responses.from_etcd_error(error, None, writes=True)) == (504, "unknown")
+    assert responses.from_etcd_error(error, None, writes=False).status == 503
 
 
 @pytest.mark.parametrize(
@@ -38,12 +43,12 @@ def test_a_write_that_may_take_effect_is_never_called_not_done_and_its_read_may_
     ],
     ids=["refused", "corrupt", "not-leader", "unreachable", "compacted"],
 )
-def test_what_etcd_refuses_did_not_happen(error, write, read):
-    assert told(responses.failed(error, None, writes=True)) == (write, "not done")
-    assert responses.failed(error, None, writes=False).status == read
+def test_rejected_or_unsent_write_is_reported_as_not_done(error, write, read):
+    assert status_and_outcome(responses.from_etcd_error(error, None, writes=True)) == (write, "not done")
+    assert responses.from_etcd_error(error, None, writes=False).status == read
 
 
-def test_a_refusal_for_a_lost_quorum_names_a_page_that_is_there():
-    condition = health.not_serving(ALONE)
-    refusal = responses.not_tried(condition).fields
-    assert (CHECKOUT / refusal["allowed"].rpartition("see ")[2]).is_file()
+def test_lost_quorum_error_links_to_an_existing_runbook():
+    condition = health.blocking_condition(NO_QUORUM)
+    fields = responses.not_attempted(condition).fields
+    assert (CHECKOUT / fields["allowed"].rpartition("see ")[2]).is_file()

@@ -23,31 +23,31 @@ from msgspec import Struct
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from dwcp_runtime.consensus.api import metrics, request_parsing, responses, watch
-from dwcp_runtime.consensus.api.access_control import Guard
+from dwcp_runtime.consensus.api.access_control import AccessControl
 from dwcp_runtime.consensus.api.keys import KeyHandlers
 from dwcp_runtime.consensus.api.leases import LeaseHandlers
-from dwcp_runtime.consensus.api.request_context import RefusedError, Requests, ServedAgent
-from dwcp_runtime.consensus.api.responses import answer
-from dwcp_runtime.consensus.api.transactions import MOST_BODY_BYTES, MOST_VALUE_BYTES
+from dwcp_runtime.consensus.api.request_context import ApiBackend, RequestContext, RequestRejectedError
+from dwcp_runtime.consensus.api.responses import json_response
+from dwcp_runtime.consensus.api.transactions import MAX_BODY_BYTES, MAX_VALUE_BYTES
 from dwcp_runtime.consensus.api.watch import WatchHandler
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.status import health
-from dwcp_runtime.consensus_client.status import GroupStatus, SnapshotStatus, as_json
+from dwcp_runtime.consensus_client.status import ClusterStatus, SnapshotStatus, as_json
 from dwcp_runtime.process import logs, traced_requests
-from dwcp_runtime.process.http_error import HttpError, of_aiohttp
-from dwcp_runtime.process.http_port import MOST_STRANGERS, HttpPort
+from dwcp_runtime.process.http_error import HttpError, from_aiohttp
+from dwcp_runtime.process.http_port import MAX_UNAUTHENTICATED, HttpPort
 from dwcp_runtime.process.metrics import CONTENT_TYPE, AppCollector, exposition, registry
 
-BODY_SECONDS: Final = 10.0
+BODY_TIMEOUT_SECONDS: Final = 10.0
 """How long the body of a request may take to arrive."""
 
-SNAPSHOT_SECONDS: Final = 300.0
+SNAPSHOT_TIMEOUT_SECONDS: Final = 300.0
 """How long a request waits for its snapshot, which goes on after that."""
 
-CLOSE_SECONDS: Final = 2.0
+SHUTDOWN_GRACE_SECONDS: Final = 2.0
 """How long requests may still take when the agent ends."""
 
-MOST_HOSTS: Final = 64
+MAX_CACHED_HOSTS: Final = 64
 """Ways to spell the member's own name that are remembered."""
 
 _Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -58,7 +58,7 @@ class PortError(OSError):
     """A port of the agent can't be had."""
 
 
-class _Wanted(Struct):
+class _VotersRequest(Struct):
     voters: int
 
 
@@ -67,21 +67,21 @@ class HttpApi:
 
     def __init__(
         self,
-        agent: ServedAgent,
+        agent: ApiBackend,
         *,
-        guard: Guard | None = None,
-        body_seconds: float = BODY_SECONDS,
-        write_seconds: float = watch.WRITE_SECONDS,
-        quiet_seconds: float = watch.QUIET_SECONDS,
+        access: AccessControl | None = None,
+        body_seconds: float = BODY_TIMEOUT_SECONDS,
+        write_seconds: float = watch.WRITE_TIMEOUT_SECONDS,
+        quiet_seconds: float = watch.HEARTBEAT_INTERVAL_SECONDS,
     ) -> None:
         self._agent = agent
-        self._guard = guard or Guard()
-        self._own_hosts: set[str] = set()
-        self._commits = metrics.commit_durations()
+        self._access = access or AccessControl()
+        self._accepted_hosts: set[str] = set()
+        self._commits = metrics.commit_histogram()
         self._ports: list[HttpPort] = []
-        self._requests = Requests(agent, self._guard, body_seconds=body_seconds)
-        self._keys = KeyHandlers(self._requests, self._commits.observe)
-        self._watches = WatchHandler(self._requests, write_seconds=write_seconds, quiet_seconds=quiet_seconds)
+        self._context = RequestContext(agent, self._access, body_timeout=body_seconds)
+        self._keys = KeyHandlers(self._context, self._commits.observe)
+        self._watches = WatchHandler(self._context, write_seconds=write_seconds, quiet_seconds=quiet_seconds)
 
     async def open(
         self,
@@ -96,17 +96,19 @@ class HttpApi:
         `contexts` gives the TLS context for the next connection to the API; without it there is no TLS.
         """
         # Those without a certificate can do no more than ask how the group is.
-        strangers = MOST_STRANGERS if self._guard.certificates else None
-        api = partial(HttpPort.open, self.application(), contexts=contexts, strangers=strangers)
-        figures = partial(HttpPort.open, self.metrics_application())
+        max_unauthenticated = MAX_UNAUTHENTICATED if self._access.require_certificates else None
+        open_api = partial(
+            HttpPort.open, self.application(), contexts=contexts, max_unauthenticated=max_unauthenticated
+        )
+        open_metrics = partial(HttpPort.open, self.metrics_application())
         try:
-            for opened, number in ((api, port), (figures, metrics_port)):
-                self._ports.append(await opened(host, number, close_seconds=CLOSE_SECONDS))
+            for open_port, number in ((open_api, port), (open_metrics, metrics_port)):
+                self._ports.append(await open_port(host, number, close_seconds=SHUTDOWN_GRACE_SECONDS))
         except OSError as error:
             await self.close()
             raise PortError(str(error)) from error
-        served, scraped = self._ports
-        return served.number, scraped.number
+        api_listener, metrics_listener = self._ports
+        return api_listener.number, metrics_listener.number
 
     async def close(self) -> None:
         """End watches, which say where to go on, answer what is under way, and close the ports."""
@@ -120,10 +122,10 @@ class HttpApi:
         _, live, ready = ports.HEALTH_PATHS[names.CONSENSUS]
         # Any bytes: a dot would not match line feeds. An empty key matches, too, and is refused later.
         key, lease = http_paths.CONSENSUS_KEYS + r"/{key:[\s\S]*}", http_paths.CONSENSUS_LEASES + "/{lease}"
-        keys, leases = self._keys, LeaseHandlers(self._requests)
+        keys, leases = self._keys, LeaseHandlers(self._context)
         app = web.Application(
-            client_max_size=MOST_BODY_BYTES,
-            middlewares=[*traced_requests.middlewares(), _refusals_as_json, self._guarded],
+            client_max_size=MAX_BODY_BYTES,
+            middlewares=[*traced_requests.middlewares(), _errors_as_json, self._check_access],
         )
         app.add_routes(
             [
@@ -134,16 +136,16 @@ class HttpApi:
                 web.delete(http_paths.CONSENSUS_KEYS, keys.delete_prefix),
                 web.post(http_paths.CONSENSUS_TRANSACTIONS, keys.commit),
                 web.post(http_paths.CONSENSUS_LEASES, leases.grant),
-                web.put(lease, leases.keep),
+                web.put(lease, leases.renew),
                 web.get(lease, leases.get),
-                web.delete(lease, leases.end),
+                web.delete(lease, leases.revoke),
                 web.get(http_paths.CONSENSUS_WATCH, self._watches.watch, allow_head=False),
                 web.get(live, self._live),
                 web.get(ready, self._ready),
                 web.get(http_paths.CONSENSUS_HEALTH, self._health),
                 web.get(http_paths.CONSENSUS_STATUS, self._status),
                 web.get(http_paths.CONSENSUS_MEMBERS, self._members),
-                web.post(http_paths.CONSENSUS_MEMBERS, self._want_voters),
+                web.post(http_paths.CONSENSUS_MEMBERS, self._set_voters),
                 web.get(http_paths.CONSENSUS_SNAPSHOTS, self._last_snapshot),
                 web.post(http_paths.CONSENSUS_SNAPSHOTS, self._take_snapshot),
             ]
@@ -151,31 +153,29 @@ class HttpApi:
         return app
 
     def metrics_application(self) -> web.Application:
-        collector = AppCollector(names.CONSENSUS, lambda: metrics.figures(self._agent.status()))
-        found = registry(collector, self._commits)
+        collector = AppCollector(names.CONSENSUS, lambda: metrics.from_status(self._agent.status()))
+        metrics_registry = registry(collector, self._commits)
 
         async def scrape(_request: web.Request) -> web.Response:
-            return web.Response(body=exposition(found), headers={"Content-Type": CONTENT_TYPE})
+            return web.Response(body=exposition(metrics_registry), headers={"Content-Type": CONTENT_TYPE})
 
-        app = web.Application(middlewares=[_refusals_as_json, self._guarded])
+        app = web.Application(middlewares=[_errors_as_json, self._check_access])
         app.add_routes([web.get(http_paths.METRICS, scrape)])
         return app
 
     @web.middleware
-    async def _guarded(self, request: web.Request, handler: _Handler) -> web.StreamResponse:
-        certified = (
-            request.transport is not None and request.transport.get_extra_info("ssl_object") is not None
-        )
+    async def _check_access(self, request: web.Request, handler: _Handler) -> web.StreamResponse:
+        has_tls = request.transport is not None and request.transport.get_extra_info("ssl_object") is not None
         resource = request.match_info.route.resource
-        if not certified:
+        if not has_tls:
             host = request.headers.get("Host")
             # A client names the same one each time, and to look at it takes a tenth of a request.
-            known = host in self._own_hosts
-            self._guard.check(
-                host=None if known else host, path=None if resource is None else resource.canonical
+            cached = host in self._accepted_hosts
+            self._access.check(
+                host=None if cached else host, path=None if resource is None else resource.canonical
             )
-            if host is not None and len(self._own_hosts) < MOST_HOSTS:
-                self._own_hosts.add(host)
+            if host is not None and len(self._accepted_hosts) < MAX_CACHED_HOSTS:
+                self._accepted_hosts.add(host)
         # A browser on a machine that reaches this port sends the header Origin for requests of a web page.
         if resource is not None and request.method not in ("GET", "HEAD") and "Origin" in request.headers:
             raise HttpError(
@@ -187,114 +187,114 @@ class HttpApi:
 
     async def _live(self, _request: web.Request) -> web.Response:
         """Liveness probe: returns 200 while the process is running."""
-        return answer({"status": "ok"})
+        return json_response({"status": "ok"})
 
     async def _ready(self, _request: web.Request) -> web.Response:
         """Readiness probe: returns 200 while this member serves reads. Returns 503 with the reason if there
         is no quorum, the leader does not respond to this member, or the member is a learner or retired. The
         `TakesWrites` condition shows whether writes are accepted."""
         status = self._agent.status()
-        return _judged(status, good=health.ready(status), name="ready")
+        return _probe_response(status, passed=health.is_ready(status), name="ready")
 
     async def _health(self, _request: web.Request) -> web.Response:
         """Returns 200 while this member, voter or learner, is in a cluster that has a quorum, and 503
         otherwise."""
         status = self._agent.status()
-        return _judged(status, good=health.healthy(status), name="healthy")
+        return _probe_response(status, passed=health.is_healthy(status), name="healthy")
 
     async def _status(self, _request: web.Request) -> web.Response:
         """Returns the members, leader, lag, quorum, Raft timeouts, round-trip times, last snapshot, and
         anything that the agent is waiting for."""
         status = self._agent.status()
         conditions = [as_json(each) for each in health.conditions(status)]
-        return answer({**as_json(status), "conditions": conditions})
+        return json_response({**as_json(status), "conditions": conditions})
 
     async def _members(self, _request: web.Request) -> web.Response:
         """Returns the members, the desired number of voters, and anything that blocks a membership change."""
         fields = as_json(self._agent.status())
-        return answer(
+        return json_response(
             {key: fields[key] for key in ("members", "leader", "quorum", "wanted_voters", "waiting_for")}
         )
 
-    async def _want_voters(self, request: web.Request) -> web.Response:
+    async def _set_voters(self, request: web.Request) -> web.Response:
         """Sets the desired number of voters, such as `{"voters": 5}`. Returns 202, or 422 with the reason if
         the number is invalid."""
-        self._requests.caller(request).check_everything()
-        wanted = request_parsing.body(
-            await self._requests.body(request, 1024),
-            _Wanted,
+        self._context.caller(request).require_full_access()
+        body = request_parsing.parse_body(
+            await self._context.read_body(request, 1024),
+            _VotersRequest,
             "the request body does not specify a valid number of voters",
             allowed='{"voters": 5}',
         )
-        with self._requests.asking(writes=True):
+        with self._context.etcd_request(writes=True):
             try:
-                await self._agent.want_voters(wanted.voters)
-            except RefusedError as error:
+                await self._agent.set_desired_voters(body.voters)
+            except RequestRejectedError as error:
                 raise HttpError(HTTPStatus.UNPROCESSABLE_ENTITY, str(error), allowed=error.allowed) from None
-        logs.event(_log, "desired-voters-set", voters=wanted.voters, remote=request.remote)
-        return answer({"wanted_voters": wanted.voters}, status=HTTPStatus.ACCEPTED)
+        logs.event(_log, "desired-voters-set", voters=body.voters, remote=request.remote)
+        return json_response({"wanted_voters": body.voters}, status=HTTPStatus.ACCEPTED)
 
     async def _last_snapshot(self, _request: web.Request) -> web.Response:
         """Describes the last verified snapshot."""
         last = self._agent.status().last_snapshot
-        return answer({"last_snapshot": None if last is None else as_json(last)})
+        return json_response({"last_snapshot": None if last is None else as_json(last)})
 
     async def _take_snapshot(self, request: web.Request) -> web.Response:
         """Takes a snapshot and returns 201 once it is verified."""
-        self._requests.caller(request).check_everything()
+        self._context.caller(request).require_full_access()
         # Other requests may wait for the same snapshot, so it goes on when this one no longer waits.
-        taking = asyncio.create_task(self._agent.snapshot())
-        taking.add_done_callback(_log_failed_snapshot)
-        done, _ = await asyncio.wait({taking}, timeout=SNAPSHOT_SECONDS)
+        snapshot_task = asyncio.create_task(self._agent.snapshot())
+        snapshot_task.add_done_callback(_log_failed_snapshot)
+        done, _ = await asyncio.wait({snapshot_task}, timeout=SNAPSHOT_TIMEOUT_SECONDS)
         if not done:
             raise HttpError(
                 HTTPStatus.GATEWAY_TIMEOUT,
-                f"the snapshot is still in progress after {SNAPSHOT_SECONDS:g} s",
+                f"the snapshot is still in progress after {SNAPSHOT_TIMEOUT_SECONDS:g} s",
                 allowed=f"check the result later with GET {http_paths.CONSENSUS_SNAPSHOTS}",
             )
         try:
-            taken = taking.result()
-        except RefusedError as error:
+            snapshot = snapshot_task.result()
+        except RequestRejectedError as error:
             raise HttpError(HTTPStatus.CONFLICT, str(error), allowed=error.allowed) from None
         except (EtcdError, OSError) as error:
             raise HttpError(
                 HTTPStatus.SERVICE_UNAVAILABLE, f"the snapshot failed: {error}", allowed="retry the request"
             ) from None
-        return answer(as_json(taken), status=HTTPStatus.CREATED)
+        return json_response(as_json(snapshot), status=HTTPStatus.CREATED)
 
 
-def _judged(status: GroupStatus, *, good: bool, name: str) -> web.Response:
+def _probe_response(status: ClusterStatus, *, passed: bool, name: str) -> web.Response:
     fields = {
-        name: good,
+        name: passed,
         "name": status.name,
         "phase": status.phase.value,
         "role": status.role.value,
         "leader": status.leader,
         "conditions": [as_json(each) for each in health.conditions(status)],
     }
-    return answer(fields, status=HTTPStatus.OK if good else HTTPStatus.SERVICE_UNAVAILABLE)
+    return json_response(fields, status=HTTPStatus.OK if passed else HTTPStatus.SERVICE_UNAVAILABLE)
 
 
-def _log_failed_snapshot(taking: asyncio.Task[SnapshotStatus]) -> None:
+def _log_failed_snapshot(snapshot_task: asyncio.Task[SnapshotStatus]) -> None:
     # Nobody may wait for the result any more. Then asyncio would log the error as one that nobody has read.
-    error = None if taking.cancelled() else taking.exception()
+    error = None if snapshot_task.cancelled() else snapshot_task.exception()
     if error is not None:
         logs.event(_log, "snapshot-failed", level=logging.WARNING, error=str(error))
 
 
 @web.middleware
-async def _refusals_as_json(request: web.Request, handler: _Handler) -> web.StreamResponse:
+async def _errors_as_json(request: web.Request, handler: _Handler) -> web.StreamResponse:
     try:
         return await handler(request)
     except HttpError as error:
-        refusal = error
+        http_error = error
     except web.HTTPException as error:
-        refusal = of_aiohttp(
-            error, request, most_bytes=MOST_VALUE_BYTES, manual="docs/reference/consensus-api.md"
+        http_error = from_aiohttp(
+            error, request, max_bytes=MAX_VALUE_BYTES, documentation="docs/reference/consensus-api.md"
         )
     except ConnectionError:
         # The client has gone: nobody reads this answer.
         return web.Response(status=HTTPStatus.BAD_REQUEST)
     except Exception as error:
-        refusal = responses.fault(error, request.method, request.path)
-    return answer(refusal.fields, status=refusal.status, headers=refusal.headers)
+        http_error = responses.internal_error(error, request.method, request.path)
+    return json_response(http_error.fields, status=http_error.status, headers=http_error.headers)

@@ -9,18 +9,18 @@ from dataclasses import replace
 import pytest
 
 from charts_py.contract.processes import metrics as contract
-from dwcp_runtime.consensus.api.access_control import OPEN, Caller
-from dwcp_runtime.consensus.api.key_encoding import MOST_KEY_BYTES
-from dwcp_runtime.consensus.api.request_context import RefusedError, Requests
-from dwcp_runtime.consensus.api.transactions import MOST_VALUE_BYTES
+from dwcp_runtime.consensus.api.access_control import PUBLIC_PATHS, Caller
+from dwcp_runtime.consensus.api.key_encoding import MAX_KEY_BYTES
+from dwcp_runtime.consensus.api.request_context import RequestContext, RequestRejectedError
+from dwcp_runtime.consensus.api.transactions import MAX_VALUE_BYTES
 from dwcp_runtime.consensus_client.status import read_status
-from dwcp_runtime.consensus_client.wire import REVISION
+from dwcp_runtime.consensus_client.wire import REVISION_HEADER
 from tests.fakes.consensus_agent import SNAPSHOT
 from tests.fakes.consensus_api import routes, serving
-from tests.fakes.consensus_statuses import ALONE, STEADY
+from tests.fakes.consensus_statuses import HEALTHY, NO_QUORUM
 
-FOR_EVERY_CERTIFICATE = {
-    *(("GET", path) for path in (*OPEN, "/v1/members", "/v1/snapshots")),
+ROUTES_FOR_ANY_CERTIFICATE = {
+    *(("GET", path) for path in (*PUBLIC_PATHS, "/v1/members", "/v1/snapshots")),
     # Whoever knows a lease's id may use it.
     *((method, "/v1/leases/{lease}") for method in ("GET", "PUT", "DELETE")),
 }
@@ -32,57 +32,57 @@ def client(etcd):
     return serving(etcd.client_url)
 
 
-async def test_what_was_put_is_read_back_with_the_revision_of_its_write(client):
-    status, headers, told = await client.ask("PUT", "/v1/keys/vm/42", b"\x00\xff")
+async def test_put_get_and_delete_report_their_revisions(client):
+    status, headers, result = await client.request("PUT", "/v1/keys/vm/42", b"\x00\xff")
     assert status == 200
-    assert headers["ETag"] == f'"{told["revision"]}"'
-    assert headers[REVISION] == str(told["revision"])
-    status, seen, body = await client.ask("GET", "/v1/keys/vm/42")
-    assert (status, body, seen["ETag"]) == (200, b"\x00\xff", headers["ETag"])
-    status, headers, gone = await client.ask("DELETE", "/v1/keys/vm/42")
-    assert (status, gone["deleted"]) == (200, True)
-    assert gone["revision"] == told["revision"] + 1
-    assert (await client.ask("DELETE", "/v1/keys/vm/42"))[2]["deleted"] is False
-    status, headers, told = await client.ask("GET", "/v1/keys/vm/42")
-    assert (status, told["error"]) == (404, "no such key")
-    assert headers[REVISION] == str(gone["revision"])
+    assert headers["ETag"] == f'"{result["revision"]}"'
+    assert headers[REVISION_HEADER] == str(result["revision"])
+    status, get_headers, body = await client.request("GET", "/v1/keys/vm/42")
+    assert (status, body, get_headers["ETag"]) == (200, b"\x00\xff", headers["ETag"])
+    status, headers, deletion = await client.request("DELETE", "/v1/keys/vm/42")
+    assert (status, deletion["deleted"]) == (200, True)
+    assert deletion["revision"] == result["revision"] + 1
+    assert (await client.request("DELETE", "/v1/keys/vm/42"))[2]["deleted"] is False
+    status, headers, result = await client.request("GET", "/v1/keys/vm/42")
+    assert (status, result["error"]) == (404, "no such key")
+    assert headers[REVISION_HEADER] == str(deletion["revision"])
 
 
-async def test_only_one_of_many_who_compare_and_swap_at_once_wins(client):
-    made = await asyncio.gather(
-        *(client.ask("PUT", "/v1/keys/lock", b"%d" % n, If_None_Match="*") for n in range(50))
+async def test_only_one_concurrent_compare_and_swap_succeeds(client):
+    creates = await asyncio.gather(
+        *(client.request("PUT", "/v1/keys/lock", b"%d" % n, If_None_Match="*") for n in range(50))
     )
-    won = [told["revision"] for status, _, told in made if status == 200]
+    won = [result["revision"] for status, _, result in creates if status == 200]
     assert len(won) == 1
-    lost = [told for status, _, told in made if status == 412]
+    lost = [result for status, _, result in creates if status == 412]
     assert len(lost) == 49
-    assert all(told["revision"] == won[0] for told in lost)
+    assert all(result["revision"] == won[0] for result in lost)
     tag = f'"{won[0]}"'
-    again = await asyncio.gather(
-        *(client.ask("PUT", "/v1/keys/lock", b"%d" % n, If_Match=tag) for n in range(20)),
-        client.ask("DELETE", "/v1/keys/lock", If_Match=tag),
+    swaps = await asyncio.gather(
+        *(client.request("PUT", "/v1/keys/lock", b"%d" % n, If_Match=tag) for n in range(20)),
+        client.request("DELETE", "/v1/keys/lock", If_Match=tag),
     )
-    assert sorted(status for status, _, _ in again) == [200] + [412] * 20
-    assert (await client.ask("PUT", "/v1/keys/none", b"", If_Match=tag))[2]["revision"] == 0
+    assert sorted(status for status, _, _ in swaps) == [200] + [412] * 20
+    assert (await client.request("PUT", "/v1/keys/none", b"", If_Match=tag))[2]["revision"] == 0
 
 
-async def test_what_is_held_of_writes_under_way_is_bounded(client, monkeypatch):
-    monkeypatch.setattr("dwcp_runtime.consensus.api.request_context.MOST_BYTES", 3 << 20)
-    value = bytes(MOST_VALUE_BYTES)
-    done = await asyncio.gather(*(client.ask("PUT", f"/v1/keys/{n}", value) for n in range(20)))
-    refused = [told for status, _, told in done if status == 503]
-    assert refused
-    assert {(told["outcome"], told["allowed"]) for told in refused} == {
+async def test_writes_beyond_the_memory_limit_are_rejected_as_not_done(client, monkeypatch):
+    monkeypatch.setattr("dwcp_runtime.consensus.api.request_context.MAX_IN_FLIGHT_BYTES", 3 << 20)
+    value = bytes(MAX_VALUE_BYTES)
+    responses = await asyncio.gather(*(client.request("PUT", f"/v1/keys/{n}", value) for n in range(20)))
+    rejected = [result for status, _, result in responses if status == 503]
+    assert rejected
+    assert {(result["outcome"], result["allowed"]) for result in rejected} == {
         ("not done", "retry with fewer concurrent writes")
     }
-    assert (await client.ask("PUT", "/v1/keys/a", value))[0] == 200
+    assert (await client.request("PUT", "/v1/keys/a", value))[0] == 200
 
 
 @pytest.mark.parametrize(
-    ("method", "path", "body", "headers", "status", "said"),
+    ("method", "path", "body", "headers", "status", "expected_text"),
     [
-        ("PUT", "/v1/keys/" + "k" * (MOST_KEY_BYTES + 1), b"", {}, 400, str(MOST_KEY_BYTES)),
-        ("PUT", "/v1/keys/k", bytes(MOST_VALUE_BYTES + 1), {}, 413, str(MOST_VALUE_BYTES)),
+        ("PUT", "/v1/keys/" + "k" * (MAX_KEY_BYTES + 1), b"", {}, 400, str(MAX_KEY_BYTES)),
+        ("PUT", "/v1/keys/k", bytes(MAX_VALUE_BYTES + 1), {}, 413, str(MAX_VALUE_BYTES)),
         ("PUT", "/v1/keys/", b"", {}, 400, "1 to 1024 bytes"),
         ("GET", "/v1/watch?key=", None, {}, 400, "1 to 1024 bytes"),
         ("GET", "/v1/keys/a%zz", None, {}, 400, "percent"),
@@ -103,76 +103,74 @@ async def test_what_is_held_of_writes_under_way_is_bounded(client, monkeypatch):
         ("POST", "/v1/members", b"[" * 1000, {}, 400, '{"voters": 5}'),
     ],
 )
-async def test_a_request_that_cannot_be_served_says_what_is_wrong_and_what_is_allowed(
-    client, method, path, body, headers, status, said
+async def test_invalid_request_reports_the_problem_and_what_is_allowed(
+    client, method, path, body, headers, status, expected_text
 ):
-    got, _, told = await client.ask(method, path, body, **headers)
-    assert got == status
-    assert said in f"{told['error']} {told['allowed']}"
-    assert "Traceback" not in str(told)
+    actual_status, _, result = await client.request(method, path, body, **headers)
+    assert actual_status == status
+    assert expected_text in f"{result['error']} {result['allowed']}"
+    assert "Traceback" not in str(result)
 
 
-async def test_a_certificate_without_rights_is_refused_by_every_route_that_is_not_for_all(
-    client, monkeypatch
-):
-    monkeypatch.setattr(Requests, "caller", lambda _self, _request: Caller(rights=()))
-    body, let_in = b'{"do": [{"delete": "a"}]}', []
-    for method, path in sorted(routes() - FOR_EVERY_CERTIFICATE):
-        asked = path.format(key="a") + "?prefix=a" * path.endswith("/keys")
-        status, _, _ = await client.ask(method, asked, body)
+async def test_certificate_without_permissions_is_denied_on_every_restricted_route(client, monkeypatch):
+    monkeypatch.setattr(RequestContext, "caller", lambda _self, _request: Caller(permissions=()))
+    body, accepted = b'{"do": [{"delete": "a"}]}', []
+    for method, path in sorted(routes() - ROUTES_FOR_ANY_CERTIFICATE):
+        target = path.format(key="a") + "?prefix=a" * path.endswith("/keys")
+        status, _, _ = await client.request(method, target, body)
         if status != 403:
-            let_in.append((method, path))
-    assert let_in == [], "call `caller(request).check_...` there, or add it to FOR_EVERY_CERTIFICATE"
+            accepted.append((method, path))
+    assert accepted == [], "call `caller(request).check_...` there, or add it to FOR_EVERY_CERTIFICATE"
 
 
-async def test_the_largest_key_and_value_are_taken_also_many_at_once(client):
-    value = bytes(MOST_VALUE_BYTES)
-    paths = ["/v1/keys/" + "k" * (MOST_KEY_BYTES - 1) + str(n) for n in range(4)]
-    done = await asyncio.gather(*(client.ask("PUT", path, value) for path in paths))
-    assert [status for status, _, _ in done] == [200] * 4
-    assert (await client.ask("GET", paths[3]))[2] == value
+async def test_concurrent_puts_of_maximum_key_and_value_size_succeed(client):
+    value = bytes(MAX_VALUE_BYTES)
+    paths = ["/v1/keys/" + "k" * (MAX_KEY_BYTES - 1) + str(n) for n in range(4)]
+    responses = await asyncio.gather(*(client.request("PUT", path, value) for path in paths))
+    assert [status for status, _, _ in responses] == [200] * 4
+    assert (await client.request("GET", paths[3]))[2] == value
 
 
-async def test_pages_of_one_revision_list_every_key_once_whatever_is_written_meanwhile(client):
+async def test_pagination_lists_each_key_once_despite_concurrent_writes(client):
     names = [f"p/{n:02}" for n in range(25)]
     for name in names:
-        await client.ask("PUT", f"/v1/keys/{name}", name.encode())
-    path, found = "/v1/keys?prefix=p/&limit=10", []
+        await client.request("PUT", f"/v1/keys/{name}", name.encode())
+    path, listed = "/v1/keys?prefix=p/&limit=10", []
     while path:
-        _, _, page = await client.ask("GET", path)
-        found += [entry["key"] for entry in page["keys"]]
-        await client.ask("PUT", "/v1/keys/p/00a", b"new")
-        following = page["next"]
-        path = following and "/v1/keys?prefix=p/&limit=10&after={after}&revision={revision}".format(
-            **following
+        _, _, page = await client.request("GET", path)
+        listed += [entry["key"] for entry in page["keys"]]
+        await client.request("PUT", "/v1/keys/p/00a", b"new")
+        next_page = page["next"]
+        path = next_page and "/v1/keys?prefix=p/&limit=10&after={after}&revision={revision}".format(
+            **next_page
         )
-    assert found == names
-    _, _, page = await client.ask("GET", "/v1/keys?prefix=p/2&values=1")
+    assert listed == names
+    _, _, page = await client.request("GET", "/v1/keys?prefix=p/2&values=1")
     assert page["keys"][0]["value"] == "cC8yMA=="
-    assert (await client.ask("GET", "/v1/keys?prefix=p/&after=zz"))[2]["keys"] == []
+    assert (await client.request("GET", "/v1/keys?prefix=p/&after=zz"))[2]["keys"] == []
 
 
-async def test_all_keys_of_a_prefix_are_deleted_in_one_step_and_never_too_many_or_all(client, monkeypatch):
+async def test_delete_prefix_is_atomic_and_rejects_empty_prefix_or_too_many_keys(client, monkeypatch):
     for key in ("a/1", "a/2", "b"):
-        await client.ask("PUT", f"/v1/keys/{key}", b"")
-    monkeypatch.setattr("dwcp_runtime.consensus.api.transactions.MOST_DELETED", 1)
-    status, _, told = await client.ask("DELETE", "/v1/keys?prefix=a/")
-    assert (status, told["outcome"], "2 keys begin with a/" in told["error"]) == (422, "not done", True)
+        await client.request("PUT", f"/v1/keys/{key}", b"")
+    monkeypatch.setattr("dwcp_runtime.consensus.api.transactions.MAX_DELETED_KEYS", 1)
+    status, _, result = await client.request("DELETE", "/v1/keys?prefix=a/")
+    assert (status, result["outcome"], "2 keys begin with a/" in result["error"]) == (422, "not done", True)
     monkeypatch.undo()
     for query in ("", "?prefix="):
-        assert (await client.ask("DELETE", f"/v1/keys{query}"))[0] == 400
-    before = (await client.ask("GET", "/v1/keys"))[2]["revision"]
-    told = (await client.ask("DELETE", "/v1/keys?prefix=a/"))[2]
-    assert told == {"revision": before + 1, "deleted": 2}
-    assert [each["key"] for each in (await client.ask("GET", "/v1/keys"))[2]["keys"]] == ["b"]
+        assert (await client.request("DELETE", f"/v1/keys{query}"))[0] == 400
+    before = (await client.request("GET", "/v1/keys"))[2]["revision"]
+    result = (await client.request("DELETE", "/v1/keys?prefix=a/"))[2]
+    assert result == {"revision": before + 1, "deleted": 2}
+    assert [each["key"] for each in (await client.request("GET", "/v1/keys"))[2]["keys"]] == ["b"]
 
 
-async def test_a_read_of_an_earlier_revision_names_that_revision(client):
-    first = (await client.ask("PUT", "/v1/keys/a", b"1"))[2]["revision"]
-    await client.ask("PUT", "/v1/keys/a", b"2")
+async def test_read_at_an_earlier_revision_reports_that_revision(client):
+    first = (await client.request("PUT", "/v1/keys/a", b"1"))[2]["revision"]
+    await client.request("PUT", "/v1/keys/a", b"2")
     for path, status in ((f"/v1/keys/a?revision={first}", 200), (f"/v1/keys/b?revision={first}", 404)):
-        found, headers, _ = await client.ask("GET", path)
-        assert (found, headers[REVISION]) == (status, str(first))
+        actual_status, headers, _ = await client.request("GET", path)
+        assert (actual_status, headers[REVISION_HEADER]) == (status, str(first))
 
 
 @pytest.mark.parametrize(
@@ -180,7 +178,7 @@ async def test_a_read_of_an_earlier_revision_names_that_revision(client):
     [b"Content-Length: 10\r\n\r\nab", b"Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n"],
     ids=["length", "chunks"],
 )
-async def test_a_value_whose_client_goes_in_the_middle_is_not_written(client, sent):
+async def test_put_is_not_written_if_the_client_disconnects_mid_body(client, sent):
     before = (await client.agent.etcd.status()).revision
     reader, writer = await asyncio.open_connection("127.0.0.1", client.port)
     writer.write(b"PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\n" + sent)
@@ -188,12 +186,12 @@ async def test_a_value_whose_client_goes_in_the_middle_is_not_written(client, se
     await reader.read()
     writer.close()
     # Of another key, so that it would not wait for that write.
-    assert (await client.ask("PUT", "/v1/keys/b", b""))[2]["revision"] == before + 1
-    assert (await client.ask("GET", "/v1/keys/a"))[0] == 404
+    assert (await client.request("PUT", "/v1/keys/b", b""))[2]["revision"] == before + 1
+    assert (await client.request("GET", "/v1/keys/a"))[0] == 404
 
 
-async def test_without_a_quorum_nothing_is_tried_and_the_answer_names_condition_and_runbook(client):
-    await client.known(ALONE)
+async def test_requests_without_quorum_return_503_with_condition_and_runbook(client):
+    await client.set_status(NO_QUORUM)
     for method, path in (
         ("GET", "/v1/keys/a"),
         ("PUT", "/v1/keys/a"),
@@ -201,129 +199,127 @@ async def test_without_a_quorum_nothing_is_tried_and_the_answer_names_condition_
         ("GET", "/v1/keys"),
         ("GET", "/v1/watch"),
     ):
-        status, headers, told = await client.ask(method, path)
-        assert (status, told["outcome"]) == (503, "not done")
-        assert told["condition"]["reason"] == "MajorityLost"
-        assert "novacron-consensus-quorum-lost.md" in told["allowed"]
+        status, headers, result = await client.request(method, path)
+        assert (status, result["outcome"]) == (503, "not done")
+        assert result["condition"]["reason"] == "MajorityLost"
+        assert "novacron-consensus-quorum-lost.md" in result["allowed"]
         assert headers["Retry-After"]
-    assert (await client.ask("POST", "/v1/members", b'{"voters": 3}'))[0] == 503
+    assert (await client.request("POST", "/v1/members", b'{"voters": 3}'))[0] == 503
     for path in ("/health", "/ready"):
-        status, _, told = await client.ask("GET", path)
+        status, _, result = await client.request("GET", path)
         assert status == 503
-        assert told["conditions"][0]["reason"] == "MajorityLost"
-    assert (await client.ask("GET", "/livez"))[0] == 200
+        assert result["conditions"][0]["reason"] == "MajorityLost"
+    assert (await client.request("GET", "/livez"))[0] == 200
 
 
-async def test_a_write_that_got_no_answer_is_unknown_and_a_read_is_not_hung(etcd):
+async def test_unresponsive_etcd_gives_unknown_outcome_for_writes_and_503_for_reads(etcd):
     async with serving(etcd.client_url, timeout=0.5) as client:
-        await client.ask("PUT", "/v1/keys/a", b"1")
+        await client.request("PUT", "/v1/keys/a", b"1")
         etcd.process.send_signal(signal.SIGSTOP)
         # Until all of its threads stand still it could answer.
         os.waitid(os.P_PID, etcd.process.pid, os.WSTOPPED)
         try:
-            status, _, told = await client.ask("PUT", "/v1/keys/a", b"2")
-            assert (status, told["outcome"]) == (504, "unknown")
-            status, _, told = await client.ask("GET", "/v1/keys/a")
+            status, _, result = await client.request("PUT", "/v1/keys/a", b"2")
+            assert (status, result["outcome"]) == (504, "unknown")
+            status, _, result = await client.request("GET", "/v1/keys/a")
             assert status == 503
         finally:
             etcd.process.send_signal(signal.SIGCONT)
 
 
-async def test_a_watch_of_the_api_tells_changes_and_ends_with_where_to_go_on(etcd):
+async def test_watch_streams_changes_and_ends_with_a_resume_revision_on_quorum_loss(etcd):
     async with serving(etcd.client_url, quiet_seconds=0.05) as client:
-        first = (await client.ask("PUT", "/v1/keys/a", b"1"))[2]["revision"]
+        first = (await client.request("PUT", "/v1/keys/a", b"1"))[2]["revision"]
         url = f"{client.base}/v1/watch?prefix=a&revision={first}"
-        async with client.session.get(url) as answer:
+        async with client.session.get(url) as response:
             line = {"events": []}
             while not line["events"]:
-                line = json.loads(await answer.content.readline())
+                line = json.loads(await response.content.readline())
             assert (line["revision"], line["events"][0]["value"]) == (first, "MQ==")
-            await client.known(ALONE)
-            rest = [json.loads(line) async for line in answer.content]
+            await client.set_status(NO_QUORUM)
+            rest = [json.loads(line) async for line in response.content]
             assert (rest[-1]["reason"], rest[-1]["resume"]) == ("QuorumHeld", first + 1)
 
 
 @pytest.mark.slow
-async def test_a_client_that_reads_nothing_loses_its_watch_and_holds_no_memory(etcd):
+async def test_watch_client_that_reads_nothing_is_disconnected(etcd):
     async with serving(etcd.client_url, write_seconds=0.3) as client:
         reader, writer = await asyncio.open_connection("127.0.0.1", client.port, limit=1024)
         writer.write(b"GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n")
         await reader.readline()
         async with asyncio.timeout(100):
             for number in range(60):
-                await client.ask("PUT", f"/v1/keys/{number}", bytes(200_000))
+                await client.request("PUT", f"/v1/keys/{number}", bytes(200_000))
         await asyncio.sleep(0.5)
         with pytest.raises(asyncio.IncompleteReadError):
             await reader.readexactly(60 * 200_000)
         writer.close()
 
 
-async def test_a_client_that_reads_slowly_keeps_its_watch_however_large_a_line_is(etcd):
+async def test_slow_watch_client_stays_connected_during_a_large_line(etcd):
     async with serving(etcd.client_url, write_seconds=2) as client:
         # What the system takes off the hands of the API would hide the client's pace.
         client.server._ports[0]._server.sockets[0].setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 14)
-        made = (await client.ask("PUT", "/v1/keys/a", bytes(MOST_VALUE_BYTES)))[2]["revision"]
+        revision = (await client.request("PUT", "/v1/keys/a", bytes(MAX_VALUE_BYTES)))[2]["revision"]
         reader, writer = await asyncio.open_connection("127.0.0.1", client.port, limit=1 << 14)
         writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 14)
-        writer.write(b"GET /v1/watch?revision=%d HTTP/1.1\r\nHost: x\r\n\r\n" % made)
-        seen = 0
-        while seen < MOST_VALUE_BYTES * 4 // 3:
-            piece = await reader.read(1 << 14)
-            assert piece, f"cut off after {seen} bytes"
-            seen += len(piece)
+        writer.write(b"GET /v1/watch?revision=%d HTTP/1.1\r\nHost: x\r\n\r\n" % revision)
+        received = 0
+        while received < MAX_VALUE_BYTES * 4 // 3:
+            chunk = await reader.read(1 << 14)
+            assert chunk, f"cut off after {received} bytes"
+            received += len(chunk)
             await asyncio.sleep(0.08)
         writer.close()
 
 
-async def test_a_number_of_wanted_voters_reaches_the_agent(client):
-    assert (await client.ask("POST", "/v1/members", b'{"voters": 5}'))[0] == 202
-    assert client.agent.wanted_voters == [5]
-    _, _, told = await client.ask("GET", "/v1/members")
-    assert [each["name"] for each in told["members"]] == ["a", "b", "c"]
+async def test_desired_voter_count_is_passed_to_the_agent(client):
+    assert (await client.request("POST", "/v1/members", b'{"voters": 5}'))[0] == 202
+    assert client.agent.requested_voters == [5]
+    _, _, result = await client.request("GET", "/v1/members")
+    assert [each["name"] for each in result["members"]] == ["a", "b", "c"]
 
 
-async def test_status_is_a_document_that_other_agents_read(client):
-    client.agent.now = replace(STEADY, last_snapshot=SNAPSHOT)
-    _, _, told = await client.ask("GET", "/status")
-    assert replace(read_status(json.dumps(told).encode()), conditions=()) == client.agent.now
-    assert (await client.ask("POST", "/v1/snapshots"))[0] == 201
-    _, _, told = await client.ask("GET", "/v1/snapshots")
-    assert told["last_snapshot"]["sha256"] == "00"
+async def test_status_can_be_parsed_by_other_agents_and_last_snapshot_is_reported(client):
+    client.agent.current_status = replace(HEALTHY, last_snapshot=SNAPSHOT)
+    _, _, result = await client.request("GET", "/status")
+    assert replace(read_status(json.dumps(result).encode()), conditions=()) == client.agent.current_status
+    assert (await client.request("POST", "/v1/snapshots"))[0] == 201
+    _, _, result = await client.request("GET", "/v1/snapshots")
+    assert result["last_snapshot"]["sha256"] == "00"
 
 
-async def test_a_snapshot_that_fails_after_its_client_gave_up_is_told_in_one_line(
-    client, monkeypatch, caplog
-):
-    monkeypatch.setattr("dwcp_runtime.consensus.api.routes.SNAPSHOT_SECONDS", 0.05)
-    unheard = []
-    asyncio.get_running_loop().set_exception_handler(lambda _, context: unheard.append(context))
-    goes_on = asyncio.Event()
+async def test_snapshot_that_fails_after_its_request_timed_out_is_logged_once(client, monkeypatch, caplog):
+    monkeypatch.setattr("dwcp_runtime.consensus.api.routes.SNAPSHOT_TIMEOUT_SECONDS", 0.05)
+    unhandled = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: unhandled.append(context))
+    resume = asyncio.Event()
 
     async def snapshot():
-        await goes_on.wait()
-        raise RefusedError("the disk is full", allowed="more room")
+        await resume.wait()
+        raise RequestRejectedError("the disk is full", allowed="more room")
 
     client.agent.snapshot = snapshot
-    status, _, told = await client.ask("POST", "/v1/snapshots")
-    assert (status, told["error"]) == (504, "the snapshot is still in progress after 0.05 s")
-    goes_on.set()
+    status, _, result = await client.request("POST", "/v1/snapshots")
+    assert (status, result["error"]) == (504, "the snapshot is still in progress after 0.05 s")
+    resume.set()
     await asyncio.sleep(0.05)
     gc.collect()
     assert [record.message for record in caplog.records] == ["snapshot-failed"]
-    assert unheard == []
-    monkeypatch.setattr("dwcp_runtime.consensus.api.routes.SNAPSHOT_SECONDS", 5)
-    status, _, told = await client.ask("POST", "/v1/snapshots")
-    assert (status, told["error"], told["allowed"]) == (409, "the disk is full", "more room")
+    assert unhandled == []
+    monkeypatch.setattr("dwcp_runtime.consensus.api.routes.SNAPSHOT_TIMEOUT_SECONDS", 5)
+    status, _, result = await client.request("POST", "/v1/snapshots")
+    assert (status, result["error"], result["allowed"]) == (409, "the disk is full", "more room")
 
 
 async def test_commits_are_counted_on_the_metrics_port(client):
-    await client.ask("PUT", "/v1/keys/a", b"1")
-    async with client.session.get(client.metrics) as answer:
-        text = await answer.text()
+    await client.request("PUT", "/v1/keys/a", b"1")
+    async with client.session.get(client.metrics) as response:
+        text = await response.text()
     assert f"{contract.COMMIT_DURATION.name}_count 1.0" in text
 
 
-async def test_a_body_that_never_arrives_does_not_hold_its_handler(etcd):
+async def test_incomplete_body_times_out_with_408(etcd):
     async with serving(etcd.client_url, body_seconds=0.2) as client:
         reader, writer = await asyncio.open_connection("127.0.0.1", client.port)
         writer.write(b"PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nab")
@@ -331,11 +327,11 @@ async def test_a_body_that_never_arrives_does_not_hold_its_handler(etcd):
         writer.close()
 
 
-async def test_a_client_that_goes_amid_its_body_is_no_fault_of_the_agent(client, caplog):
+async def test_client_disconnect_mid_body_is_not_logged_as_an_error(client, caplog):
     reader, writer = await asyncio.open_connection("127.0.0.1", client.port)
     writer.write(b"PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\nExpect: 100-continue\r\n\r\n")
     assert b"100 Continue" in await reader.readline()
     writer.transport.abort()
     for _ in range(3):
-        assert (await client.ask("GET", "/livez"))[0] == 200
+        assert (await client.request("GET", "/livez"))[0] == 200
     assert caplog.records == []

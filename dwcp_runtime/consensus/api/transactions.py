@@ -16,31 +16,31 @@ from typing import Annotated, Final
 
 from msgspec import Meta, Struct, field
 
-from charts_py.contract.processes.consensus_memory import ENTRY_BYTES
+from charts_py.contract.processes.consensus_memory import MAX_ENTRY_BYTES
 from dwcp_runtime.consensus.api import key_encoding, request_parsing
 from dwcp_runtime.consensus.api.responses import NOT_DONE
-from dwcp_runtime.consensus.etcd.formats.messages import Json, TxnResult, delete_op, mod_is, put_op
+from dwcp_runtime.consensus.etcd.formats.messages import Json, TxnResult, compare_revision, delete_op, put_op
 from dwcp_runtime.process.http_error import HttpError
 
-MOST_VALUE_BYTES: Final = 1 << 20
+MAX_VALUE_BYTES: Final = 1 << 20
 
-MOST_PARTS: Final = 128
+MAX_OPERATIONS: Final = 128
 """Conditions, and as many writes. etcd's --max-txn-ops is 128 by default."""
 
-MOST_BYTES: Final = ENTRY_BYTES
+MAX_TRANSACTION_BYTES: Final = MAX_ENTRY_BYTES
 """Of all keys and values. etcd's --max-request-bytes is 1.5 MiB by default."""
 
-MOST_DELETED: Final = 20_000
+MAX_DELETED_KEYS: Final = 20_000
 """Keys that begin with a deleted prefix. Whoever watches them gets all of them as one change."""
 
-MOST_BODY_BYTES: Final = 4 << 20
+MAX_BODY_BYTES: Final = 4 << 20
 """Of the request. Percent-encoding makes three bytes of one."""
 
-PART_BYTES: Final = 64
+OPERATION_OVERHEAD_BYTES: Final = 64
 """What etcd's own form of a part takes beside key and value, at most."""
 
 ALLOWED: Final = (
-    f'{{"if": [{{"key": KEY, "revision": REVISION}}], "do": [WRITE]}}, with at most {MOST_PARTS} '
+    f'{{"if": [{{"key": KEY, "revision": REVISION}}], "do": [WRITE]}}, with at most {MAX_OPERATIONS} '
     "entries in each list. REVISION is the revision of the key's last write, or 0 if the key must not "
     'exist. WRITE is {"put": KEY, "value": BASE64} or {"put": KEY, "text": TEXT} (both accept '
     '"lease": LEASE), {"delete": KEY} or {"delete_prefix": PREFIX}'
@@ -49,12 +49,12 @@ ALLOWED: Final = (
 
 class _Condition(Struct, forbid_unknown_fields=True):
     key: str
-    revision: Annotated[int, Meta(ge=0, le=request_parsing.MOST_REVISION)]
+    revision: Annotated[int, Meta(ge=0, le=request_parsing.MAX_REVISION)]
 
 
 class _Body(Struct, forbid_unknown_fields=True):
-    do: Annotated[list[dict[str, str]], Meta(min_length=1, max_length=MOST_PARTS)]
-    conditions: Annotated[list[_Condition], Meta(max_length=MOST_PARTS)] = field(
+    do: Annotated[list[dict[str, str]], Meta(min_length=1, max_length=MAX_OPERATIONS)]
+    conditions: Annotated[list[_Condition], Meta(max_length=MAX_OPERATIONS)] = field(
         name="if", default_factory=list
     )
 
@@ -100,84 +100,87 @@ class Transaction:
     def deletions(self) -> tuple[Delete, ...]:
         return tuple(write for write in self.writes if isinstance(write, Delete))
 
-    def request(self) -> tuple[list[Json], list[Json], list[Json]]:
+    def etcd_request(self) -> tuple[list[Json], list[Json], list[Json]]:
         """For etcd: the comparisons, the writes, and the reads that tell how the keys are if they don't
         hold."""
-        keys = [key_encoding.stored(each.key) for each in self.conditions]
+        keys = [key_encoding.to_etcd_key(each.key) for each in self.conditions]
         return (
-            [mod_is(key, each.revision) for key, each in zip(keys, self.conditions, strict=True)],
-            [_operation(write) for write in self.writes],
+            [compare_revision(key, each.revision) for key, each in zip(keys, self.conditions, strict=True)],
+            [_etcd_operation(write) for write in self.writes],
             [{"request_range": {"key": key, "keys_only": True}} for key in keys],
         )
 
     def conflicts(self, result: TxnResult) -> list[Condition]:
         """How the keys are whose conditions didn't hold."""
-        found = [each.response_range.kvs for each in result.responses]
-        now = [kvs[0].mod_revision if kvs else 0 for kvs in found]
+        ranges = [condition.response_range.kvs for condition in result.responses]
+        revisions = [kvs[0].mod_revision if kvs else 0 for kvs in ranges]
         return [
-            Condition(key=each.key, revision=current)
-            for each, current in zip(self.conditions, now, strict=True)
-            if each.revision != current
+            Condition(key=condition.key, revision=current)
+            for condition, current in zip(self.conditions, revisions, strict=True)
+            if condition.revision != current
         ]
 
 
-def read(body: bytes) -> Transaction:
+def parse(body: bytes) -> Transaction:
     """The transaction in the body of a request. Raises HttpError."""
-    asked = request_parsing.body(
+    decoded = request_parsing.parse_body(
         body, _Body, "the request body is not a valid transaction", allowed=ALLOWED, outcome=NOT_DONE
     )
     conditions = tuple(
-        Condition(key=request_parsing.key(each.key), revision=each.revision) for each in asked.conditions
+        Condition(key=request_parsing.parse_key(each.key), revision=each.revision)
+        for each in decoded.conditions
     )
     if len({each.key for each in conditions}) < len(conditions):
-        raise _wrong("the transaction has two conditions for the same key", "one condition per key")
-    found = Transaction(conditions=conditions, writes=tuple(map(_write, asked.do)))
-    puts = {put.key: len(put.value) for put in found.puts}
+        raise _invalid("the transaction has two conditions for the same key", "one condition per key")
+    transaction = Transaction(conditions=conditions, writes=tuple(map(_parse_write, decoded.do)))
+    puts = {put.key: len(put.value) for put in transaction.puts}
     # etcd refuses to write a key twice at once: nobody could say which write is the last one.
-    if len(puts) < len(found.puts) or any(each.touches(puts) for each in found.deletions):
-        raise _wrong("the transaction writes the same key twice", "one write per key")
-    size = sum(PART_BYTES + 2 * len(each.key) for each in conditions)
-    size += sum(PART_BYTES + len(write.key) for write in found.writes) + sum(puts.values())
-    if size > MOST_BYTES:
+    if len(puts) < len(transaction.puts) or any(each.touches(puts) for each in transaction.deletions):
+        raise _invalid("the transaction writes the same key twice", "one write per key")
+    size = sum(OPERATION_OVERHEAD_BYTES + 2 * len(each.key) for each in conditions)
+    size += sum(OPERATION_OVERHEAD_BYTES + len(write.key) for write in transaction.writes) + sum(
+        puts.values()
+    )
+    if size > MAX_TRANSACTION_BYTES:
         raise _too_large(
             f"the transaction is too large: its keys and values take {size} bytes",
-            f"at most {MOST_BYTES} bytes per transaction",
+            f"at most {MAX_TRANSACTION_BYTES} bytes per transaction",
         )
-    return found
+    return transaction
 
 
-def _operation(write: Put | Delete) -> Json:
+def _etcd_operation(write: Put | Delete) -> Json:
     if isinstance(write, Put):
-        return put_op(key_encoding.stored(write.key), write.value, lease=write.lease)
+        return put_op(key_encoding.to_etcd_key(write.key), write.value, lease=write.lease)
     if write.prefix:
-        return delete_op(*key_encoding.below(write.key))
-    return delete_op(key_encoding.stored(write.key))
+        return delete_op(*key_encoding.prefix_range(write.key))
+    return delete_op(key_encoding.to_etcd_key(write.key))
 
 
-def _write(fields: Mapping[str, str]) -> Put | Delete:
+def _parse_write(fields: Mapping[str, str]) -> Put | Delete:
     match fields:
-        case {"put": key, "value": value, **more} if more.keys() <= {"lease"}:
+        case {"put": key, "value": value, **extra} if extra.keys() <= {"lease"}:
             try:
-                return _put(key, b64decode(value, validate=True), more)
+                return _parse_put(key, b64decode(value, validate=True), extra)
             except ValueError:
-                raise _wrong(f"the value of {key!r:.60} is not valid base64", ALLOWED) from None
-        case {"put": key, "text": text, **more} if more.keys() <= {"lease"}:
-            return _put(key, text.encode(), more)
-        case {"delete": key, **more} if not more:
-            return Delete(key=request_parsing.key(key))
-        case {"delete_prefix": key, **more} if not more:
-            return Delete(key=request_parsing.key(key), prefix=True)
-    raise _wrong(f"invalid write operation: {fields!r:.80}", ALLOWED)
+                raise _invalid(f"the value of {key!r:.60} is not valid base64", ALLOWED) from None
+        case {"put": key, "text": text, **extra} if extra.keys() <= {"lease"}:
+            return _parse_put(key, text.encode(), extra)
+        case {"delete": key, **extra} if not extra:
+            return Delete(key=request_parsing.parse_key(key))
+        case {"delete_prefix": key, **extra} if not extra:
+            return Delete(key=request_parsing.parse_key(key), prefix=True)
+    raise _invalid(f"invalid write operation: {fields!r:.80}", ALLOWED)
 
 
-def _put(key: str, value: bytes, more: Mapping[str, str]) -> Put:
-    if len(value) > MOST_VALUE_BYTES:
-        raise _too_large(f"the value is too large: {len(value)} bytes", f"at most {MOST_VALUE_BYTES} bytes")
-    lease = request_parsing.lease(more["lease"]) if "lease" in more else 0
-    return Put(key=request_parsing.key(key), value=value, lease=lease)
+def _parse_put(key: str, value: bytes, extra: Mapping[str, str]) -> Put:
+    if len(value) > MAX_VALUE_BYTES:
+        raise _too_large(f"the value is too large: {len(value)} bytes", f"at most {MAX_VALUE_BYTES} bytes")
+    lease = request_parsing.parse_lease(extra["lease"]) if "lease" in extra else 0
+    return Put(key=request_parsing.parse_key(key), value=value, lease=lease)
 
 
-def _wrong(error: str, allowed: str) -> HttpError:
+def _invalid(error: str, allowed: str) -> HttpError:
     return HttpError(HTTPStatus.BAD_REQUEST, error, allowed, outcome=NOT_DONE)
 
 

@@ -8,26 +8,26 @@ from dwcp_runtime.consensus.api.transactions import Condition, Delete, Put
 from dwcp_runtime.process.http_error import HttpError
 
 
-def told(body) -> str:
-    with pytest.raises(HttpError) as refused:
-        transactions.read(body if isinstance(body, bytes) else json.dumps(body).encode())
-    fields = refused.value.fields
+def parse_error(body) -> str:
+    with pytest.raises(HttpError) as raised:
+        transactions.parse(body if isinstance(body, bytes) else json.dumps(body).encode())
+    fields = raised.value.fields
     assert fields["allowed"]
     return fields["error"]
 
 
-def test_a_transaction_is_read_with_its_keys_decoded():
-    found = transactions.read(
+def test_transaction_is_parsed_with_decoded_keys():
+    transaction = transactions.parse(
         b'{"if": [{"key": "a", "revision": 0}], "do": [{"put": "a", "text": "b"}, {"delete": "c"}]}'
     )
-    assert found.conditions == (Condition(key=b"a", revision=0),)
-    assert found.writes == (Put(key=b"a", value=b"b"), Delete(key=b"c"))
-    found = transactions.read(b'{"do": [{"put": "a%2F%FF", "value": "AP8="}]}')
-    assert found.writes == (Put(key=b"a/\xff", value=b"\x00\xff"),)
+    assert transaction.conditions == (Condition(key=b"a", revision=0),)
+    assert transaction.writes == (Put(key=b"a", value=b"b"), Delete(key=b"c"))
+    transaction = transactions.parse(b'{"do": [{"put": "a%2F%FF", "value": "AP8="}]}')
+    assert transaction.writes == (Put(key=b"a/\xff", value=b"\x00\xff"),)
 
 
 @pytest.mark.parametrize(
-    ("body", "where"),
+    ("body", "pattern"),
     [
         (b"{", "truncated"),
         ([], "got `array`"),
@@ -45,19 +45,21 @@ def test_a_transaction_is_read_with_its_keys_decoded():
         ({"if": [{"key": "a", "revision": True}], "do": [{"delete": "a"}]}, r"\$\.if\[0\]\.revision"),
     ],
 )
-def test_what_is_no_transaction_is_refused_with_the_place(body, where):
-    assert re.search(where, told(body))
+def test_invalid_transaction_is_rejected_with_the_error_location(body, pattern):
+    assert re.search(pattern, parse_error(body))
 
 
-def test_a_key_is_written_once_and_has_one_condition():
-    assert "same key twice" in told({"do": [{"put": "a", "text": ""}, {"put": "%61", "text": ""}]})
-    assert "same key twice" in told({"do": [{"put": "a", "text": ""}, {"delete": "a"}]})
-    assert "same key twice" in told({"do": [{"delete_prefix": "a/"}, {"put": "a/b", "text": ""}]})
+def test_duplicate_write_or_condition_for_a_key_is_rejected():
+    assert "same key twice" in parse_error({"do": [{"put": "a", "text": ""}, {"put": "%61", "text": ""}]})
+    assert "same key twice" in parse_error({"do": [{"put": "a", "text": ""}, {"delete": "a"}]})
+    assert "same key twice" in parse_error({"do": [{"delete_prefix": "a/"}, {"put": "a/b", "text": ""}]})
     twice = [{"key": "a", "revision": 0}, {"key": "a", "revision": 1}]
-    assert "two conditions" in told({"if": twice, "do": [{"delete": "b"}]})
+    assert "two conditions" in parse_error({"if": twice, "do": [{"delete": "b"}]})
 
 
-def test_what_etcd_would_not_take_is_refused_by_its_size():
+def test_oversized_transaction_or_value_is_rejected():
     value = "x" * (1 << 20)
-    assert "keys and values" in told({"do": [{"put": "a", "text": value}, {"put": "b", "text": value}]})
-    assert "the value is too large" in told({"do": [{"put": "a", "text": value + "x"}]})
+    assert "keys and values" in parse_error(
+        {"do": [{"put": "a", "text": value}, {"put": "b", "text": value}]}
+    )
+    assert "the value is too large" in parse_error({"do": [{"put": "a", "text": value + "x"}]})

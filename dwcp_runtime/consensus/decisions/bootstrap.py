@@ -14,8 +14,8 @@ from typing import Final
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, ordinal_of
 from dwcp_runtime.consensus.decisions.view import SharedState, Timings
 
-FOUNDING_ORDINAL: Final = 0
-UNREADABLE: Final = "the bootstrap grant cannot be read"
+BOOTSTRAP_ORDINAL: Final = 0
+GRANT_UNREADABLE: Final = "the bootstrap grant cannot be read"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,7 +52,7 @@ class Disk(DiskState):
     log_cluster_id: int | None = None
     """Like `cluster_id`, but by etcd's log itself, which people may have put there. None: it doesn't say."""
     log_member_id: int | None = None
-    store_members: frozenset[int] = frozenset()
+    database_members: frozenset[int] = frozenset()
     """Ids of all members that etcd's database has ever known. Empty: it doesn't say."""
     log_runs: int | None = None
     """The same as it is written beside the log. It is behind if people have put back older data."""
@@ -95,14 +95,14 @@ class ListedMember:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Group(SharedState):
+class Cluster(SharedState):
     """A group that answered a linearizable member list, so a quorum of it stands."""
 
     cluster_id: int
     members: tuple[ListedMember, ...]
-    in_place: bool = True
+    matches_peers: bool = True
     """Whether its members are where those of the own pattern are to be."""
-    through: PeerAddress | None = None
+    responder: PeerAddress | None = None
     """Who has answered for it."""
 
     @property
@@ -112,22 +112,22 @@ class Group(SharedState):
 
     def admitted_for(self, instance: str | None) -> ListedMember | None:
         """The member that was admitted for this disk."""
-        found = (member for member in self.members if self.admitted.get(member.id) == instance)
-        return next(found, None) if instance is not None else None
+        matches = (member for member in self.members if self.admitted.get(member.id) == instance)
+        return next(matches, None) if instance is not None else None
 
 
 @dataclass(frozen=True, kw_only=True)
-class Answering:
+class DiscoveredClusters:
     """The groups that answer at the peers' addresses, by what they are to a member: see `kinship`."""
 
-    own: Group | None = None
-    unclear: Group | None = None
+    own: Cluster | None = None
+    unclear: Cluster | None = None
     """One that may be the own group."""
-    others: tuple[Group, ...] = ()
+    others: tuple[Cluster, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
-class NameDisk:
+class AssignDiskId:
     """Give the empty disk an instance, and have it on the disk before anything else is done."""
 
 
@@ -139,7 +139,7 @@ class TakeGrant:
 
 
 @dataclass(frozen=True, kw_only=True)
-class StartNewGroup:
+class StartNewCluster:
     """Start etcd as the only member of a new group, then record that the group is founded."""
 
     epoch: int
@@ -155,7 +155,7 @@ class Restart:
 
 
 @dataclass(frozen=True, kw_only=True)
-class AskToJoin:
+class RequestJoin:
     """Ask the group to admit this instance as a learner, and keep asking."""
 
     instance: str
@@ -172,149 +172,166 @@ class StartAdmitted:
 class SetAside:
     """Move the data away, so that it can't come back by itself, and begin with an empty, unnamed disk."""
 
-    why: str
+    reason: str
 
 
 @dataclass(frozen=True, kw_only=True)
 class Wait:
     """Change nothing, and decide again later."""
 
-    why: str
+    reason: str
     retired: bool = False
     """Whether it waits because the group wants fewer voters, and not because something is missing."""
 
 
-Start = NameDisk | TakeGrant | StartNewGroup | Restart | AskToJoin | StartAdmitted | SetAside | Wait
+StartAction = (
+    AssignDiskId | TakeGrant | StartNewCluster | Restart | RequestJoin | StartAdmitted | SetAside | Wait
+)
 
 
-def decide_start(name: str, disk: Disk, grant: Grant, found: Answering) -> Start:
+def decide_start(name: str, disk: Disk, grant: Grant, discovered: DiscoveredClusters) -> StartAction:
     """What the member `name` does next on its way up."""
-    ordinal, group, unclear = ordinal_of(name), found.own, found.unclear
+    ordinal, cluster, unclear = ordinal_of(name), discovered.own, discovered.unclear
     if disk.has_data:
-        foreign = why_foreign(name, disk, group)
-        return _with_foreign_data(foreign, group) if foreign else _with_data(disk, grant, group, unclear)
+        foreign = foreign_data_reason(name, disk, cluster)
+        return (
+            _decide_with_foreign_data(foreign, cluster)
+            if foreign
+            else _decide_with_data(disk, grant, cluster, unclear)
+        )
     if disk.instance is None:
-        return NameDisk()
+        return AssignDiskId()
     if disk.started:
-        return SetAside(why="etcd has run on this disk before, but its data is missing")
-    if group is not None:
-        return _towards(group, name, ordinal, disk.instance, grant)
-    return _alone(
-        ordinal, disk.instance, grant, unclear or next((g for g in found.others if g.in_place), None)
+        return SetAside(reason="etcd has run on this disk before, but its data is missing")
+    if cluster is not None:
+        return _decide_join(cluster, name, ordinal, disk.instance, grant)
+    return _decide_without_cluster(
+        ordinal,
+        disk.instance,
+        grant,
+        unclear or next((g for g in discovered.others if g.matches_peers), None),
     )
 
 
-def why_foreign(name: str, disk: Disk, group: Group | None = None) -> str | None:
+def foreign_data_reason(name: str, disk: Disk, cluster: Cluster | None = None) -> str | None:
     """Why the data is not what the member `name` had when its etcd ended, as a part of a sentence; None if
     nothing speaks against it. Such data was put there by people. Started, it would be a second group, another
     member twice, or a voter that has forgotten what it acknowledged.
 
     Names are compared by their ordinals: the members of a group may all be renamed.
     """
-    written, found = (disk.member_id, disk.cluster_id), (disk.log_member_id, disk.log_cluster_id)
+    recorded_ids, log_ids = (disk.member_id, disk.cluster_id), (disk.log_member_id, disk.log_cluster_id)
     if disk.instance is None or (disk.cluster_id is None and disk.epoch is None):
-        return f"it belongs to {_whose(*found)} and was not created by an agent"
-    if None not in (*written, *found) and written != found:
-        return f"it belongs to {_whose(*found)}, but this disk last held {_whose(*written)}"
-    if disk.store_members and disk.log_member_id and disk.log_member_id not in disk.store_members:
+        return f"it belongs to {_describe_owner(*log_ids)} and was not created by an agent"
+    if None not in (*recorded_ids, *log_ids) and recorded_ids != log_ids:
+        return f"it belongs to {_describe_owner(*log_ids)}, but this disk last held {_describe_owner(*recorded_ids)}"
+    if disk.database_members and disk.log_member_id and disk.log_member_id not in disk.database_members:
         return f"its database belongs to another cluster, which has no member {disk.log_member_id:x}"
     if disk.runs > (disk.log_runs or 0):
         return "it is older than the data that this disk last held, or it was recreated"
-    listed = group.members if group is not None and group.cluster_id == disk.cluster_id else ()
+    listed = cluster.members if cluster is not None and cluster.cluster_id == disk.cluster_id else ()
     owners = (disk.member_name, *(member.name for member in listed if member.id == disk.member_id))
     other = next((owner for owner in owners if owner and ordinal_of(owner) != ordinal_of(name)), None)
     return f"it belongs to {other}" if other is not None else None
 
 
-def _whose(member_id: int | None, cluster_id: int | None) -> str:
+def _describe_owner(member_id: int | None, cluster_id: int | None) -> str:
     return f"member {member_id or 0:x} of cluster {cluster_id or 0:x}"
 
 
-def _with_foreign_data(why: str, group: Group | None) -> Start:
-    if group is not None:
-        return SetAside(why=f"this member's data was replaced: {why}. The cluster has a quorum without it")
+def _decide_with_foreign_data(reason: str, cluster: Cluster | None) -> StartAction:
+    if cluster is not None:
+        return SetAside(
+            reason=f"this member's data was replaced: {reason}. The cluster has a quorum without it"
+        )
     return Wait(
-        why=f"this member's data was replaced, so etcd will not start: {why}. Start the other members: "
+        reason=f"this member's data was replaced, so etcd will not start: {reason}. Start the other members: "
         "once they have a quorum, this member sets its data aside and joins them. If their data is "
         "lost, rebuild the cluster from this data with `dwcp-runtime consensus recover`, or from a "
         "snapshot with `dwcp-runtime consensus recover --snapshot FILE`"
     )
 
 
-def _with_data(disk: Disk, grant: Grant, group: Group | None, unclear: Group | None) -> Start:
+def _decide_with_data(
+    disk: Disk, grant: Grant, cluster: Cluster | None, unclear: Cluster | None
+) -> StartAction:
     epoch = disk.epoch or 1
     newest = max(
-        grant.epoch if grant.state is GrantState.GIVEN else 0, group.epoch if group is not None else 0
+        grant.epoch if grant.state is GrantState.GIVEN else 0, cluster.epoch if cluster is not None else 0
     )
     if newest > epoch:
         return SetAside(
-            why=f"the data is from epoch {epoch}, but the cluster was recovered as epoch {newest}; a "
+            reason=f"the data is from epoch {epoch}, but the cluster was recovered as epoch {newest}; a "
             "member of the old cluster must not vote again"
         )
-    differs = group if group is not None and disk.cluster_id != group.cluster_id else unclear
-    if differs is not None and disk.cluster_id is not None:
+    conflicting = cluster if cluster is not None and disk.cluster_id != cluster.cluster_id else unclear
+    if conflicting is not None and disk.cluster_id is not None:
         return Wait(
-            why=f"the data belongs to cluster {disk.cluster_id:x}, but the peers belong to cluster "
-            f"{differs.label}, and no recovery links the two. Move the data away manually if you do "
+            reason=f"the data belongs to cluster {disk.cluster_id:x}, but the peers belong to cluster "
+            f"{conflicting.label}, and no recovery links the two. Move the data away manually if you do "
             "not need it, or stop those peers"
         )
-    if group is not None and disk.cluster_id is not None:
-        if disk.member_id is not None and all(m.id != disk.member_id for m in group.members):
-            return SetAside(why=f"member {disk.member_id:x} was removed from the cluster")
-        return Restart(record_grant=_unrecorded(grant))
+    if cluster is not None and disk.cluster_id is not None:
+        if disk.member_id is not None and all(m.id != disk.member_id for m in cluster.members):
+            return SetAside(reason=f"member {disk.member_id:x} was removed from the cluster")
+        return Restart(record_grant=_needs_recording(grant))
     if grant.state is GrantState.UNKNOWN:
         return Wait(
-            why=f"{grant.problem or UNREADABLE}, and no peer responds, so the agent cannot tell whether "
+            reason=f"{grant.problem or GRANT_UNREADABLE}, and no peer responds, so the agent cannot tell whether "
             "the cluster was recovered without this data"
         )
-    return Restart(record_grant=_unrecorded(grant))
+    return Restart(record_grant=_needs_recording(grant))
 
 
-def _unrecorded(grant: Grant) -> bool:
+def _needs_recording(grant: Grant) -> bool:
     return grant.state is GrantState.ABSENT or (grant.state is GrantState.GIVEN and not grant.founded)
 
 
-def _towards(group: Group, name: str, ordinal: int | None, instance: str, grant: Grant) -> Start:
-    if (mine := group.admitted_for(instance)) is not None:
-        return StartAdmitted(member_id=mine.id)
-    if grant.state is GrantState.ABSENT and ordinal == FOUNDING_ORDINAL:
+def _decide_join(
+    cluster: Cluster, name: str, ordinal: int | None, instance: str, grant: Grant
+) -> StartAction:
+    if (admitted := cluster.admitted_for(instance)) is not None:
+        return StartAdmitted(member_id=admitted.id)
+    if grant.state is GrantState.ABSENT and ordinal == BOOTSTRAP_ORDINAL:
         return Wait(
-            why=f"the bootstrap grant does not exist, and the peers belong to cluster {group.label}. If "
+            reason=f"the bootstrap grant does not exist, and the peers belong to cluster {cluster.label}. If "
             "this member belongs to that cluster, its agents will write the grant within seconds; if "
             "they use a different grant or none, start this member with the same setting. To bootstrap "
             "a separate cluster, stop those peers"
         )
-    if ordinal is not None and group.wanted_voters is not None and ordinal >= group.wanted_voters:
+    if ordinal is not None and cluster.desired_voters is not None and ordinal >= cluster.desired_voters:
         return Wait(
-            why=f"retired: the desired number of voters is {group.wanted_voters}, so only ordinals below "
-            f"{group.wanted_voters} can join; raise the number to admit {name}",
+            reason=f"retired: the desired number of voters is {cluster.desired_voters}, so only ordinals below "
+            f"{cluster.desired_voters} can join; raise the number to admit {name}",
             retired=True,
         )
-    return AskToJoin(instance=instance)
+    return RequestJoin(instance=instance)
 
 
-def _alone(ordinal: int | None, instance: str, grant: Grant, there: Group | None) -> Start:
+def _decide_without_cluster(
+    ordinal: int | None, instance: str, grant: Grant, other_cluster: Cluster | None
+) -> StartAction:
     """`there`: a group that is not known to be the own one, and whose members are in the own ones' places."""
-    if there is not None:
+    if other_cluster is not None:
         return Wait(
-            why=f"the peers belong to cluster {there.label}, and this member is not known to belong to it. "
+            reason=f"the peers belong to cluster {other_cluster.label}, and this member is not known to belong to it. "
             "To join it, pass that cluster's grant with --founding-grant; otherwise stop those peers"
         )
     if grant.state is GrantState.UNUSED:
-        return Wait(why="no peer responds, and bootstrapping a new cluster requires --founding-grant")
+        return Wait(reason="no peer responds, and bootstrapping a new cluster requires --founding-grant")
     if grant.state is GrantState.UNKNOWN:
-        return Wait(why=f"no peer responds, and {grant.problem or UNREADABLE}")
+        return Wait(reason=f"no peer responds, and {grant.problem or GRANT_UNREADABLE}")
     if grant.state is GrantState.ABSENT:
-        if ordinal != FOUNDING_ORDINAL:
+        if ordinal != BOOTSTRAP_ORDINAL:
             return Wait(
-                why=f"no peer responds, and only the member with ordinal {FOUNDING_ORDINAL} can bootstrap "
+                reason=f"no peer responds, and only the member with ordinal {BOOTSTRAP_ORDINAL} can bootstrap "
                 "a new cluster"
             )
         return TakeGrant(instance=instance)
-    if grant.holder == instance and not grant.founded and ordinal == FOUNDING_ORDINAL:
-        return StartNewGroup(epoch=grant.epoch, mark=grant.mark or instance)
+    if grant.holder == instance and not grant.founded and ordinal == BOOTSTRAP_ORDINAL:
+        return StartNewCluster(epoch=grant.epoch, mark=grant.mark or instance)
     return Wait(
-        why="no peer responds, and this disk is empty. The cluster was bootstrapped from another disk, so "
+        reason="no peer responds, and this disk is empty. The cluster was bootstrapped from another disk, so "
         "this member will not bootstrap a second one. Bring the other members back, or follow the "
         "runbook"
     )

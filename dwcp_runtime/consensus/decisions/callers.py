@@ -7,13 +7,13 @@ from functools import lru_cache
 from typing import Final
 
 from charts_py.contract import names
-from charts_py.contract.access.certificates import REDIS_SERVICES, Holder, holders
-from dwcp_runtime.consensus.decisions.member_names import lets_in
+from charts_py.contract.access.certificates import REDIS_SERVICES, Identity, parse_identities
+from dwcp_runtime.consensus.decisions.member_names import matches_any
 
 _REDIS: Final = frozenset(REDIS_SERVICES)
 
 
-class Kind(Enum):
+class CallerKind(Enum):
     MEMBER = auto()
     """Or who got its certificate to do what members do: the operator, a backup, people in a member's pod."""
     API = auto()
@@ -27,22 +27,24 @@ class Kind(Enum):
 
 
 @lru_cache(maxsize=256)
-def kind_of(
-    certified: frozenset[str], *, members: frozenset[str], me: Holder | None, hosts: frozenset[str]
-) -> Kind:
+def classify_caller(
+    certified: frozenset[str], *, members: frozenset[str], me: Identity | None, hosts: frozenset[str]
+) -> CallerKind:
     """By the names in the certificate. `me`: the own member's role and region, None for a group that was
     started by hand. `hosts`: those that may bring copies, whose older certificates don't say so."""
-    held = holders(certified)
+    identities = parse_identities(certified)
     if (
         me is not None
-        and held
-        and all((it.environment, it.region) != (me.environment, me.region) for it in held)
+        and identities
+        and all(
+            (identity.environment, identity.region) != (me.environment, me.region) for identity in identities
+        )
     ):
-        return Kind.ELSEWHERE
-    if lets_in(members, certified):
-        return Kind.MEMBER
-    if any(it.role == "api" for it in held) or (not held and names.API in certified):
-        return Kind.API
-    if held or not _REDIS.isdisjoint(certified) or not hosts.isdisjoint(certified):
-        return Kind.PLATFORM
-    return Kind.PROGRAM
+        return CallerKind.ELSEWHERE
+    if matches_any(members, certified):
+        return CallerKind.MEMBER
+    if any(identity.role == "api" for identity in identities) or (not identities and names.API in certified):
+        return CallerKind.API
+    if identities or not _REDIS.isdisjoint(certified) or not hosts.isdisjoint(certified):
+        return CallerKind.PLATFORM
+    return CallerKind.PROGRAM

@@ -4,153 +4,159 @@ import pytest
 
 from dwcp_runtime.consensus.decisions import cluster_identity
 from dwcp_runtime.consensus.decisions.bootstrap import (
+    Cluster,
     Disk,
     Grant,
     GrantState,
-    Group,
     ListedMember,
     Restart,
     SetAside,
-    StartNewGroup,
+    StartNewCluster,
     Wait,
     decide_start,
 )
-from dwcp_runtime.consensus.decisions.cluster_identity import Kin, kin_of, sort_out
+from dwcp_runtime.consensus.decisions.cluster_identity import ClusterMatch, classify_clusters, match_cluster
 from dwcp_runtime.consensus.decisions.peer_map import parse
 from dwcp_runtime.consensus.decisions.view import Joiner
 
 ABSENT = Grant(state=GrantState.ABSENT)
 UNUSED = Grant(state=GrantState.UNUSED)
 GIVEN = Grant(state=GrantState.GIVEN, holder="disk-a", mark="ours")
-FOUNDED = replace(GIVEN, founded=True)
+BOOTSTRAPPED = replace(GIVEN, founded=True)
 
-FOUNDER = 100
-GROUP_ID = cluster_identity.founded_by(FOUNDER)
+FIRST_MEMBER_ID = 100
+CLUSTER_ID = cluster_identity.cluster_id_for(FIRST_MEMBER_ID)
 
 OURS = Disk(
     instance="disk-a",
     has_data=True,
     epoch=1,
     mark="ours",
-    cluster_id=GROUP_ID,
-    member_id=FOUNDER,
+    cluster_id=CLUSTER_ID,
+    member_id=FIRST_MEMBER_ID,
     member_name="c-0",
 )
-RELEASED = replace(OURS, mark=None)
+LEGACY = replace(OURS, mark=None)
 EMPTY = Disk(instance="disk-b")
 
-GROUP = Group(cluster_id=GROUP_ID, epoch=1, members=(), mark="ours")
-THEIRS = Group(cluster_id=8, epoch=5, members=(), mark="theirs")
+CLUSTER = Cluster(cluster_id=CLUSTER_ID, epoch=1, members=(), mark="ours")
+THEIRS = Cluster(cluster_id=8, epoch=5, members=(), mark="theirs")
 UNMARKED = replace(THEIRS, mark=None)
 
 
-def started(disk, grant, *groups, ordinal=0):
-    found = sort_out(groups, disk, grant)
-    return decide_start(f"c-{ordinal}", disk, cluster_identity.of_this_group(grant, disk), found)
+def decide(disk, grant, *clusters, ordinal=0):
+    discovered = classify_clusters(clusters, disk, grant)
+    return decide_start(f"c-{ordinal}", disk, cluster_identity.grant_for_disk(grant, disk), discovered)
 
 
-@pytest.mark.parametrize("in_place", [True, False])
-@pytest.mark.parametrize("grant", [ABSENT, UNUSED, FOUNDED])
-def test_data_stays_whatever_another_group_says_of_itself(grant, in_place):
-    for theirs in (THEIRS, replace(THEIRS, cluster_id=GROUP_ID)):
-        assert isinstance(started(OURS, grant, replace(theirs, in_place=in_place)), Restart)
+@pytest.mark.parametrize("matches_peers", [True, False])
+@pytest.mark.parametrize("grant", [ABSENT, UNUSED, BOOTSTRAPPED])
+def test_member_keeps_its_data_whatever_another_cluster_reports(grant, matches_peers):
+    for theirs in (THEIRS, replace(THEIRS, cluster_id=CLUSTER_ID)):
+        assert isinstance(decide(OURS, grant, replace(theirs, matches_peers=matches_peers)), Restart)
 
 
-def test_members_of_the_own_group_follow_when_it_was_made_anew():
-    anew = replace(GROUP, cluster_id=9, epoch=2)
-    assert isinstance(started(OURS, UNUSED, THEIRS, anew), SetAside)
-    assert isinstance(started(OURS, replace(FOUNDED, epoch=2)), SetAside)
+def test_member_sets_data_aside_when_its_own_cluster_was_recovered():
+    recovered = replace(CLUSTER, cluster_id=9, epoch=2)
+    assert isinstance(decide(OURS, UNUSED, THEIRS, recovered), SetAside)
+    assert isinstance(decide(OURS, replace(BOOTSTRAPPED, epoch=2)), SetAside)
 
 
-def test_a_disk_founds_its_group_beside_another_one_but_not_in_the_place_of_one():
-    founder = replace(EMPTY, instance="disk-a")
-    assert started(founder, GIVEN, replace(THEIRS, in_place=False)) == StartNewGroup(epoch=1, mark="ours")
-    waits = started(founder, GIVEN, THEIRS)
-    assert isinstance(waits, Wait)
-    assert "the peers belong to cluster theirs" in waits.why
+def test_bootstrap_proceeds_next_to_another_cluster_unless_it_uses_the_peer_addresses():
+    first_disk = replace(EMPTY, instance="disk-a")
+    assert decide(first_disk, GIVEN, replace(THEIRS, matches_peers=False)) == StartNewCluster(
+        epoch=1, mark="ours"
+    )
+    decision = decide(first_disk, GIVEN, THEIRS)
+    assert isinstance(decision, Wait)
+    assert "the peers belong to cluster theirs" in decision.reason
 
 
-def test_the_grant_of_another_group_says_nothing_of_the_data():
-    theirs = replace(FOUNDED, mark="theirs", epoch=5)
-    waits = started(OURS, theirs)
-    assert isinstance(waits, Wait)
-    assert "grant belongs to cluster theirs, but the data belongs to cluster ours" in waits.why
-    listed = replace(GROUP, members=(ListedMember(id=FOUNDER, name="c-0", peer_url=""),))
-    assert started(OURS, theirs, listed) == Restart()
+def test_grant_of_another_cluster_does_not_fence_the_data():
+    theirs = replace(BOOTSTRAPPED, mark="theirs", epoch=5)
+    decision = decide(OURS, theirs)
+    assert isinstance(decision, Wait)
+    assert "grant belongs to cluster theirs, but the data belongs to cluster ours" in decision.reason
+    listed = replace(CLUSTER, members=(ListedMember(id=FIRST_MEMBER_ID, name="c-0", peer_url=""),))
+    assert decide(OURS, theirs, listed) == Restart()
 
 
-def test_an_empty_disk_is_invited_by_the_grant_or_else_by_the_pattern_of_its_peers():
-    assert kin_of(GROUP, EMPTY, FOUNDED) is Kin.OWN
-    assert kin_of(THEIRS, EMPTY, FOUNDED) is Kin.OTHER
-    for group in (THEIRS, UNMARKED):
-        assert kin_of(group, EMPTY, UNUSED) is Kin.OWN
-        assert kin_of(replace(group, in_place=False), EMPTY, UNUSED) is Kin.OTHER
+def test_empty_disk_matches_a_cluster_by_grant_or_else_by_peer_addresses():
+    assert match_cluster(CLUSTER, EMPTY, BOOTSTRAPPED) is ClusterMatch.OWN
+    assert match_cluster(THEIRS, EMPTY, BOOTSTRAPPED) is ClusterMatch.OTHER
+    for cluster in (THEIRS, UNMARKED):
+        assert match_cluster(cluster, EMPTY, UNUSED) is ClusterMatch.OWN
+        assert match_cluster(replace(cluster, matches_peers=False), EMPTY, UNUSED) is ClusterMatch.OTHER
 
 
-def test_of_two_groups_that_may_be_the_own_one_neither_is_taken():
-    kin = sort_out((GROUP, THEIRS), EMPTY, UNUSED)
-    assert kin.own is None
-    assert kin.unclear is not None
-    assert isinstance(started(EMPTY, UNUSED, GROUP, THEIRS), Wait)
+def test_neither_of_two_candidate_clusters_is_joined():
+    discovered = classify_clusters((CLUSTER, THEIRS), EMPTY, UNUSED)
+    assert discovered.own is None
+    assert discovered.unclear is not None
+    assert isinstance(decide(EMPTY, UNUSED, CLUSTER, THEIRS), Wait)
 
 
-class TestDataOfVersionsWithoutMarks:
-    def test_knows_its_group_by_the_id(self):
-        assert kin_of(GROUP, RELEASED, UNUSED) is Kin.OWN
-        assert kin_of(replace(GROUP, mark=None), RELEASED, UNUSED) is Kin.OWN
-        assert kin_of(replace(UNMARKED, in_place=False), RELEASED, UNUSED) is Kin.OTHER
+class TestLegacyDataWithoutMark:
+    def test_matches_its_cluster_by_id(self):
+        assert match_cluster(CLUSTER, LEGACY, UNUSED) is ClusterMatch.OWN
+        assert match_cluster(replace(CLUSTER, mark=None), LEGACY, UNUSED) is ClusterMatch.OWN
+        assert match_cluster(replace(UNMARKED, matches_peers=False), LEGACY, UNUSED) is ClusterMatch.OTHER
 
-    def test_is_of_no_group_with_the_same_id_whose_members_it_has_never_met(self):
+    def test_is_unclear_for_a_cluster_with_the_same_id_but_unknown_members(self):
         """Two groups that were founded at one address have the same id."""
-        others = tuple(ListedMember(id=each, name="", peer_url="") for each in (FOUNDER, 201, 202))
-        group = replace(GROUP, members=others)
-        met = replace(RELEASED, store_members=frozenset({FOUNDER, 202, 203}))
-        stranger = replace(RELEASED, store_members=frozenset({FOUNDER, 301}))
-        assert kin_of(group, met, UNUSED) is Kin.OWN
-        assert kin_of(group, stranger, UNUSED) is Kin.UNCLEAR
-        assert isinstance(started(stranger, UNUSED, group), Wait)
+        others = tuple(ListedMember(id=each, name="", peer_url="") for each in (FIRST_MEMBER_ID, 201, 202))
+        cluster = replace(CLUSTER, members=others)
+        related = replace(LEGACY, database_members=frozenset({FIRST_MEMBER_ID, 202, 203}))
+        unrelated = replace(LEGACY, database_members=frozenset({FIRST_MEMBER_ID, 301}))
+        assert match_cluster(cluster, related, UNUSED) is ClusterMatch.OWN
+        assert match_cluster(cluster, unrelated, UNUSED) is ClusterMatch.UNCLEAR
+        assert isinstance(decide(unrelated, UNUSED, cluster), Wait)
 
-    def test_follows_a_group_that_was_made_anew_and_remembers_its_disk(self):
-        anew = replace(THEIRS, admitted={FOUNDER: "disk-a"}, in_place=False)
-        assert isinstance(started(RELEASED, UNUSED, anew), SetAside)
+    def test_is_set_aside_when_a_recovered_cluster_knows_its_disk(self):
+        recovered = replace(THEIRS, admitted={FIRST_MEMBER_ID: "disk-a"}, matches_peers=False)
+        assert isinstance(decide(LEGACY, UNUSED, recovered), SetAside)
 
-    def test_waits_where_nothing_says_whether_the_group_is_its_own(self):
-        waits = started(RELEASED, UNUSED, THEIRS)
-        assert isinstance(waits, Wait)
-        assert "no recovery links the two" in waits.why
+    def test_waits_when_the_cluster_cannot_be_identified(self):
+        decision = decide(LEGACY, UNUSED, THEIRS)
+        assert isinstance(decision, Wait)
+        assert "no recovery links the two" in decision.reason
 
 
 PEERS = parse("c-{i}=10.0.0.{i+1}")
 
 
-def asks(name, address, mark=None):
+def join_request(name, address, mark=None):
     return Joiner(name=name, peer_url=f"http://{address}:2380", instance="disk", mark=mark)
 
 
-def test_who_asks_to_join_another_group_is_not_let_in():
-    assert cluster_identity.why_not_invited(asks("c-1", "10.0.0.2", "ours"), "ours", PEERS) is None
-    assert cluster_identity.why_not_invited(asks("c-1", "10.0.0.2", "theirs"), "ours", PEERS)
+def test_join_request_with_another_clusters_mark_is_refused():
+    assert cluster_identity.join_refusal(join_request("c-1", "10.0.0.2", "ours"), "ours", PEERS) is None
+    assert cluster_identity.join_refusal(join_request("c-1", "10.0.0.2", "theirs"), "ours", PEERS)
 
 
-def test_who_is_not_where_the_leader_has_that_name_is_not_let_in_though_it_says_the_groups_mark():
+def test_join_request_from_an_unexpected_address_is_refused_despite_the_right_mark():
     assert "lists it at 10.0.0.2:2380" in str(
-        cluster_identity.why_not_invited(asks("c-1", "10.0.0.9", "ours"), "ours", PEERS)
+        cluster_identity.join_refusal(join_request("c-1", "10.0.0.9", "ours"), "ours", PEERS)
     )
     assert "no member with that name" in str(
-        cluster_identity.why_not_invited(asks("other-1", "10.0.0.2", "ours"), "ours", PEERS)
+        cluster_identity.join_refusal(join_request("other-1", "10.0.0.2", "ours"), "ours", PEERS)
     )
 
 
-def test_an_agent_without_marks_is_let_in_at_its_place_alone():
-    assert cluster_identity.why_not_invited(asks("c-1", "10.0.0.2"), "ours", PEERS) is None
+def test_join_request_without_a_mark_is_accepted_only_from_the_expected_address():
+    assert cluster_identity.join_refusal(join_request("c-1", "10.0.0.2"), "ours", PEERS) is None
     assert "c-1 at http://10.0.0.9:2380" in str(
-        cluster_identity.why_not_invited(asks("c-1", "10.0.0.9"), "ours", PEERS)
+        cluster_identity.join_refusal(join_request("c-1", "10.0.0.9"), "ours", PEERS)
     )
 
 
-def test_members_are_in_place_where_the_pattern_has_their_ordinals():
-    here = ListedMember(id=1, name="before-1", peer_url="http://10.0.0.2:2380")
+def test_members_match_peers_only_at_the_addresses_of_their_ordinals():
+    started = ListedMember(id=1, name="before-1", peer_url="http://10.0.0.2:2380")
     new = ListedMember(id=2, name="", peer_url="http://10.0.0.3:2380")
-    assert cluster_identity.in_place((here, new), PEERS)
-    assert not cluster_identity.in_place((here, replace(here, peer_url="http://10.0.0.3:2380")), PEERS)
-    assert not cluster_identity.in_place((replace(here, peer_url="http://10.0.9.9:2380"),), PEERS)
+    assert cluster_identity.members_match_peers((started, new), PEERS)
+    assert not cluster_identity.members_match_peers(
+        (started, replace(started, peer_url="http://10.0.0.3:2380")), PEERS
+    )
+    assert not cluster_identity.members_match_peers(
+        (replace(started, peer_url="http://10.0.9.9:2380"),), PEERS
+    )

@@ -11,45 +11,45 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
-IDLE_SECONDS: Final = 20.0
+IDLE_TIMEOUT_SECONDS: Final = 20.0
 """How long an etcd may be silent and do nothing."""
 
-BUSY_SECONDS: Final = 600.0
+BUSY_TIMEOUT_SECONDS: Final = 600.0
 """How long one may be silent that works, and has answered since its start. To defragment a full store takes a
 slow disk some minutes."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Silence:
+class HangDetector:
     """What is known of an etcd that was started. Times are seconds of one clock that never goes back."""
 
-    answered: bool = False
-    since: float | None = None
+    has_responded: bool = False
+    unresponsive_since: float | None = None
     """Since when it has answered nothing; None: it answered when it was last asked, or was never asked."""
     idle_since: float | None = None
     """Since when it has done nothing either."""
     work: int | None = None
     """A number that changes whenever it does something; None: unknown."""
 
-    def unanswered(self, now: float, work: int | None) -> Silence:
+    def after_failure(self, now: float, work: int | None) -> HangDetector:
         """After it was asked in vain."""
-        idle = self.since is not None and work is not None and work == self.work
+        idle = self.unresponsive_since is not None and work is not None and work == self.work
         return replace(
             self,
-            since=now if self.since is None else self.since,
+            unresponsive_since=now if self.unresponsive_since is None else self.unresponsive_since,
             idle_since=self.idle_since if idle else now,
             work=work,
         )
 
-    def hangs(self, now: float) -> str | None:
+    def hang_reason(self, now: float) -> str | None:
         """Why it is to be restarted; None: it may yet answer."""
-        if self.since is None or self.idle_since is None:
+        if self.unresponsive_since is None or self.idle_since is None:
             return None
-        if now - self.idle_since >= IDLE_SECONDS:
+        if now - self.idle_since >= IDLE_TIMEOUT_SECONDS:
             return f"it has been unresponsive and idle for {now - self.idle_since:.0f} s"
-        if self.answered and now - self.since >= BUSY_SECONDS:
-            return f"it has been unresponsive for {now - self.since:.0f} s"
+        if self.has_responded and now - self.unresponsive_since >= BUSY_TIMEOUT_SECONDS:
+            return f"it has been unresponsive for {now - self.unresponsive_since:.0f} s"
         return None
 
 
-ANSWERED: Final = Silence(answered=True)
+RESPONSIVE: Final = HangDetector(has_responded=True)

@@ -10,11 +10,11 @@ from urllib.parse import unquote_to_bytes
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus_client import key_encoding
 
-_FORM: Final = re.compile(r"([^:\s]+):(read|write):((?:[^%\s]|%[0-9A-Fa-f]{2})*)")
+_PATTERN: Final = re.compile(r"([^:\s]+):(read|write):((?:[^%\s]|%[0-9A-Fa-f]{2})*)")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Right:
+class KeyPermission:
     """Whoever has a certificate for `name` may read keys that begin with `prefix`, and change them, too, if
     it `writes`."""
 
@@ -26,12 +26,12 @@ class Right:
         return f"{'write' if self.writes else 'read'} {key_encoding.encode(self.prefix) or 'all keys'}"
 
 
-def parse(text: str) -> Right:
+def parse(text: str) -> KeyPermission:
     """A right as text, with a percent-encoded prefix. Raises UserError."""
-    found = _FORM.fullmatch(text)
-    if found is None:
+    match = _PATTERN.fullmatch(text)
+    if match is None:
         raise UserError(
             f"invalid value {text!r} for --right: expected NAME:read:PREFIX or NAME:write:PREFIX with a "
             "percent-encoded prefix, for example novacron-api:write:api/"
         )
-    return Right(name=found[1].lower(), writes=found[2] == "write", prefix=unquote_to_bytes(found[3]))
+    return KeyPermission(name=match[1].lower(), writes=match[2] == "write", prefix=unquote_to_bytes(match[3]))

@@ -14,7 +14,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from dwcp_runtime.consensus.decisions.quorum import Strength, next_leader, unwell
+from dwcp_runtime.consensus.decisions.quorum import QuorumHealth, next_leader, unhealthy_members
 from dwcp_runtime.consensus.decisions.view import (
     Action,
     Compact,
@@ -28,13 +28,13 @@ from dwcp_runtime.consensus.decisions.view import (
     View,
 )
 
-SNAPSHOT_SECONDS: Final = 3600.0
+SNAPSHOT_INTERVAL_SECONDS: Final = 3600.0
 """The age at which the last snapshot is followed by another one."""
 
 SNAPSHOT_RETRY_SECONDS: Final = 300.0
 """Between two attempts, when the first one failed."""
 
-DEFRAGMENT_BYTES: Final = 64 << 20
+MIN_DEFRAGMENT_BYTES: Final = 64 << 20
 """A smaller store is not defragmented: its member would answer nothing meanwhile, for little space."""
 
 DEFRAGMENT_IN_USE_SHARE: Final = 0.5
@@ -46,10 +46,10 @@ FILLING_SHARE: Final = 0.6
 FILLING_IN_USE_SHARE: Final = 0.8
 """`DEFRAGMENT_IN_USE_SHARE` of a store that is filling."""
 
-HISTORY_SECONDS: Final = 300.0
+FILLING_RETENTION_SECONDS: Final = 300.0
 """How long a filling store keeps what keys were: a watch that breaks goes on within that time."""
 
-FULL_HISTORY_SECONDS: Final = 60.0
+FULL_RETENTION_SECONDS: Final = 60.0
 """The same where it is all but full."""
 
 DEFRAGMENT_RETRY_SECONDS: Final = 3600.0
@@ -64,7 +64,7 @@ NO_SPACE_RETRY_SECONDS: Final = 60.0
 DISARM_SHARE: Final = 0.8
 """The alarm is ended when each store is below this share of the quota. With more it would soon come again."""
 
-GONE_SECONDS: Final = 60.0
+MEMBER_GONE_AFTER_SECONDS: Final = 60.0
 """A member that has been away for so long doesn't keep the alarm raised. Its disk may be lost, and a new disk
 can't ask to join while every write is refused. A member that comes back full raises the alarm again."""
 
@@ -72,14 +72,14 @@ can't ask to join while every write is refused. A member that comes back full ra
 def snapshot(view: View, memory: Memory) -> Decision:
     """A snapshot of the agent's own member, whenever the last one is an hour old."""
     key = ("snapshot", view.me)
-    if view.snapshot_age is not None and view.snapshot_age < SNAPSHOT_SECONDS:
+    if view.snapshot_age is not None and view.snapshot_age < SNAPSHOT_INTERVAL_SECONDS:
         return Decision(memory=memory)
     if _tried_within(view, memory, key, SNAPSHOT_RETRY_SECONDS):
         return Decision(memory=memory, reasons=("the last snapshot failed and will be retried",))
-    return _try(view, memory, TakeSnapshot(), key)
+    return _attempt(view, memory, TakeSnapshot(), key)
 
 
-def damage(view: View, memory: Memory) -> Decision:
+def report_corruption(view: View, memory: Memory) -> Decision:
     """Says whose store differs from the others'. People decide whether its disk is given up, and end the
     alarm themselves: while it is raised etcd refuses the write by which a new disk asks to join."""
     names = [m.label for m in view.members if "CORRUPT" in m.alarms]
@@ -93,39 +93,41 @@ def damage(view: View, memory: Memory) -> Decision:
     return Decision(memory=memory, reasons=(reason,))
 
 
-def forget_history(view: View, memory: Memory) -> Decision:
+def compact_history(view: View, memory: Memory) -> Decision:
     """In a store that is filling, forget what keys were some minutes ago. Else an hour of large writes, long
     deleted, would fill it."""
-    memory = _note_revision(view, memory)
+    memory = _record_revision(view, memory)
     in_use = max((m.db_in_use or 0 for m in view.voters), default=0)
     if not view.quota or in_use < FILLING_SHARE * view.quota:
         return Decision(memory=memory)
     is_full = in_use > DISARM_SHARE * view.quota or any("NOSPACE" in m.alarms for m in view.members)
-    seconds = FULL_HISTORY_SECONDS if is_full else HISTORY_SECONDS
+    seconds = FULL_RETENTION_SECONDS if is_full else FILLING_RETENTION_SECONDS
     old = [revision for at, revision in memory.revisions if view.now - at >= seconds]
     key = ("compact", view.me)
     if not old or _tried_within(view, memory, key, seconds):
         return Decision(memory=memory)
-    return _try(view, memory, Compact(revision=old[-1]), key)
+    return _attempt(view, memory, Compact(revision=old[-1]), key)
 
 
-def _note_revision(view: View, memory: Memory) -> Memory:
-    """Once within `FULL_HISTORY_SECONDS`, for as long as it can be needed."""
-    noted = memory.revisions
-    if noted and view.now - noted[-1][0] < FULL_HISTORY_SECONDS:
+def _record_revision(view: View, memory: Memory) -> Memory:
+    """Once within `FULL_RETENTION_SECONDS`, for as long as it can be needed."""
+    recorded = memory.revisions
+    if recorded and view.now - recorded[-1][0] < FULL_RETENTION_SECONDS:
         return memory
-    kept = [each for each in noted if view.now - each[0] <= HISTORY_SECONDS + FULL_HISTORY_SECONDS]
-    return replace(memory, revisions=(*kept, (view.now, view.revision)))
+    retained = [
+        each for each in recorded if view.now - each[0] <= FILLING_RETENTION_SECONDS + FULL_RETENTION_SECONDS
+    ]
+    return replace(memory, revisions=(*retained, (view.now, view.revision)))
 
 
-def make_space(view: View, memory: Memory) -> Decision:
+def resolve_no_space(view: View, memory: Memory) -> Decision:
     """What ends NOSPACE, once each voter's store is small enough. It doesn't wait for a membership change:
     that may be waiting for a write itself."""
     alarmed = [m for m in view.members if "NOSPACE" in m.alarms]
     ids = (*(m.id for m in alarmed), *view.removed_without_space)
     if not ids:
         return Decision(memory=memory)
-    large = [m for m in view.voters if _share(m.db_size, view.quota) > DISARM_SHARE and not _gone(view, m)]
+    large = [m for m in view.voters if _share(m.db_size, view.quota) > DISARM_SHARE and not _is_gone(view, m)]
     if not large:
         return Decision(memory=memory, action=DisarmNoSpace(id=ids[0]))
     names = ", ".join(m.label for m in alarmed or large)
@@ -136,25 +138,25 @@ def make_space(view: View, memory: Memory) -> Decision:
     mostly_unused = [
         m for m in large if m.reachable and _share(m.db_in_use, m.db_size) <= NO_SPACE_IN_USE_SHARE
     ]
-    coming = any(not m.reachable and not _gone(view, m) for m in view.voters)
-    if coming and Strength.of(view.voters).tolerance < 1:
+    voter_may_return = any(not m.reachable and not _is_gone(view, m) for m in view.voters)
+    if voter_may_return and QuorumHealth.from_voters(view.voters).tolerance < 1:
         # The group would stand still meanwhile. For a member that is gone, see GONE_SECONDS, nobody waits.
         return full
-    return _defragment(view, memory, mostly_unused, NO_SPACE_RETRY_SECONDS) or full
+    return _defragment_next(view, memory, mostly_unused, NO_SPACE_RETRY_SECONDS) or full
 
 
-def defragment(view: View, memory: Memory, *, under_way: bool) -> Decision:
+def defragment(view: View, memory: Memory, *, in_progress: bool) -> Decision:
     """The next member whose store is mostly unused: one at a time, the leader last and only as a follower."""
     mostly_unused = [
         m
         for m in view.voters
-        if (m.db_size or 0) >= DEFRAGMENT_BYTES
+        if (m.db_size or 0) >= MIN_DEFRAGMENT_BYTES
         and _share(m.db_in_use, m.db_size)
         <= (FILLING_IN_USE_SHARE if _is_filling(view, m) else DEFRAGMENT_IN_USE_SHARE)
     ]
     if not mostly_unused:
         return Decision(memory=memory)
-    if under_way or view.restarting is not None or unwell(view):
+    if in_progress or view.restarting is not None or unhealthy_members(view):
         names = ", ".join(m.label for m in mostly_unused)
         return Decision(
             memory=memory,
@@ -164,23 +166,25 @@ def defragment(view: View, memory: Memory, *, under_way: bool) -> Decision:
             ),
         )
     is_filling = any(_is_filling(view, m) for m in mostly_unused)
-    pause = HISTORY_SECONDS if is_filling else DEFRAGMENT_RETRY_SECONDS
-    return _defragment(view, memory, mostly_unused, pause) or Decision(memory=memory)
+    retry_seconds = FILLING_RETENTION_SECONDS if is_filling else DEFRAGMENT_RETRY_SECONDS
+    return _defragment_next(view, memory, mostly_unused, retry_seconds) or Decision(memory=memory)
 
 
-def _defragment(view: View, memory: Memory, mostly_unused: list[Member], pause: float) -> Decision | None:
+def _defragment_next(
+    view: View, memory: Memory, mostly_unused: list[Member], retry_seconds: float
+) -> Decision | None:
     """`pause`: seconds between two attempts at the same store."""
-    due = [m for m in mostly_unused if not _tried_within(view, memory, ("defragment", m.id), pause)]
+    due = [m for m in mostly_unused if not _tried_within(view, memory, ("defragment", m.id), retry_seconds)]
     if not due:
         return None
     chosen = min(due, key=lambda m: (m.id == view.leader, -m.rank))
     if chosen.id == view.leader and (successor := next_leader(view, chosen)) is not None:
-        why = f"the leader {chosen.label} is the last member to be defragmented"
-        return Decision(memory=memory, action=MoveLeader(to=successor.id, why=why))
-    return _try(view, memory, Defragment(id=chosen.id), ("defragment", chosen.id))
+        reason = f"the leader {chosen.label} is the last member to be defragmented"
+        return Decision(memory=memory, action=MoveLeader(to=successor.id, why=reason))
+    return _attempt(view, memory, Defragment(id=chosen.id), ("defragment", chosen.id))
 
 
-def _try(view: View, memory: Memory, action: Action, key: tuple[str, int]) -> Decision:
+def _attempt(view: View, memory: Memory, action: Action, key: tuple[str, int]) -> Decision:
     """`key`: under which the time of the attempt is remembered."""
     return Decision(action=action, memory=replace(memory, tried={**memory.tried, key: view.now}))
 
@@ -189,8 +193,11 @@ def _is_filling(view: View, member: Member) -> bool:
     return bool(view.quota) and (member.db_size or 0) >= FILLING_SHARE * (view.quota or 0)
 
 
-def _gone(view: View, member: Member) -> bool:
-    return member.unreachable_since is not None and view.now - member.unreachable_since >= GONE_SECONDS
+def _is_gone(view: View, member: Member) -> bool:
+    return (
+        member.unreachable_since is not None
+        and view.now - member.unreachable_since >= MEMBER_GONE_AFTER_SECONDS
+    )
 
 
 def _tried_within(view: View, memory: Memory, key: tuple[str, int], seconds: float) -> bool:

@@ -12,13 +12,13 @@ from functools import lru_cache
 from ipaddress import ip_address
 from typing import Final
 
-EVERYBODYS: Final = frozenset({"localhost", "127.0.0.1", "::1"})
+LOOPBACK_NAMES: Final = frozenset({"localhost", "127.0.0.1", "::1"})
 """Each machine calls itself so: certificates of others have these names, too."""
 
 
 @lru_cache(maxsize=4)
-def of_members(
-    hosts: frozenset[str], own: frozenset[str], *, role: str | None = None, spread: bool = True
+def allowed_names(
+    hosts: frozenset[str], local_names: frozenset[str], *, role: str | None = None, rolled_out: bool = True
 ) -> frozenset[str]:
     """`role`: the name that no other region's members have. `spread`: whether all members show a certificate
     that was made as the own one was.
@@ -27,13 +27,13 @@ def of_members(
     gives them: each one's certificate is for its host, or no other member could speak to it. And the names in
     the `own` certificate: a member alone may have any, and Kubernetes' pods share one with wildcards.
     """
-    alone = frozenset({role} if role is not None else ())
-    if alone and alone <= own and spread:
-        return alone
-    return hosts | alone | (own - EVERYBODYS or own)
+    role_names = frozenset({role} if role is not None else ())
+    if role_names and role_names <= local_names and rolled_out:
+        return role_names
+    return hosts | role_names | (local_names - LOOPBACK_NAMES or local_names)
 
 
-def lets_in(members: Collection[str], certified: Collection[str]) -> bool:
+def matches_any(members: Collection[str], certified: Collection[str]) -> bool:
     """Whether a certificate with the names `certified` is for one of `members`, as etcd compares them."""
     if not frozenset(members).isdisjoint(certified):
         return True
@@ -41,7 +41,7 @@ def lets_in(members: Collection[str], certified: Collection[str]) -> bool:
     return bool(domains) and any(name.partition(".")[2] in domains for name in members)
 
 
-def spelled(host: str) -> str:
+def normalize_host(host: str) -> str:
     """A host as certificates spell it."""
     try:
         return str(ip_address(host))

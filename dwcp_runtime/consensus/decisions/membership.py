@@ -20,11 +20,11 @@ from typing import Final
 
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from dwcp_runtime.consensus.decisions.quorum import (
-    Strength,
-    belongs,
+    QuorumHealth,
     caught_up,
+    is_desired,
     next_leader,
-    steady,
+    stays_available,
     step_refusal,
 )
 from dwcp_runtime.consensus.decisions.view import (
@@ -44,49 +44,49 @@ MAX_VOTERS: Final = CONSENSUS_SIZES[-1]
 MAX_LEARNERS: Final = MAX_VOTERS - 1
 """All pods beside the founder may ask to join at once. etcd is started with a limit that allows as many."""
 
-LEARNER_PATIENCE_SECONDS: Final = 300.0
+LEARNER_TIMEOUT_SECONDS: Final = 300.0
 """A learner that has been away for so long is removed. Its agent asks to join again when it is back."""
 
-UNEVEN_PATIENCE_SECONDS: Final = 120.0
+EVEN_VOTERS_TIMEOUT_SECONDS: Final = 120.0
 """How long an even number of voters waits for one more when no pod is about to join. Then one is removed. A
 pod that was rescheduled is back within that time."""
 
 
-def wanted_voters_refusal(wanted: int) -> str | None:
+def voter_count_refusal(desired: int) -> str | None:
     """Why a group can't have `wanted` voters, or None if it can."""
-    if wanted in CONSENSUS_SIZES:
+    if desired in CONSENSUS_SIZES:
         return None
     allowed = ", ".join(map(str, CONSENSUS_SIZES))
-    if 1 <= wanted <= MAX_VOTERS:
+    if 1 <= desired <= MAX_VOTERS:
         return (
-            f"cannot have {wanted} voters: an even number tolerates no more failures than {wanted - 1}, "
+            f"cannot have {desired} voters: an even number tolerates no more failures than {desired - 1}, "
             f"and every write waits for one more voter; use one of {allowed}"
         )
-    if wanted < 1:
-        return f"cannot have {wanted} voters: a cluster needs at least one; use one of {allowed}"
+    if desired < 1:
+        return f"cannot have {desired} voters: a cluster needs at least one; use one of {allowed}"
     return (
-        f"cannot have {wanted} voters: the maximum is {MAX_VOTERS}, because every write waits for a "
+        f"cannot have {desired} voters: the maximum is {MAX_VOTERS}, because every write waits for a "
         f"majority; use one of {allowed}"
     )
 
 
 def next_step(view: View, memory: Memory) -> Decision:
     """The next membership step of the leader."""
-    uneven_since, memory = memory.uneven_since, replace(memory, uneven_since=None)
-    if view.wanted_voters is not None and (refusal := wanted_voters_refusal(view.wanted_voters)) is not None:
+    even_since, memory = memory.even_since, replace(memory, even_since=None)
+    if view.desired_voters is not None and (refusal := voter_count_refusal(view.desired_voters)) is not None:
         return Decision(memory=memory, reasons=(refusal,))
-    plan = _Plan(view, memory)
-    if (step := plan.replace_lost_disks() or plan.give_up_learners()) is not None:
+    planner = _Planner(view, memory)
+    if (step := planner.replace_lost_disks() or planner.remove_unneeded_learners()) is not None:
         return step
-    voters = plan.towards_goal(uneven_since)
+    voters = planner.adjust_voters(even_since)
     if voters.action is not None:
         return voters
-    joined = plan.admit()
+    joined = planner.admit()
     return replace(
         voters,
         action=joined.action,
-        reasons=(*plan.reasons, *voters.reasons, *joined.reasons),
-        under_way=joined.action is not None or voters.under_way or bool(plan.on_the_way),
+        reasons=(*planner.reasons, *voters.reasons, *joined.reasons),
+        in_progress=joined.action is not None or voters.in_progress or bool(planner.pending),
     )
 
 
@@ -94,24 +94,26 @@ def _same_pod(joiner: Joiner, member: Member) -> bool:
     return joiner.peer_url == member.peer_url or joiner.name == member.name
 
 
-class _Plan:
+class _Planner:
     """The steps that may follow from one view; `reasons` says why some of them were not taken."""
 
     def __init__(self, view: View, memory: Memory) -> None:
         self.view = view
         self.memory = memory
-        self.limit = view.wanted_voters or MAX_VOTERS
-        self.strength = Strength(
-            voters=len(view.voters), healthy=sum(steady(view, voter) for voter in view.voters)
+        self.limit = view.desired_voters or MAX_VOTERS
+        self.health = QuorumHealth(
+            voters=len(view.voters), healthy=sum(stays_available(view, voter) for voter in view.voters)
         )
-        self.reasons: tuple[str, ...] = view.strangers
+        self.reasons: tuple[str, ...] = view.join_refusals
         self.joiners = tuple(sorted(view.joiners, key=lambda joiner: joiner.name))
         self.ready = tuple(
-            m for m in view.learners if belongs(view, m) and caught_up(view, m) and steady(view, m)
+            m
+            for m in view.learners
+            if is_desired(view, m) and caught_up(view, m) and stays_available(view, m)
         )
-        self.surplus = tuple(m for m in reversed(view.voters) if not belongs(view, m))
-        self.on_the_way = (
-            *(m.label for m in view.learners if belongs(view, m) and not caught_up(view, m)),
+        self.surplus = tuple(m for m in reversed(view.voters) if not is_desired(view, m))
+        self.pending = (
+            *(m.label for m in view.learners if is_desired(view, m) and not caught_up(view, m)),
             *(j.name for j in self.joiners if self.may_join(j) and self.old_member(j) is None),
         )
 
@@ -133,55 +135,55 @@ class _Plan:
                     "responding"
                 )
                 continue
-            why = "its disk was lost, and its pod requested to join with an empty one"
-            if (step := self.remove(old, why, target=self.strength.voters)) is not None:
+            reason = "its disk was lost, and its pod requested to join with an empty one"
+            if (step := self.remove(old, reason, target=self.health.voters)) is not None:
                 return step
         return None
 
-    def give_up_learners(self) -> Decision | None:
+    def remove_unneeded_learners(self) -> Decision | None:
         for learner in reversed(self.view.learners):
-            if not belongs(self.view, learner):
+            if not is_desired(self.view, learner):
                 return self.removal(learner, f"the desired number of voters is {self.limit}")
             if any(j.instance == learner.instance and _same_pod(j, learner) for j in self.joiners):
                 continue
             since = learner.unreachable_since
-            if since is not None and self.view.now - since >= LEARNER_PATIENCE_SECONDS:
+            if since is not None and self.view.now - since >= LEARNER_TIMEOUT_SECONDS:
                 return self.removal(
-                    learner, f"the learner was unreachable for {LEARNER_PATIENCE_SECONDS:.0f} s"
+                    learner, f"the learner was unreachable for {LEARNER_TIMEOUT_SECONDS:.0f} s"
                 )
         return None
 
-    def towards_goal(self, uneven_since: float | None) -> Decision:
-        voters = self.strength.voters
+    def adjust_voters(self, even_since: float | None) -> Decision:
+        voters = self.health.voters
         if voters > self.limit:
-            return self.shed(self.surplus or tuple(reversed(self.view.voters)), target=self.limit)
+            return self.remove_first(self.surplus or tuple(reversed(self.view.voters)), target=self.limit)
         goal = _odd_at_most(min(self.limit, voters + len(self.ready)))
         if voters < goal:
             return self.promote(goal)
         if voters > goal:
-            return self.complete_or_undo(goal, uneven_since)
+            return self.complete_or_undo(goal, even_since)
         if self.surplus and self.ready:
             return self.promote(goal)
-        return self.make_way() or Decision(memory=self.memory, reasons=self.what_is_missing())
+        return self.remove_blocking_voter() or Decision(memory=self.memory, reasons=self.mismatch_reasons())
 
-    def make_way(self) -> Decision | None:
+    def remove_blocking_voter(self) -> Decision | None:
         """Removes a voter that is above the wanted number and stays away. Nobody is added while a voter is
         away, so the pod that is to replace it could not join."""
         if not any(self.may_join(joiner) and self.old_member(joiner) is None for joiner in self.joiners):
             return None
         for voter in self.surplus:
             since = voter.unreachable_since
-            if since is not None and self.view.now - since >= UNEVEN_PATIENCE_SECONDS:
+            if since is not None and self.view.now - since >= EVEN_VOTERS_TIMEOUT_SECONDS:
                 return self.remove(voter, "a pod is waiting to replace it as a voter", target=self.limit)
         return None
 
-    def what_is_missing(self) -> tuple[str, ...]:
+    def mismatch_reasons(self) -> tuple[str, ...]:
         """Why a group at rest has other voters than wanted."""
-        wanted, voters = self.view.wanted_voters, self.strength.voters
-        if wanted is not None and voters < wanted:
+        desired, voters = self.view.desired_voters, self.health.voters
+        if desired is not None and voters < desired:
             learners = f"{len(self.ready)} learner{'' if len(self.ready) == 1 else 's'} caught up"
             return (
-                f"{voters} of {wanted} desired voters, {learners}: voters are added in pairs, so two new "
+                f"{voters} of {desired} desired voters, {learners}: voters are added in pairs, so two new "
                 "pods must join",
             )
         if self.surplus:
@@ -193,71 +195,71 @@ class _Plan:
 
     def promote(self, goal: int) -> Decision:
         learner = self.ready[0]
-        refusal = step_refusal(self.strength, self.strength.with_one_more(healthy=True), target=goal)
+        refusal = step_refusal(self.health, self.health.with_one_more(healthy=True), target=goal)
         if refusal is not None:
             return Decision(
                 memory=self.memory,
                 reasons=(f"cannot promote {learner.label} yet: {refusal}",),
-                under_way=True,
+                in_progress=True,
             )
-        return Decision(memory=self.memory, action=Promote(id=learner.id), under_way=True)
+        return Decision(memory=self.memory, action=Promote(id=learner.id), in_progress=True)
 
-    def complete_or_undo(self, goal: int, uneven_since: float | None) -> Decision:
+    def complete_or_undo(self, goal: int, even_since: float | None) -> Decision:
         """The number of voters is even: a change was cut short, or a lost disk is being replaced."""
-        voters = self.strength.voters
+        voters = self.health.voters
         if self.surplus:
-            return self.shed(self.surplus, target=goal)
-        if self.on_the_way:
-            reason = f"{voters} voters are waiting for {', '.join(self.on_the_way)} to catch up"
-            return Decision(memory=self.memory, reasons=(reason,), under_way=True)
+            return self.remove_first(self.surplus, target=goal)
+        if self.pending:
+            reason = f"{voters} voters are waiting for {', '.join(self.pending)} to catch up"
+            return Decision(memory=self.memory, reasons=(reason,), in_progress=True)
         if voters == 2:
             reason = (
                 "2 voters are waiting for a third, because a single voter would hold the only copy of the "
                 "data"
             )
             return Decision(memory=self.memory, reasons=(reason,))
-        since = self.view.now if uneven_since is None else uneven_since
-        if self.view.now - since < UNEVEN_PATIENCE_SECONDS:
-            reason = f"{voters} voters are waiting up to {UNEVEN_PATIENCE_SECONDS:.0f} s for one more"
+        since = self.view.now if even_since is None else even_since
+        if self.view.now - since < EVEN_VOTERS_TIMEOUT_SECONDS:
+            reason = f"{voters} voters are waiting up to {EVEN_VOTERS_TIMEOUT_SECONDS:.0f} s for one more"
             return Decision(
-                reasons=(reason,), under_way=True, memory=replace(self.memory, uneven_since=since)
+                reasons=(reason,), in_progress=True, memory=replace(self.memory, even_since=since)
             )
         newest = self.view.voters[-1]
-        down = [m.label for m in self.view.voters if not steady(self.view, m) and m is not newest]
+        down = [m.label for m in self.view.voters if not stays_available(self.view, m) and m is not newest]
         if down:
             reason = (
                 f"keeping {voters} voters until {', '.join(down)} responds, because removing a healthy "
                 "voter would not improve fault tolerance"
             )
             return Decision(
-                reasons=(reason,), under_way=True, memory=replace(self.memory, uneven_since=since)
+                reasons=(reason,), in_progress=True, memory=replace(self.memory, even_since=since)
             )
-        step = self.shed((newest,), target=goal)
-        return replace(step, memory=replace(self.memory, uneven_since=since))
+        step = self.remove_first((newest,), target=goal)
+        return replace(step, memory=replace(self.memory, even_since=since))
 
-    def shed(self, candidates: Iterable[Member], *, target: int) -> Decision:
+    def remove_first(self, candidates: Iterable[Member], *, target: int) -> Decision:
         """Removes the first of `candidates` that may be removed. One that is down may be where a healthy one
         may not. It stops at the one that may restart now: that one is away for a moment only."""
         before = len(self.reasons)
         for candidate in candidates:
-            if candidate.reachable and not steady(self.view, candidate):
+            if candidate.reachable and not stays_available(self.view, candidate):
                 self.add_reason(f"cannot remove {candidate.label} yet: it is about to restart")
                 break
             step = self.remove(candidate, f"the desired number of voters is {target}", target=target)
             if step is not None:
                 return step
         reasons, self.reasons = self.reasons[before:], self.reasons[:before]
-        return Decision(memory=self.memory, reasons=reasons, under_way=True)
+        return Decision(memory=self.memory, reasons=reasons, in_progress=True)
 
-    def remove(self, member: Member, why: str, *, target: int) -> Decision | None:
+    def remove(self, member: Member, reason: str, *, target: int) -> Decision | None:
         if not member.learner:
-            after = self.strength.with_one_less(healthy=steady(self.view, member))
-            refusal = step_refusal(self.strength, after, target=target)
+            after = self.health.with_one_less(healthy=stays_available(self.view, member))
+            refusal = step_refusal(self.health, after, target=target)
             if refusal is not None:
                 self.add_reason(f"cannot remove {member.label} yet: {refusal}")
                 return None
         if member.id != self.view.leader:
-            return self.removal(member, why)
+            return self.removal(member, reason)
         successor = next_leader(self.view, member)
         if successor is None:
             self.add_reason(
@@ -266,12 +268,12 @@ class _Plan:
             return None
         return Decision(
             memory=self.memory,
-            action=MoveLeader(to=successor.id, why=f"{member.label} is about to be removed: {why}"),
-            under_way=True,
+            action=MoveLeader(to=successor.id, why=f"{member.label} is about to be removed: {reason}"),
+            in_progress=True,
         )
 
-    def removal(self, member: Member, why: str) -> Decision:
-        return Decision(memory=self.memory, action=Remove(id=member.id, why=why), under_way=True)
+    def removal(self, member: Member, reason: str) -> Decision:
+        return Decision(memory=self.memory, action=Remove(id=member.id, why=reason), in_progress=True)
 
     def admit(self) -> Decision:
         reasons = []
@@ -279,14 +281,14 @@ class _Plan:
             if self.old_member(joiner) is not None:
                 continue
             if not self.may_join(joiner):
-                reasons.append(self.why_not(joiner))
+                reasons.append(self.admission_refusal(joiner))
                 continue
             if len(self.view.learners) >= MAX_LEARNERS:
                 reasons.append(
                     f"cannot admit {joiner.name} yet: the cluster already has {MAX_LEARNERS} learners"
                 )
                 continue
-            down = [m.label for m in self.view.voters if not steady(self.view, m)]
+            down = [m.label for m in self.view.voters if not stays_available(self.view, m)]
             if down:
                 # etcd's strict-reconfig-check refuses it too.
                 reasons.append(f"cannot admit {joiner.name} until {', '.join(down)} responds")
@@ -295,10 +297,10 @@ class _Plan:
             return Decision(memory=self.memory, action=action, reasons=tuple(reasons))
         return Decision(memory=self.memory, reasons=tuple(reasons))
 
-    def why_not(self, joiner: Joiner) -> str:
+    def admission_refusal(self, joiner: Joiner) -> str:
         if joiner.ordinal is None:
             return f"cannot admit {joiner.name}: its name does not end with an ordinal"
-        if self.view.wanted_voters is None:
+        if self.view.desired_voters is None:
             return f"cannot admit {joiner.name}: a cluster has at most {MAX_VOTERS} voters"
         return (
             f"cannot admit {joiner.name}: the desired number of voters is {self.limit}, so only ordinals "

@@ -3,25 +3,25 @@ from dataclasses import replace
 import pytest
 
 from dwcp_runtime.consensus.decisions.membership import (
-    LEARNER_PATIENCE_SECONDS,
+    EVEN_VOTERS_TIMEOUT_SECONDS,
+    LEARNER_TIMEOUT_SECONDS,
     MAX_LEARNERS,
-    UNEVEN_PATIENCE_SECONDS,
     next_step,
-    wanted_voters_refusal,
+    voter_count_refusal,
 )
-from dwcp_runtime.consensus.decisions.quorum import LEARNER_LAG_ENTRIES
+from dwcp_runtime.consensus.decisions.quorum import MAX_LEARNER_LAG_ENTRIES
 from dwcp_runtime.consensus.decisions.view import AddLearner, Memory, Promote, Remove
 from tests.fakes.consensus_views import NOW, down, joiner, learner, unstarted, url, view, voter
 
-LONG_AGO = NOW - UNEVEN_PATIENCE_SECONDS
+LONG_AGO = NOW - EVEN_VOTERS_TIMEOUT_SECONDS
 
 
 def voters(*ordinals):
     return tuple(voter(ordinal) for ordinal in ordinals)
 
 
-def step(*members, uneven_since=None, **differences):
-    return next_step(view(*members, **differences), Memory(uneven_since=uneven_since))
+def step(*members, even_since=None, **overrides):
+    return next_step(view(*members, **overrides), Memory(even_since=even_since))
 
 
 def removed(action):
@@ -33,16 +33,16 @@ def removed(action):
 
 
 @pytest.mark.parametrize(
-    ("wanted", "reason"), [(4, "even"), (8, "even"), (0, "at least one"), (13, "the maximum")]
+    ("desired", "reason"), [(4, "even"), (8, "even"), (0, "at least one"), (13, "the maximum")]
 )
-def test_another_wanted_size_is_refused_with_the_sizes_that_are_allowed(wanted, reason):
-    refusal = wanted_voters_refusal(wanted)
+def test_invalid_voter_count_is_refused_with_the_allowed_sizes(desired, reason):
+    refusal = voter_count_refusal(desired)
     assert reason in refusal
     assert "1, 3, 5, 7, 9, 11" in refusal
 
 
-def test_a_refused_number_that_was_stored_all_the_same_changes_nothing():
-    decision = step(*voters(0, 1, 2), wanted_voters=4, joiners=[joiner(3)])
+def test_stored_invalid_voter_count_changes_nothing():
+    decision = step(*voters(0, 1, 2), desired_voters=4, joiners=[joiner(3)])
     assert decision.action is None
     assert "even" in decision.reasons[0]
 
@@ -50,42 +50,47 @@ def test_a_refused_number_that_was_stored_all_the_same_changes_nothing():
 # Up.
 
 
-def test_pods_that_ask_become_learners_lowest_ordinal_first():
+def test_joiners_become_learners_lowest_ordinal_first():
     decision = step(voter(0), joiners=[joiner(10), joiner(2), joiner(1)])
     assert decision.action == AddLearner(name="c-1", peer_url=url(1), instance="disk-1")
 
 
-def test_two_learners_that_caught_up_are_promoted_one_after_the_other():
-    assert step(voter(0), learner(1, behind=LEARNER_LAG_ENTRIES), learner(2)).action == Promote(id=101)
+def test_two_caught_up_learners_are_promoted_one_at_a_time():
+    assert step(voter(0), learner(1, behind=MAX_LEARNER_LAG_ENTRIES), learner(2)).action == Promote(id=101)
     assert step(*voters(0, 1), learner(2)).action == Promote(id=102)
     assert step(*voters(0, 1, 2)).action is None
 
 
 @pytest.mark.parametrize(
     "second",
-    [learner(4, behind=LEARNER_LAG_ENTRIES + 1), learner(4, raft_index=None), down(learner(4)), unstarted(4)],
+    [
+        learner(4, behind=MAX_LEARNER_LAG_ENTRIES + 1),
+        learner(4, raft_index=None),
+        down(learner(4)),
+        unstarted(4),
+    ],
 )
-def test_nobody_is_promoted_before_two_have_caught_up(second):
+def test_no_promotion_until_two_learners_have_caught_up(second):
     assert step(*voters(0, 1, 2), learner(3), second).action is None
 
 
-def test_growth_ends_at_eleven():
+def test_scale_up_stops_at_eleven_voters():
     members = voters(*range(11))
     decision = step(*members, joiners=[joiner(11)])
     assert decision.action is None
     assert "at most 11" in decision.reasons[0]
 
 
-def test_a_wanted_number_beyond_the_pods_that_exist_grows_as_far_as_an_odd_number_goes():
+def test_scale_up_with_too_few_pods_stops_at_the_largest_odd_number():
     members = (*voters(0, 1, 2), learner(3), learner(4), learner(5))
-    assert step(*members, wanted_voters=11).action == Promote(id=103)
-    decision = step(*voters(0, 1, 2, 3, 4), learner(5), wanted_voters=11)
+    assert step(*members, desired_voters=11).action == Promote(id=103)
+    decision = step(*voters(0, 1, 2, 3, 4), learner(5), desired_voters=11)
     assert decision.action is None
-    assert not decision.under_way
+    assert not decision.in_progress
     assert "5 of 11 desired voters" in decision.reasons[0]
 
 
-def test_nobody_is_added_while_a_voter_is_down():
+def test_no_learner_is_added_while_a_voter_is_down():
     decision = step(voter(0), voter(1), down(voter(2)), joiners=[joiner(3)])
     assert decision.action is None
     assert "c-2" in decision.reasons[0]
@@ -99,17 +104,17 @@ def test_nobody_is_added_while_a_voter_is_down():
         (*voters(0, 1, 2, 4), down(voter(5)), learner(3), learner(6)),
     ],
 )
-def test_a_dead_voter_holds_up_no_promotion_since_that_makes_no_group_weaker(members):
+def test_dead_voter_does_not_block_promotion(members):
     assert step(*members).action == Promote(id=103)
 
 
-def test_a_name_without_an_ordinal_is_not_admitted():
+def test_joiner_without_an_ordinal_is_not_admitted():
     decision = step(voter(0), joiners=[joiner(None)])
     assert decision.action is None
     assert "ordinal" in decision.reasons[0]
 
 
-def test_learners_are_not_added_beyond_what_etcd_is_started_for():
+def test_learners_are_not_added_beyond_the_etcd_limit():
     learners = [learner(o, behind=10**6, ordinal=1) for o in range(1, 1 + MAX_LEARNERS)]
     decision = step(
         voter(0), *learners, joiners=[joiner(12, "d"), replace(joiner(10), name="x", peer_url="x")]
@@ -120,72 +125,72 @@ def test_learners_are_not_added_beyond_what_etcd_is_started_for():
 # Down.
 
 
-def test_the_highest_ordinal_goes_first():
-    assert removed(step(*voters(0, 1, 2, 3, 4), wanted_voters=3).action) == 4
-    assert removed(step(*voters(0, 1, 2, 3), wanted_voters=3).action) == 3
-    assert removed(step(*voters(0, 1), wanted_voters=1).action) == 1
-    assert step(*voters(0, 1, 2), wanted_voters=3).action is None
+def test_scale_down_removes_the_highest_ordinal_first():
+    assert removed(step(*voters(0, 1, 2, 3, 4), desired_voters=3).action) == 4
+    assert removed(step(*voters(0, 1, 2, 3), desired_voters=3).action) == 3
+    assert removed(step(*voters(0, 1), desired_voters=1).action) == 1
+    assert step(*voters(0, 1, 2), desired_voters=3).action is None
 
 
-def test_before_the_leader_is_removed_leadership_goes_to_one_that_stays_and_has_caught_up():
+def test_leader_transfers_to_a_remaining_caught_up_voter_before_removal():
     stuck = voter(0, raft_index=1)
-    assert step(stuck, *voters(1, 2, 3, 4), wanted_voters=3, leader=4).action.to == 101
+    assert step(stuck, *voters(1, 2, 3, 4), desired_voters=3, leader=4).action.to == 101
 
 
-def test_a_leader_whom_nobody_can_follow_is_not_removed():
-    decision = step(voter(0, raft_index=1), voter(1), wanted_voters=1, leader=1)
+def test_leader_without_a_successor_is_not_removed():
+    decision = step(voter(0, raft_index=1), voter(1), desired_voters=1, leader=1)
     assert decision.action is None
     assert "take over" in decision.reasons[0]
 
 
-def test_nobody_healthy_is_removed_while_the_group_could_not_lose_one_more_after_it():
-    decision = step(*voters(0, 2, 3, 4), down(voter(1)), wanted_voters=3)
+def test_healthy_voter_is_not_removed_if_fault_tolerance_would_be_lost():
+    decision = step(*voters(0, 2, 3, 4), down(voter(1)), desired_voters=3)
     assert decision.action is None
-    assert decision.under_way
+    assert decision.in_progress
     assert "not survive" in decision.reasons[0]
 
 
-def test_a_dead_one_of_those_that_go_may_go_before_a_healthy_one():
-    assert removed(step(*voters(0, 1, 2, 4), down(voter(3)), wanted_voters=3).action) == 3
+def test_dead_surplus_voter_is_removed_before_a_healthy_one():
+    assert removed(step(*voters(0, 1, 2, 4), down(voter(3)), desired_voters=3).action) == 3
 
 
-def test_a_dead_voter_is_not_removed_by_itself():
+def test_dead_voter_is_not_removed_automatically():
     members = (*voters(0, 1), down(voter(2), seconds=10**6))
     assert step(*members).action is None
-    assert step(*members, wanted_voters=3).action is None
+    assert step(*members, desired_voters=3).action is None
 
 
-def test_learners_above_the_wanted_number_go_before_voters():
-    assert removed(step(*voters(0, 1, 2, 3, 4), learner(5), wanted_voters=3).action) == 5
+def test_surplus_learners_are_removed_before_voters():
+    assert removed(step(*voters(0, 1, 2, 3, 4), learner(5), desired_voters=3).action) == 5
 
 
-def test_a_pod_above_the_wanted_number_is_not_admitted():
-    decision = step(*voters(0, 1, 2), joiners=[joiner(3)], wanted_voters=3)
+def test_pod_above_desired_voters_is_not_admitted():
+    decision = step(*voters(0, 1, 2), joiners=[joiner(3)], desired_voters=3)
     assert decision.action is None
     assert "below 3" in decision.reasons[0]
 
 
-def test_the_member_whose_turn_it_is_to_restart_counts_as_away_and_stays():
-    assert step(*voters(0, 1, 2, 3, 4), wanted_voters=3, restarting="c-1").action is None
-    assert step(*voters(0, 1, 2), wanted_voters=1, restarting="c-1").action is None
-    assert step(*voters(0, 1, 2), wanted_voters=1, restarting="c-2").action is None
-    assert removed(step(*voters(0, 1, 2, 3, 4, 5, 6), wanted_voters=5, restarting="c-1").action) == 6
+def test_restarting_member_counts_as_down_and_is_not_removed():
+    assert step(*voters(0, 1, 2, 3, 4), desired_voters=3, restarting="c-1").action is None
+    assert step(*voters(0, 1, 2), desired_voters=1, restarting="c-1").action is None
+    assert step(*voters(0, 1, 2), desired_voters=1, restarting="c-2").action is None
+    assert removed(step(*voters(0, 1, 2, 3, 4, 5, 6), desired_voters=5, restarting="c-1").action) == 6
     assert step(*voters(0, 1, 2), joiners=[joiner(3)], restarting="c-1").action is None
-    assert step(*voters(0, 1, 2), down(voter(3)), wanted_voters=3, restarting="c-1").action is None
+    assert step(*voters(0, 1, 2), down(voter(3)), desired_voters=3, restarting="c-1").action is None
 
 
 # Interrupted changes.
 
 
-@pytest.mark.parametrize("wanted", [None, 5])
-def test_growth_that_nobody_completes_is_taken_back_in_time(wanted):
+@pytest.mark.parametrize("desired", [None, 5])
+def test_incomplete_scale_up_is_rolled_back_after_the_timeout(desired):
     members = voters(0, 1, 2, 3)
-    first = step(*members, wanted_voters=wanted)
+    first = step(*members, desired_voters=desired)
     assert first.action is None
-    assert first.memory.uneven_since == NOW
-    waiting = step(*members, wanted_voters=wanted, uneven_since=LONG_AGO + 1)
+    assert first.memory.even_since == NOW
+    waiting = step(*members, desired_voters=desired, even_since=LONG_AGO + 1)
     assert waiting.action is None
-    assert removed(step(*members, wanted_voters=wanted, uneven_since=LONG_AGO).action) == 3
+    assert removed(step(*members, desired_voters=desired, even_since=LONG_AGO).action) == 3
 
 
 @pytest.mark.parametrize(
@@ -196,64 +201,64 @@ def test_growth_that_nobody_completes_is_taken_back_in_time(wanted):
         ((), (joiner(4),)),
     ],
 )
-def test_an_even_number_waits_as_long_as_somebody_is_on_the_way(members, joiners):
-    decision = step(*voters(0, 1, 2, 3), *members, joiners=joiners, uneven_since=LONG_AGO)
+def test_even_voters_wait_while_another_member_is_joining(members, joiners):
+    decision = step(*voters(0, 1, 2, 3), *members, joiners=joiners, even_since=LONG_AGO)
     assert not isinstance(decision.action, Remove | Promote)
-    assert decision.memory.uneven_since is None
-    assert decision.under_way
+    assert decision.memory.even_since is None
+    assert decision.in_progress
 
 
-def test_two_voters_are_not_taken_back_to_one_without_a_wanted_number():
-    assert step(*voters(0, 1), uneven_since=LONG_AGO).action is None
-    assert step(*voters(0, 1), wanted_voters=3, uneven_since=LONG_AGO).action is None
+def test_two_voters_are_not_reduced_to_one_unless_desired():
+    assert step(*voters(0, 1), even_since=LONG_AGO).action is None
+    assert step(*voters(0, 1), desired_voters=3, even_since=LONG_AGO).action is None
 
 
-def test_an_even_number_with_another_voter_down_is_left_alone():
-    decision = step(voter(0), down(voter(1)), *voters(2, 3), uneven_since=LONG_AGO)
+def test_even_voters_are_kept_while_another_voter_is_down():
+    decision = step(voter(0), down(voter(1)), *voters(2, 3), even_since=LONG_AGO)
     assert decision.action is None
     assert "c-1" in decision.reasons[-1]
 
 
-def test_a_learner_that_fell_silent_right_after_its_promotion_is_taken_back():
-    assert removed(step(*voters(0, 1, 2), down(voter(3)), uneven_since=LONG_AGO).action) == 3
+def test_voter_that_fails_right_after_promotion_is_removed():
+    assert removed(step(*voters(0, 1, 2), down(voter(3)), even_since=LONG_AGO).action) == 3
 
 
-def test_a_learner_that_never_started_and_whose_pod_is_gone_is_given_up():
-    lost = replace(unstarted(3), unreachable_since=NOW - LEARNER_PATIENCE_SECONDS)
+def test_unstarted_learner_is_removed_after_the_timeout():
+    lost = replace(unstarted(3), unreachable_since=NOW - LEARNER_TIMEOUT_SECONDS)
     assert removed(step(*voters(0, 1, 2), lost).action) == 3
     assert step(*voters(0, 1, 2), unstarted(3)).action is None
 
 
-def test_a_learner_whose_pod_still_asks_with_the_same_disk_is_not_given_up():
-    late = replace(unstarted(3), unreachable_since=NOW - LEARNER_PATIENCE_SECONDS)
-    assert step(*voters(0, 1, 2), late, joiners=[joiner(3)]).action is None
+def test_learner_is_kept_while_its_pod_requests_to_join_with_the_same_disk():
+    overdue = replace(unstarted(3), unreachable_since=NOW - LEARNER_TIMEOUT_SECONDS)
+    assert step(*voters(0, 1, 2), overdue, joiners=[joiner(3)]).action is None
 
 
 # Lost disks.
 
 
-def test_a_pod_that_lost_its_disk_has_its_old_member_removed_and_joins_anew():
+def test_pod_that_lost_its_disk_replaces_its_old_member():
     members = (*voters(0, 1), down(voter(2)))
-    asks = joiner(2, "new")
-    assert removed(step(*members, joiners=[asks]).action) == 2
-    assert step(*voters(0, 1), joiners=[asks]).action == AddLearner(
+    request = joiner(2, "new")
+    assert removed(step(*members, joiners=[request]).action) == 2
+    assert step(*voters(0, 1), joiners=[request]).action == AddLearner(
         name="c-2", peer_url=url(2), instance="new"
     )
     admitted = unstarted(2, instance="new")
-    assert step(*voters(0, 1), admitted, joiners=[asks]).action is None
+    assert step(*voters(0, 1), admitted, joiners=[request]).action is None
     assert step(*voters(0, 1), learner(2, instance="new")).action == Promote(id=102)
 
 
-def test_an_admission_that_was_not_recorded_is_done_again():
+def test_learner_with_an_unrecorded_admission_is_removed_to_rejoin():
     assert removed(step(*voters(0, 1, 2), unstarted(3, instance=None), joiners=[joiner(3)]).action) == 3
 
 
-def test_a_lost_disk_is_found_by_name_when_the_address_has_changed():
+def test_lost_disk_is_matched_by_name_when_the_address_changed():
     moved = replace(joiner(2, "new"), peer_url="https://elsewhere:2380")
     assert removed(step(*voters(0, 1), down(voter(2)), joiners=[moved]).action) == 2
 
 
-def test_a_member_that_answers_is_not_removed_for_another_of_its_name():
+def test_reachable_member_is_not_removed_for_a_joiner_with_its_name():
     decision = step(*voters(0, 1, 2), joiners=[joiner(2, "new")])
     assert decision.action is None
     assert "still responding" in decision.reasons[0]
@@ -262,25 +267,25 @@ def test_a_member_that_answers_is_not_removed_for_another_of_its_name():
 # Swaps.
 
 
-def test_a_voter_above_the_wanted_number_is_swapped_for_a_pod_below_it():
-    assert step(*voters(0, 1, 4), learner(2), wanted_voters=3).action == Promote(id=102)
-    assert removed(step(*voters(0, 1, 2, 4), wanted_voters=3).action) == 4
+def test_surplus_voter_is_replaced_by_a_pod_with_a_lower_ordinal():
+    assert step(*voters(0, 1, 4), learner(2), desired_voters=3).action == Promote(id=102)
+    assert removed(step(*voters(0, 1, 2, 4), desired_voters=3).action) == 4
 
 
-def test_a_voter_above_the_wanted_number_stays_until_its_substitute_is_there():
-    decision = step(*voters(0, 1, 4), wanted_voters=3)
+def test_surplus_voter_stays_until_its_replacement_is_ready():
+    decision = step(*voters(0, 1, 4), desired_voters=3)
     assert decision.action is None
-    assert not decision.under_way
+    assert not decision.in_progress
     assert "c-4" in decision.reasons[0]
 
 
-def test_a_voter_above_the_wanted_number_that_stays_away_makes_way_for_its_substitute():
-    gone = down(voter(3), seconds=UNEVEN_PATIENCE_SECONDS)
-    assert removed(step(*voters(0, 1), gone, wanted_voters=3, joiners=[joiner(2)]).action) == 3
-    assert step(*voters(0, 1), down(voter(3)), wanted_voters=3, joiners=[joiner(2)]).action is None
-    assert step(*voters(0, 1), gone, wanted_voters=3).action is None
+def test_unreachable_surplus_voter_is_removed_so_that_its_replacement_can_join():
+    gone = down(voter(3), seconds=EVEN_VOTERS_TIMEOUT_SECONDS)
+    assert removed(step(*voters(0, 1), gone, desired_voters=3, joiners=[joiner(2)]).action) == 3
+    assert step(*voters(0, 1), down(voter(3)), desired_voters=3, joiners=[joiner(2)]).action is None
+    assert step(*voters(0, 1), gone, desired_voters=3).action is None
 
 
-def test_a_member_without_an_ordinal_goes_before_our_own_pods():
+def test_member_without_an_ordinal_is_removed_first():
     guest = voter(9, ordinal=None, name="guest")
-    assert removed(step(*voters(0, 1, 2), guest, wanted_voters=3).action) == 9
+    assert removed(step(*voters(0, 1, 2), guest, desired_voters=3).action) == 9

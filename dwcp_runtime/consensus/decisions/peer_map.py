@@ -15,14 +15,14 @@ from charts_py.contract.access import certificates, ports
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 
-MOST_MEMBERS: Final = CONSENSUS_SIZES[-1]
+MAX_MEMBERS: Final = CONSENSUS_SIZES[-1]
 
-LISTED_ORDINALS: Final = 2 * MOST_MEMBERS
+LISTED_ORDINALS: Final = 2 * MAX_MEMBERS
 """How many pods are known by address. There may be more pods than members; the others wait."""
 
-_HOLE: Final = re.compile(r"\{i(?:\*(\d{1,5}))?(?:\+(\d{1,5}))?\}")
+_PLACEHOLDER: Final = re.compile(r"\{i(?:\*(\d{1,5}))?(?:\+(\d{1,5}))?\}")
 _ORDINAL: Final = re.compile(r"(?a:^(.*)-(\d{1,4})$)")
-_FORM: Final = "NAME-{i}=HOST[:PEER[:CLIENT[:HTTP[:METRICS]]]]"
+_SYNTAX: Final = "NAME-{i}=HOST[:PEER[:CLIENT[:HTTP[:METRICS]]]]"
 _PORTS: Final = (ports.ETCD_PEER, ports.ETCD_CLIENT, ports.CONSENSUS_HTTP, ports.CONSENSUS_METRICS)
 
 
@@ -78,8 +78,8 @@ class PeerMap:
 
 def ordinal_of(name: str) -> int | None:
     """The number at the end of a pod's name; None where there is none."""
-    found = _ORDINAL.match(name)
-    return int(found[2]) if found else None
+    match = _ORDINAL.match(name)
+    return int(match[2]) if match else None
 
 
 def bracketed(host: str) -> str:
@@ -93,17 +93,17 @@ def parse(pattern: str, *, count: int = LISTED_ORDINALS) -> PeerMap:
     `{i}` is the ordinal; `{i+N}`, `{i*M}` and `{i*M+N}` count with it. Ports that are left out are the
     contract's. Raises UserError.
     """
-    if _HOLE.search(pattern.partition("=")[0]) is None:
+    if _PLACEHOLDER.search(pattern.partition("=")[0]) is None:
         raise UserError(
-            f"{pattern!r} has no ordinal in the member name; expected {_FORM}, where {{i}} is the ordinal"
+            f"{pattern!r} has no ordinal in the member name; expected {_SYNTAX}, where {{i}} is the ordinal"
         )
     members = []
     for ordinal in range(count):
-        members.append(_member(_filled(pattern, ordinal), ordinal, pattern))
-    seen: dict[tuple[str, int], str] = {}
+        members.append(_parse_member(_expand(pattern, ordinal), ordinal, pattern))
+    port_owners: dict[tuple[str, int], str] = {}
     for member in members:
         for port in (member.peer_port, member.client_port, member.http_port, member.metrics_port):
-            other = seen.setdefault((member.host, port), member.name)
+            other = port_owners.setdefault((member.host, port), member.name)
             if other != member.name:
                 raise UserError(
                     f"{pattern!r} assigns {member.host}:{port} to both {other} and {member.name}; use the "
@@ -123,16 +123,18 @@ def in_namespace(namespace: str) -> PeerMap:
     return parse(f"{names.CONSENSUS}-{{i}}={names.CONSENSUS}-{{i}}.{service}")
 
 
-def _filled(pattern: str, ordinal: int) -> str:
-    return _HOLE.sub(lambda hole: str(ordinal * int(hole[1] or 1) + int(hole[2] or 0)), pattern)
+def _expand(pattern: str, ordinal: int) -> str:
+    return _PLACEHOLDER.sub(
+        lambda placeholder: str(ordinal * int(placeholder[1] or 1) + int(placeholder[2] or 0)), pattern
+    )
 
 
-def _member(text: str, ordinal: int, pattern: str) -> PeerAddress:
-    name, equals, where = text.partition("=")
-    if where.startswith("["):
-        host, bracket, rest = where[1:].partition("]")
+def _parse_member(text: str, ordinal: int, pattern: str) -> PeerAddress:
+    name, equals, address = text.partition("=")
+    if address.startswith("["):
+        host, bracket, rest = address[1:].partition("]")
     else:
-        host, colon, rest = where.partition(":")
+        host, colon, rest = address.partition(":")
         bracket, rest = "]", colon + rest
     numbers = rest.split(":")[1:]
     if (
@@ -145,7 +147,7 @@ def _member(text: str, ordinal: int, pattern: str) -> PeerAddress:
         or not all(re.fullmatch(r"(?a:\d{1,5})", each) and 0 < int(each) < 65536 for each in numbers)
     ):
         raise UserError(
-            f"{pattern!r} expands to {text!r}, which is not a valid member; expected {_FORM} with ports "
+            f"{pattern!r} expands to {text!r}, which is not a valid member; expected {_SYNTAX} with ports "
             "from 1 to 65535"
         )
     if ordinal_of(name) != ordinal:

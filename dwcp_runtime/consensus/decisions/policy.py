@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from dwcp_runtime.consensus.decisions import leader_placement, maintenance, membership, timing
-from dwcp_runtime.consensus.decisions.quorum import Strength
+from dwcp_runtime.consensus.decisions.quorum import QuorumHealth
 from dwcp_runtime.consensus.decisions.view import Decision, Memory, View
 
 
@@ -22,14 +22,14 @@ def decide(view: View, memory: Memory) -> Decision:
         memory = Memory(term=view.term, tried=memory.tried)
     decision = Decision(memory=memory)
     reasons: tuple[str, ...] = ()
-    for decision in _leading(view, memory) if view.leading else _following(view, memory):
+    for decision in _leader_decisions(view, memory) if view.leading else _follower_decisions(view, memory):
         reasons = (*reasons, *decision.reasons)
         if decision.action is not None:
             break
     return replace(decision, reasons=reasons)
 
 
-def _following(view: View, memory: Memory) -> Iterator[Decision]:
+def _follower_decisions(view: View, memory: Memory) -> Iterator[Decision]:
     leader = view.member(view.leader)
     if leader is None:
         yield Decision(memory=memory, reasons=("no leader is known",))
@@ -38,19 +38,19 @@ def _following(view: View, memory: Memory) -> Iterator[Decision]:
     yield maintenance.snapshot(view, memory)
 
 
-def _leading(view: View, memory: Memory) -> Iterator[Decision]:
-    strength = Strength.of(view.voters)
-    if not strength.holds:
-        reason = f"no quorum: {strength.healthy} of {strength.voters} voters are reachable"
+def _leader_decisions(view: View, memory: Memory) -> Iterator[Decision]:
+    health = QuorumHealth.from_voters(view.voters)
+    if not health.has_quorum:
+        reason = f"no quorum: {health.healthy} of {health.voters} voters are reachable"
         yield Decision(memory=memory, reasons=(reason,))
         return
-    yield maintenance.damage(view, memory)
-    yield (history := maintenance.forget_history(view, memory))
-    yield maintenance.make_space(view, history.memory)
-    yield (step := membership.next_step(view, history.memory))
-    yield timing.next_restart(view, step.memory, under_way=step.under_way)
+    yield maintenance.report_corruption(view, memory)
+    yield (compaction := maintenance.compact_history(view, memory))
+    yield maintenance.resolve_no_space(view, compaction.memory)
+    yield (step := membership.next_step(view, compaction.memory))
+    yield timing.next_restart(view, step.memory, in_progress=step.in_progress)
     yield (last := timing.next_timings(view, step.memory))
-    if not step.under_way and view.restarting is None:
-        yield (last := leader_placement.place(view, last.memory))
+    if not step.in_progress and view.restarting is None:
+        yield (last := leader_placement.place_leader(view, last.memory))
     yield maintenance.snapshot(view, last.memory)
-    yield maintenance.defragment(view, last.memory, under_way=step.under_way)
+    yield maintenance.defragment(view, last.memory, in_progress=step.in_progress)

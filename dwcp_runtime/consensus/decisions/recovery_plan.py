@@ -16,14 +16,14 @@ import msgspec
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.dwcp import quorum
 
-Kind = Literal["data-dir", "snapshot"]
+SurvivorKind = Literal["data-dir", "snapshot"]
 
 
 @dataclass(frozen=True, kw_only=True)
 class Survivor:
     """Something that still holds the group's data: a member's data directory, or a snapshot file."""
 
-    kind: Kind
+    kind: SurvivorKind
     name: str
     """The member that it belongs to, or that it was taken of."""
     path: str
@@ -58,7 +58,7 @@ class RecoveryPlan:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Remains:
+class SurvivingState:
     """What is left of a group. Members are given by name."""
 
     voters: tuple[str, ...] = ()
@@ -72,53 +72,59 @@ class Remains:
     """The group's; None: nothing says it."""
 
 
-def plan(left: Remains, *, granted: int = 1) -> RecoveryPlan | str:
+def plan(surviving: SurvivingState, *, grant_epoch: int = 1) -> RecoveryPlan | str:
     """Chooses the source that lost least. A text says why there is no plan, and what to do instead.
 
     `granted`: the epoch that the grant is of. The new one must be above it, too.
     """
-    voters, leader = left.voters, left.leader
+    voters, leader = surviving.voters, surviving.leader
     if leader is not None:
         return (
             f"a voter reports {leader} as the leader, so the cluster has a quorum and there is nothing to "
             f"recover. Voters keep reporting a lost leader for up to two election timeouts; if {leader} is "
             "not responding, try again in a few seconds"
         )
-    intact = [s for s in left.survivors if s.intact]
+    intact = [s for s in surviving.survivors if s.intact]
     if not intact:
         return "no readable data directory or snapshot was found; restore a backup first"
     epoch = max(s.epoch for s in intact)
     current = [s for s in intact if s.epoch == epoch]
-    held = sorted(
+    voters_with_data = sorted(
         {s.name for s in current if s.kind == "data-dir" and s.name in voters and s.voter and s.whole}
     )
     needed = quorum(len(voters))
-    if voters and len(held) >= needed:
+    if voters and len(voters_with_data) >= needed:
         return (
-            f"{len(held)} of {len(voters)} voters still have their data ({', '.join(held)}), and a quorum "
+            f"{len(voters_with_data)} of {len(voters)} voters still have their data ({', '.join(voters_with_data)}), and a quorum "
             f"needs {needed}. Start those members and make sure that they can reach each other; no data "
             "will be lost"
         )
-    source = _best(intact, epoch)
-    new = max(epoch, granted) + 1
-    unread = sorted(
-        {s.name for s in current if s.name in held and s.kind == "data-dir" and s.raft_term is None}
+    source = _choose_source(intact, epoch)
+    new_epoch = max(epoch, grant_epoch) + 1
+    log_end_unknown = sorted(
+        {
+            s.name
+            for s in current
+            if s.name in voters_with_data and s.kind == "data-dir" and s.raft_term is None
+        }
     )
-    may_lose = _may_lose(source, held, len(voters), unread)
-    if (lost := max(epoch, granted)) > source.epoch:
-        may_lose = f"all writes acknowledged in epoch {lost}, because no data from that epoch was found"
-    may_lose += _passed_over(source, current) + _unheard(source, voters, intact)
+    may_lose = _may_lose(source, voters_with_data, len(voters), log_end_unknown)
+    if (latest_epoch := max(epoch, grant_epoch)) > source.epoch:
+        may_lose = (
+            f"all writes acknowledged in epoch {latest_epoch}, because no data from that epoch was found"
+        )
+    may_lose += _newer_snapshot_warning(source, current) + _unreachable_voters_warning(source, voters, intact)
     return RecoveryPlan(
         source=source,
-        epoch=new,
+        epoch=new_epoch,
         may_lose=may_lose,
-        fenced=tuple(name for name in (*voters, *left.learners) if name != source.name),
-        steps=_steps(source, new),
-        mark=left.mark,
+        fenced=tuple(name for name in (*voters, *surviving.learners) if name != source.name),
+        steps=_steps(source, new_epoch),
+        mark=surviving.mark,
     )
 
 
-def _best(candidates: list[Survivor], epoch: int) -> Survivor:
+def _choose_source(candidates: list[Survivor], epoch: int) -> Survivor:
     """The voter's disk with the newest log, if one of `epoch` is whole. Else what is of the newest revision.
 
     Logs compare as in Raft's elections, the last entry's term before its index (section 5.4.1). Revisions
@@ -153,41 +159,41 @@ def _newest_snapshot(candidates: list[Survivor]) -> Survivor | None:
     return max((s for s in candidates if s.kind == "snapshot"), key=lambda s: s.revision, default=None)
 
 
-def _may_lose(source: Survivor, held: list[str], voters: int, unread: list[str]) -> str:
+def _may_lose(source: Survivor, voters_with_data: list[str], voters: int, log_end_unknown: list[str]) -> str:
     if source.kind == "snapshot":
-        when = "" if source.age is None else f", which is {source.age:.0f} s old"
-        return f"every write after revision {source.revision}{when}"
-    covered = source.name in held and len(held) > voters - quorum(voters)
-    if covered and (not unread or len(held) == 1):
+        age_text = "" if source.age is None else f", which is {source.age:.0f} s old"
+        return f"every write after revision {source.revision}{age_text}"
+    covered = source.name in voters_with_data and len(voters_with_data) > voters - quorum(voters)
+    if covered and (not log_end_unknown or len(voters_with_data) == 1):
         return "no acknowledged writes, because every quorum of the old cluster includes a surviving member"
-    missing = voters - len(held)
+    missing = voters - len(voters_with_data)
     lost = (
         "writes that were acknowledged just before the quorum was lost"
         if covered
         else f"writes after revision {source.revision} that were acknowledged by a quorum among the "
         f"{missing} voters whose data is missing"
     )
-    if not unread or len(held) < 2:
+    if not log_end_unknown or len(voters_with_data) < 2:
         return lost
     return (
-        f"{lost}. For {', '.join(unread)}, only the commit index was compared, and the log may hold later "
+        f"{lost}. For {', '.join(log_end_unknown)}, only the commit index was compared, and the log may hold later "
         "entries. An agent reports the end of its log a few seconds after the leader is lost, so create "
         "the plan again"
     )
 
 
-def _unheard(source: Survivor, voters: tuple[str, ...], candidates: list[Survivor]) -> str:
+def _unreachable_voters_warning(source: Survivor, voters: tuple[str, ...], candidates: list[Survivor]) -> str:
     """Of the voters whose disk may be whole, which a snapshot must not take the place of."""
-    unheard = sorted({*voters} - {s.name for s in candidates if s.kind == "data-dir"} - {""})
-    if source.kind == "data-dir" or not unheard:
+    unreachable = sorted({*voters} - {s.name for s in candidates if s.kind == "data-dir"} - {""})
+    if source.kind == "data-dir" or not unreachable:
         return ""
     return (
-        f". There was no response from {', '.join(unheard)}. If any of those disks survived, start its "
+        f". There was no response from {', '.join(unreachable)}. If any of those disks survived, start its "
         "agent first, because a disk has newer data than a snapshot"
     )
 
 
-def _passed_over(source: Survivor, candidates: list[Survivor]) -> str:
+def _newer_snapshot_warning(source: Survivor, candidates: list[Survivor]) -> str:
     """Of the snapshots that people have named, the one that may have more than the disk that was chosen."""
     named = [s for s in candidates if s.kind == "snapshot" and s.age is None]
     newest = _newest_snapshot(named)
@@ -202,12 +208,12 @@ def _passed_over(source: Survivor, candidates: list[Survivor]) -> str:
 
 def _steps(source: Survivor, epoch: int) -> tuple[str, ...]:
     """Each begins with who does it."""
-    of = "the snapshot" if source.kind == "snapshot" else "everything in"
+    source_phrase = "the snapshot" if source.kind == "snapshot" else "everything in"
     return (
         f"You run this plan with `--execute` where {source.name} runs. Leave all members running",
         f"The agent of {source.name} stops its etcd and raises the bootstrap grant to epoch {epoch}. From "
         "then on, members with data from an older epoch cannot vote",
-        f"The agent of {source.name} creates a single-member cluster from {of} {source.path}. Writes are "
+        f"The agent of {source.name} creates a single-member cluster from {source_phrase} {source.path}. Writes are "
         "accepted again",
         "The other agents set their old data aside and join as learners",
         "You replace any lost disks. If you start members manually and they do not share the bootstrap "
@@ -230,14 +236,14 @@ def parse(document: bytes) -> RecoveryPlan:
         ) from error
 
 
-LEAST_BUMP: Final = 1_000_000_000
+FALLBACK_REVISION_BUMP: Final = 1_000_000_000
 """By how much revisions are raised where the clock is behind the store, as after it was set back. A thousand
 writes a second take eleven days for so many."""
 
-EARLIEST: Final = datetime(2026, 1, 1, tzinfo=UTC)
+MIN_PLAUSIBLE_TIME: Final = datetime(2026, 1, 1, tzinfo=UTC)
 """A clock that is earlier was never set."""
 
-LATEST: Final = datetime(2200, 1, 1, tzinfo=UTC)
+MAX_PLAUSIBLE_TIME: Final = datetime(2200, 1, 1, tzinfo=UTC)
 """A clock that is later is wrong, and would use up the revisions that are left."""
 
 
@@ -252,11 +258,11 @@ def revision_bump(revision: int, now: float) -> int:
     so none has come as far as the clock. Until the year 2255 they stay below 2^53, above which readers of
     JSON that have floating-point numbers alone lose digits.
     """
-    if not EARLIEST.timestamp() <= now < LATEST.timestamp():
+    if not MIN_PLAUSIBLE_TIME.timestamp() <= now < MAX_PLAUSIBLE_TIME.timestamp():
         raise UserError(
             f"this host's clock is implausible ({now:.0f} s after 1970). Correct it first, because the new "
             "cluster derives its revisions, which serve as fencing tokens, from the current time"
         )
     ahead = int(now * 1e6) - revision
     # Only where it must: a store that is raised above the clock is above what the next restore begins with.
-    return ahead if ahead > 0 else LEAST_BUMP
+    return ahead if ahead > 0 else FALLBACK_REVISION_BUMP

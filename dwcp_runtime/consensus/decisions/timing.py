@@ -11,7 +11,7 @@ from itertools import combinations
 from math import ceil
 from typing import Final
 
-from dwcp_runtime.consensus.decisions.quorum import caught_up, next_leader, unwell
+from dwcp_runtime.consensus.decisions.quorum import caught_up, next_leader, unhealthy_members
 from dwcp_runtime.consensus.decisions.view import (
     AllowRestart,
     ClearRestart,
@@ -50,7 +50,7 @@ DEFAULT_TIMINGS: Final = Timings(
 CHANGE_RATIO: Final = 1.3
 """The wanted timings change only if the measured ones are longer or shorter by this factor."""
 
-CHANGE_SECONDS: Final = 60.0
+CHANGE_DELAY_SECONDS: Final = 60.0
 """That must have been so for this time. New timings cost a restart of each member: a line that was rerouted
 is worth it, a burst of traffic is not."""
 
@@ -68,8 +68,8 @@ def round_trip(one: Member, other: Member) -> float | None:
     return max((seconds for seconds in both if seconds is not None), default=None)
 
 
-def wanted_timings(view: View) -> Timings:
-    return view.wanted_timings or DEFAULT_TIMINGS
+def desired_timings(view: View) -> Timings:
+    return view.desired_timings or DEFAULT_TIMINGS
 
 
 def next_timings(view: View, memory: Memory) -> Decision:
@@ -80,63 +80,63 @@ def next_timings(view: View, memory: Memory) -> Decision:
     """
     since, memory = memory.timings_since, replace(memory, timings_since=None)
     pairs = [round_trip(one, other) for one, other in combinations(view.voters, 2)]
-    trips = [seconds for seconds in pairs if seconds is not None]
-    if len(trips) < len(pairs) or not all(voter.reachable for voter in view.voters):
+    measured_rtts = [seconds for seconds in pairs if seconds is not None]
+    if len(measured_rtts) < len(pairs) or not all(voter.reachable for voter in view.voters):
         return Decision(memory=memory)
-    measured, now = for_round_trip(max(trips, default=0.0)), wanted_timings(view)
-    ratio = measured.heartbeat_ms / now.heartbeat_ms
+    measured, current = for_round_trip(max(measured_rtts, default=0.0)), desired_timings(view)
+    ratio = measured.heartbeat_ms / current.heartbeat_ms
     if 1 / CHANGE_RATIO <= ratio <= CHANGE_RATIO:
         return Decision(memory=memory)
     since = view.now if since is None else since
-    if view.now - since < CHANGE_SECONDS:
+    if view.now - since < CHANGE_DELAY_SECONDS:
         return Decision(memory=replace(memory, timings_since=since))
     action = SetWantedTimings(timings=measured, generation=view.timings_generation + 1)
     return Decision(memory=memory, action=action)
 
 
-def stale(view: View, member: Member) -> bool:
+def needs_restart(view: View, member: Member) -> bool:
     """Whether `member` runs with other timings than wanted, trusts another CA than lies in its mount, or more
     certificates than it has to. False if its agent says nothing of them."""
-    old_timings = member.timings is not None and member.timings != wanted_timings(view)
+    old_timings = member.timings is not None and member.timings != desired_timings(view)
     known = member.ca_digest is not None and member.ca_file_digest is not None
     return old_timings or (known and member.ca_digest != member.ca_file_digest) or member.restart_due
 
 
-def next_restart(view: View, memory: Memory, *, under_way: bool) -> Decision:
+def next_restart(view: View, memory: Memory, *, in_progress: bool) -> Decision:
     """The next step of restarting stale members. One restarts at a time, learners and high ordinals first.
     The leader is the last one, and gives leadership away before. Nobody restarts while a member is unwell or
     the membership changes."""
-    others_unwell = tuple(label for label in unwell(view) if label != view.restarting)
-    hindrance = "a membership change is in progress" if under_way else ", ".join(others_unwell)
+    others_unhealthy = tuple(label for label in unhealthy_members(view) if label != view.restarting)
+    blocker = "a membership change is in progress" if in_progress else ", ".join(others_unhealthy)
     if view.restarting is not None:
-        return _continue_restart(view, memory, view.restarting, hindrance)
-    waiting = [m for m in (*reversed(view.learners), *reversed(view.voters)) if stale(view, m)]
+        return _continue_restart(view, memory, view.restarting, blocker)
+    waiting = [m for m in (*reversed(view.learners), *reversed(view.voters)) if needs_restart(view, m)]
     if not waiting:
         return Decision(memory=memory)
-    if hindrance:
-        why = hindrance if under_way else f"{hindrance} must first be reachable and caught up"
+    if blocker:
+        reason = blocker if in_progress else f"{blocker} must first be reachable and caught up"
         names = ", ".join(m.label for m in waiting)
         return Decision(
             memory=memory,
             reasons=(
                 f"{names} must restart to apply new timeouts or certificates; the restart is postponed "
-                f"because {why}",
+                f"because {reason}",
             ),
         )
     chosen = next((m for m in waiting if m.id != view.leader), waiting[0])
     successor = next_leader(view, chosen) if chosen.id == view.leader else None
     if successor is None:
         return Decision(memory=memory, action=AllowRestart(name=chosen.name))
-    why = f"the leader {chosen.label} is the last member to restart"
-    return Decision(memory=memory, action=MoveLeader(to=successor.id, why=why))
+    reason = f"the leader {chosen.label} is the last member to restart"
+    return Decision(memory=memory, action=MoveLeader(to=successor.id, why=reason))
 
 
-def _continue_restart(view: View, memory: Memory, name: str, hindrance: str) -> Decision:
+def _continue_restart(view: View, memory: Memory, name: str, blocker: str) -> Decision:
     member = next((m for m in view.members if m.name == name), None)
-    if member is None or (caught_up(view, member) and not stale(view, member)):
+    if member is None or (caught_up(view, member) and not needs_restart(view, member)):
         return Decision(memory=memory, action=ClearRestart(name=name))
-    if member.reachable and stale(view, member):
-        if hindrance:
+    if member.reachable and needs_restart(view, member):
+        if blocker:
             return Decision(memory=memory, action=ClearRestart(name=name))
         successor = next_leader(view, member) if member.id == view.leader else None
         if successor is not None:
@@ -145,14 +145,14 @@ def _continue_restart(view: View, memory: Memory, name: str, hindrance: str) -> 
     return Decision(memory=memory, reasons=(f"{name} is restarting",))
 
 
-def timings_to_take_up(
+def timings_for_restart(
     *,
     name: str,
     restarting: str | None,
-    wanted: Timings | None,
+    desired: Timings | None,
     view: View | None,
     running: Timings,
-    same_trust: bool,
+    trust_current: bool,
 ) -> Timings | None:
     """What the member `name` restarts with now; None: it goes on as it is.
 
@@ -161,8 +161,8 @@ def timings_to_take_up(
     """
     if restarting != name or _leads_others(view):
         return None
-    timings = wanted or DEFAULT_TIMINGS
-    return None if timings == running and same_trust else timings
+    timings = desired or DEFAULT_TIMINGS
+    return None if timings == running and trust_current else timings
 
 
 def _leads_others(view: View | None) -> bool:

@@ -91,9 +91,9 @@ class SharedState:
     epoch: int = 1
     mark: str | None = None
     """The group's: see `kinship`. None: nobody has written it since the group was founded or made anew."""
-    wanted_voters: int | None = None
+    desired_voters: int | None = None
     """How many voters the group is to have; None when nobody has said."""
-    wanted_timings: Timings | None = None
+    desired_timings: Timings | None = None
     """The timings that every member is to run with; None until a leader has set some."""
     timings_generation: int = 0
     """Of `wanted_timings`: counts how often they were set."""
@@ -125,7 +125,7 @@ class View(SharedState):
     """Of the last write that the agent's own member has applied."""
     quota: int | None = None
     """The size at which etcd raises NOSPACE."""
-    strangers: tuple[str, ...] = ()
+    join_refusals: tuple[str, ...] = ()
     """Why pods that ask to join are none of this group, a sentence each. They are not among `joiners`."""
     removed_without_space: tuple[int, ...] = ()
     """Ids of former members whose NOSPACE is still raised: removing a member doesn't end it, nor does a
@@ -156,7 +156,7 @@ class Memory:
 
     term: int | None = None
     """The term that the rest was learnt in."""
-    uneven_since: float | None = None
+    even_since: float | None = None
     """Since when the number of voters has been even with nobody to complete it."""
     timings_since: float | None = None
     """Since when the measurements have asked for other timings than `View.wanted_timings`."""
@@ -267,5 +267,5 @@ class Decision:
     reasons: tuple[str, ...] = ()
     """What the group waits for, a sentence each, for people."""
     memory: Memory = field(default_factory=Memory)
-    under_way: bool = False
+    in_progress: bool = False
     """Whether members are being changed, so that nothing else should restart one."""

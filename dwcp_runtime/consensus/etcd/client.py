@@ -22,7 +22,7 @@ from dwcp_runtime.consensus.etcd.errors import (
     CompactedError,
     EtcdError,
     LeaseEndedError,
-    NoAnswerError,
+    NoResponseError,
     RejectedError,
     UnreachableError,
 )
@@ -30,42 +30,42 @@ from dwcp_runtime.consensus.etcd.formats import cluster_keys, messages
 from dwcp_runtime.consensus.etcd.formats.messages import (
     AddedMember,
     Alarms,
-    Answer,
-    Answered,
+    ErrorResponse,
+    EtcdResponse,
     EtcdStatus,
     Event,
     Json,
-    KeptLease,
+    KeepAliveResponse,
     LeaseEntry,
     MemberEntry,
     MemberList,
     RaisedAlarm,
     RangeResult,
-    Refusal,
-    SnapshotPiece,
+    ResponseT,
+    SnapshotChunk,
     TxnResult,
     WatchMessage,
 )
-from dwcp_runtime.consensus.etcd.lease_ids import agents_lease
-from dwcp_runtime.process.line_splitter import Lines
+from dwcp_runtime.consensus.etcd.lease_ids import new_agent_lease_id
+from dwcp_runtime.process.line_splitter import LineSplitter
 
-DIAL_SECONDS: Final = 2.0
+CONNECT_TIMEOUT_SECONDS: Final = 2.0
 """How long a connection may take to open."""
 
-REQUEST_SECONDS: Final = 5.0
+REQUEST_TIMEOUT_SECONDS: Final = 5.0
 """How long a request may take. etcd itself gives up on a proposal after 5 s and two election timeouts."""
 
-STALL_SECONDS: Final = 30.0
+SNAPSHOT_STALL_SECONDS: Final = 30.0
 """How long a member may send nothing in the middle of a snapshot."""
 
-DEFRAGMENT_SECONDS: Final = 120.0
+DEFRAGMENT_TIMEOUT_SECONDS: Final = 120.0
 """How long a member may take to defragment its database."""
 
-CHANGES_AT_ONCE: Final = 32
+WATCH_BATCH_SIZE: Final = 32
 """Of a watch, before others have their turn. Whoever waits for changes is woken once for all of them: to be
 woken takes longer than to send one."""
 
-Contexts = Callable[[], ssl.SSLContext | None]
+TlsContextFactory = Callable[[], ssl.SSLContext | None]
 
 
 def no_tls() -> None:
@@ -84,10 +84,10 @@ class EtcdClient:
     def __init__(
         self,
         url: str,
-        contexts: Contexts = no_tls,
+        contexts: TlsContextFactory = no_tls,
         *,
         grpc: Path | None = None,
-        timeout: float = REQUEST_SECONDS,
+        timeout: float = REQUEST_TIMEOUT_SECONDS,
     ) -> None:
         self.url = url.rstrip("/")
         self.timeout = timeout
@@ -124,29 +124,29 @@ class EtcdClient:
         request["serializable"] = serializable
         return await self.call("/v3/kv/range", request, RangeResult, timeout=timeout)
 
-    async def shared(self, *, serializable: bool = False, timeout: float | None = None) -> SharedState:
+    async def shared_state(self, *, serializable: bool = False, timeout: float | None = None) -> SharedState:
         """What the agents of the group share."""
         start = cluster_keys.PREFIX
         end = messages.prefix_end(start)
-        found = await self.range(start, end, serializable=serializable, timeout=timeout)
-        return cluster_keys.shared_state(found.kvs, found.header.cluster_id)
+        result = await self.range(start, end, serializable=serializable, timeout=timeout)
+        return cluster_keys.shared_state(result.kvs, result.header.cluster_id)
 
     @asynccontextmanager
-    async def reading(self) -> AsyncIterator[Callable[..., Awaitable[Any]]]:
+    async def bulk_reader(self) -> AsyncIterator[Callable[..., Awaitable[Any]]]:
         """For reads of thousands of keys, one after the other, in `timeout` together. It gives a function
         that returns the RangeResponse to a RangeRequest with these fields: see `grpc_call`."""
         with _as_etcd_error(self.url):
             async with (
                 asyncio.timeout(self.timeout),
-                grpc_call.connected(self.url, self._grpc) as connection,
+                grpc_call.connect(self.url, self._grpc) as connection,
             ):
 
                 async def read(**request: Any) -> Any:
                     body = grpc_call.RangeRequest(**request).SerializeToString()
-                    code, words, answer = await connection.call(grpc_call.RANGE, body)
+                    code, message, response = await connection.call(grpc_call.RANGE, body)
                     if code:
-                        raise rejected(Refusal(message=words, code=code))
-                    return grpc_call.RangeResponse.FromString(answer)
+                        raise error_from_response(ErrorResponse(message=message, code=code))
+                    return grpc_call.RangeResponse.FromString(response)
 
                 yield read
 
@@ -175,48 +175,48 @@ class EtcdClient:
         # Without `fragment` all changes of a thousand revisions come as one message.
         request = {"key": key, "range_end": end, "start_revision": revision}
         request |= {"progress_notify": True, "fragment": True}
-        begun: tuple[Event, ...] = ()
-        async for told in self._stream("/v3/watch", {"create_request": request}, WatchMessage, stall=None):
-            if oldest := told.compact_revision:
+        partial_events: tuple[Event, ...] = ()
+        async for message in self._stream("/v3/watch", {"create_request": request}, WatchMessage, stall=None):
+            if oldest := message.compact_revision:
                 raise CompactedError(
                     f"revision {revision} has been compacted; the oldest available revision is {oldest}",
                     oldest,
                 )
-            if told.canceled:
-                raise RejectedError(9, told.cancel_reason or "the watch was cancelled")
-            if not told.events:
-                yield told.revision, ()
-            events = groupby((*begun, *told.events), key=lambda event: event.kv.mod_revision)
-            changes = [(changed, tuple(each)) for changed, each in events]
+            if message.canceled:
+                raise RejectedError(9, message.cancel_reason or "the watch was cancelled")
+            if not message.events:
+                yield message.revision, ()
+            events = groupby((*partial_events, *message.events), key=lambda event: event.kv.mod_revision)
+            changes = [(event_revision, tuple(grouped)) for event_revision, grouped in events]
             # The next part of a message that was cut may have more of the last revision.
-            begun = changes.pop()[1] if told.fragment and changes else ()
+            partial_events = changes.pop()[1] if message.fragment and changes else ()
             for number, change in enumerate(changes, 1):
                 yield change
                 # A message may have 20,000 small ones.
-                if number % CHANGES_AT_ONCE == 0:
+                if number % WATCH_BATCH_SIZE == 0:
                     await asyncio.sleep(0)
-        raise NoAnswerError(f"{self.url} closed the watch")
+        raise NoResponseError(f"{self.url} closed the watch")
 
     async def grant_lease(self, seconds: int, *, lease: int = 0) -> LeaseEntry:
         """A new lease that ends after `seconds` unless it is kept. `lease`: its id; 0: a new one of the
         agents' own."""
-        request = {"TTL": seconds, "ID": lease or agents_lease()}
+        request = {"TTL": seconds, "ID": lease or new_agent_lease_id()}
         return await self.call("/v3/lease/grant", request, LeaseEntry)
 
-    async def keep_lease(self, lease: int) -> LeaseEntry:
+    async def renew_lease(self, lease: int) -> LeaseEntry:
         """Renew a lease. Raises LeaseEndedError."""
-        kept = (await self.call("/v3/lease/keepalive", {"ID": lease}, KeptLease)).result
-        if not kept.seconds:
+        renewed = (await self.call("/v3/lease/keepalive", {"ID": lease}, KeepAliveResponse)).result
+        if not renewed.seconds:
             raise LeaseEndedError("the lease has expired or was revoked")
-        return kept
+        return renewed
 
     async def lease_keys(self, lease: int) -> LeaseEntry:
         """A lease with its keys. Raises LeaseEndedError."""
-        found = await self.call("/v3/lease/timetolive", {"ID": lease, "keys": True}, LeaseEntry)
+        result = await self.call("/v3/lease/timetolive", {"ID": lease, "keys": True}, LeaseEntry)
         # In the last second it has 0 left.
-        if found.seconds < 0:
+        if result.seconds < 0:
             raise LeaseEndedError("the lease has expired or was revoked")
-        return found
+        return result
 
     async def revoke_lease(self, lease: int) -> None:
         """End a lease, and delete its keys."""
@@ -229,7 +229,7 @@ class EtcdClient:
         request = {"linearizable": linearizable}
         return (await self.call("/v3/cluster/member/list", request, MemberList, timeout=timeout)).members
 
-    async def group(self) -> MemberList:
+    async def member_list(self) -> MemberList:
         """The member list with the group's id, as a quorum of it knows them."""
         return await self.call("/v3/cluster/member/list", {"linearizable": True}, MemberList)
 
@@ -266,67 +266,69 @@ class EtcdClient:
 
     async def defragment(self) -> None:
         """Give unused space of this member's database back. It answers nothing else meanwhile."""
-        await self.call("/v3/maintenance/defragment", {}, timeout=DEFRAGMENT_SECONDS)
+        await self.call("/v3/maintenance/defragment", {}, timeout=DEFRAGMENT_TIMEOUT_SECONDS)
 
     async def snapshot(self) -> AsyncIterator[bytes]:
         """The member's database, followed by the SHA-256 of it (32 bytes), in pieces."""
-        async for piece in self._stream("/v3/maintenance/snapshot", {}, SnapshotPiece, stall=STALL_SECONDS):
-            yield piece.blob
+        async for chunk in self._stream(
+            "/v3/maintenance/snapshot", {}, SnapshotChunk, stall=SNAPSHOT_STALL_SECONDS
+        ):
+            yield chunk.blob
 
     async def metrics(self) -> bytes:
         """etcd's own metrics, in Prometheus' text format."""
         try:
-            async with self._open().get(
+            async with self._get_session().get(
                 self.url + http_paths.METRICS,
-                timeout=aiohttp.ClientTimeout(total=self.timeout, connect=DIAL_SECONDS),
+                timeout=aiohttp.ClientTimeout(total=self.timeout, connect=CONNECT_TIMEOUT_SECONDS),
                 ssl=self._tls(),
-            ) as answer:
-                return await answer.read()
+            ) as response:
+                return await response.read()
         except (aiohttp.ClientError, OSError) as error:
-            raise NoAnswerError(f"cannot read metrics from {self.url}: {why(error)}") from error
+            raise NoResponseError(f"cannot read metrics from {self.url}: {describe_error(error)}") from error
 
     async def call(
         self,
         path: str,
         body: Json,
-        kind: type[Answered] = Answer,  # type: ignore[assignment]
+        kind: type[ResponseT] = EtcdResponse,  # type: ignore[assignment]
         *,
         timeout: float | None = None,
-    ) -> Answered:
+    ) -> ResponseT:
         """One request of the gateway."""
         seconds = self.timeout if timeout is None else timeout
-        limits = aiohttp.ClientTimeout(total=seconds, connect=min(seconds, DIAL_SECONDS))
+        timeouts = aiohttp.ClientTimeout(total=seconds, connect=min(seconds, CONNECT_TIMEOUT_SECONDS))
         with _as_etcd_error(self.url):
-            async with self._post(path, body, limits) as answer:
-                return _read_answer(answer.status, await answer.read(), kind, self.url)
+            async with self._post(path, body, timeouts) as response:
+                return _parse_response(response.status, await response.read(), kind, self.url)
 
     async def _stream(
-        self, path: str, body: Json, kind: type[Answered], *, stall: float | None
-    ) -> AsyncIterator[Answered]:
-        limits = aiohttp.ClientTimeout(total=None, connect=DIAL_SECONDS, sock_read=stall)
+        self, path: str, body: Json, kind: type[ResponseT], *, stall: float | None
+    ) -> AsyncIterator[ResponseT]:
+        timeouts = aiohttp.ClientTimeout(total=None, connect=CONNECT_TIMEOUT_SECONDS, sock_read=stall)
         with _as_etcd_error(self.url):
-            async with self._post(path, body, limits) as answer:
-                if answer.status != 200:
-                    _read_answer(answer.status, await answer.read(), kind, self.url)
-                lines = Lines()
-                async for piece in answer.content.iter_any():
-                    for line in filter(None, lines.of(piece)):
-                        yield _read_line(line, kind, self.url)
-                if rest := lines.rest():
-                    yield _read_line(rest, kind, self.url)
+            async with self._post(path, body, timeouts) as response:
+                if response.status != 200:
+                    _parse_response(response.status, await response.read(), kind, self.url)
+                lines = LineSplitter()
+                async for chunk in response.content.iter_any():
+                    for line in filter(None, lines.feed(chunk)):
+                        yield _parse_stream_line(line, kind, self.url)
+                if rest := lines.flush():
+                    yield _parse_stream_line(rest, kind, self.url)
 
     def _post(
-        self, path: str, body: Json, limits: aiohttp.ClientTimeout
+        self, path: str, body: Json, timeouts: aiohttp.ClientTimeout
     ) -> aiohttp.client._RequestContextManager:
-        return self._open().post(
+        return self._get_session().post(
             self.url + path,
             data=msgspec.json.encode(body),
-            timeout=limits,
+            timeout=timeouts,
             ssl=self._tls(),
             allow_redirects=False,
         )
 
-    def _open(self) -> aiohttp.ClientSession:
+    def _get_session(self) -> aiohttp.ClientSession:
         if self._session is None:
             # With TLS, etcd logs a warning for every gateway request that carries Accept.
             self._session = aiohttp.ClientSession(
@@ -343,7 +345,7 @@ class EtcdClient:
         return True if context is None else context
 
 
-_UNKNOWN: Final = 2
+_GRPC_UNKNOWN: Final = 2
 """gRPC's code for an error without one. What answers so is perhaps no etcd."""
 
 
@@ -353,53 +355,53 @@ def _as_etcd_error(url: str) -> Iterator[None]:
     try:
         yield
     except aiohttp.ClientConnectorError as error:
-        raise UnreachableError(f"{url} cannot be reached: {why(error)}") from error
+        raise UnreachableError(f"{url} cannot be reached: {describe_error(error)}") from error
     except aiohttp.ConnectionTimeoutError as error:
         raise UnreachableError(f"{url} did not accept the connection in time") from error
     except TimeoutError as error:
-        raise NoAnswerError(f"{url} did not respond in time") from error
+        raise NoResponseError(f"{url} did not respond in time") from error
     except (aiohttp.ClientError, OSError) as error:
-        raise NoAnswerError(f"{url} dropped the connection: {why(error)}") from error
+        raise NoResponseError(f"{url} dropped the connection: {describe_error(error)}") from error
 
 
-class _Line(Struct, frozen=True):
+class _StreamLine(Struct, frozen=True):
     result: Raw = Raw(b"{}")
-    error: Refusal | None = None
+    error: ErrorResponse | None = None
 
 
-def _read_answer(code: int, body: bytes, kind: type[Answered], url: str) -> Answered:
+def _parse_response(code: int, body: bytes, kind: type[ResponseT], url: str) -> ResponseT:
     try:
         if code == 200:
-            return messages.read(body, kind)
-        refusal = messages.read(body, Refusal)
+            return messages.decode(body, kind)
+        error_response = messages.decode(body, ErrorResponse)
     except ValueError as error:
-        raise NoAnswerError(
+        raise NoResponseError(
             f"{url} returned an invalid response with status {code} ({error}); check that it is an etcd "
             "client port"
         ) from error
-    raise rejected(refusal)
+    raise error_from_response(error_response)
 
 
-def _read_line(line: bytes, kind: type[Answered], url: str) -> Answered:
+def _parse_stream_line(line: bytes, kind: type[ResponseT], url: str) -> ResponseT:
     """Of a stream."""
-    answer = _read_answer(200, line, _Line, url)
-    if answer.error is not None:
-        raise rejected(answer.error)
-    return _read_answer(200, answer.result, kind, url)
+    response = _parse_response(200, line, _StreamLine, url)
+    if response.error is not None:
+        raise error_from_response(response.error)
+    return _parse_response(200, response.result, kind, url)
 
 
-def rejected(refusal: Refusal) -> EtcdError:
-    message = refusal.message or "no reason given"
+def error_from_response(error_response: ErrorResponse) -> EtcdError:
+    message = error_response.message or "no reason given"
     if "required revision has been compacted" in message:
         return CompactedError(message, 0)
     if "requested lease not found" in message:
         return LeaseEndedError(message)
-    error = RejectedError(refusal.code or refusal.grpc_code or _UNKNOWN, message)
+    error = RejectedError(error_response.code or error_response.grpc_code or _GRPC_UNKNOWN, message)
     if messages.NO_SPACE in message:
         error.outcome_unknown = True
     return error
 
 
-def why(error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     cause = getattr(error, "os_error", None) or error
     return getattr(cause, "strerror", None) or str(cause) or type(cause).__name__

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-_ABORTED_ON_THE_WAY: Final = frozenset({1, 2, 4, 13, 14})
+_AMBIGUOUS_CODES: Final = frozenset({1, 2, 4, 13, 14})
 """gRPC's codes for cancelled, unknown, deadline exceeded, internal and unavailable. etcd answers with one of
 them when it has proposed a change and doesn't know whether it was committed."""
 
@@ -20,7 +20,7 @@ class UnreachableError(EtcdError):
     """No connection: the request was never sent."""
 
 
-class NoAnswerError(EtcdError):
+class NoResponseError(EtcdError):
     """The request was sent, and no whole answer came in time."""
 
     outcome_unknown = True
@@ -33,7 +33,7 @@ class RejectedError(EtcdError):
         super().__init__(message)
         self.code = code
         self.message = message
-        self.outcome_unknown = code in _ABORTED_ON_THE_WAY
+        self.outcome_unknown = code in _AMBIGUOUS_CODES
 
 
 class CompactedError(RejectedError):
@@ -51,5 +51,5 @@ class LeaseEndedError(RejectedError):
         super().__init__(5, message)
 
 
-class DamagedError(ValueError):
+class CorruptFileError(ValueError):
     """A file of etcd, its database or its log, is not as etcd leaves it."""

@@ -3,49 +3,49 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dwcp_runtime.consensus.etcd.client import EtcdClient
-from dwcp_runtime.consensus.etcd.errors import DamagedError
+from dwcp_runtime.consensus.etcd.errors import CorruptFileError
 from dwcp_runtime.consensus.etcd.files import known_members
 from dwcp_runtime.consensus.etcd.formats import bolt
 
 
 @pytest.fixture
-def store(etcd, run):
+def stopped_etcd(etcd, run):
     """The data folder of an etcd that has ended, and the ids of its members, of which one was removed."""
 
-    async def work():
+    async def populate():
         async with EtcdClient(etcd.client_url) as client:
-            gone = await client.add_learner("http://127.0.0.1:9")
-            await client.remove(gone.id)
+            removed = await client.add_learner("http://127.0.0.1:9")
+            await client.remove(removed.id)
             # More keys than a page holds.
             for number in range(300):
                 await client.put(b"k%d" % number, b"v" * 100)
-            return {gone.id, (await client.status()).member_id}
+            return {removed.id, (await client.status()).member_id}
 
-    found = run(work())
+    member_ids = run(populate())
     etcd.process.terminate()
     etcd.process.wait()
-    return etcd.data, found
+    return etcd.data, member_ids
 
 
 @pytest.mark.slow
-def test_the_database_says_which_members_it_has_known(store):
-    folder, members = store
-    assert known_members(folder) == members
-    database = (folder / "member" / "snap" / "db").read_bytes()
+def test_known_members_includes_removed_members(stopped_etcd):
+    etcd_dir, members = stopped_etcd
+    assert known_members(etcd_dir) == members
+    database = (etcd_dir / "member" / "snap" / "db").read_bytes()
     assert len(bolt.items(database, b"key")) == 300
     assert bolt.items(database, b"none") == {}
 
 
 @pytest.mark.slow
-def test_a_database_that_is_missing_or_cut_short_says_nothing(store, tmp_path):
-    folder, _ = store
+def test_missing_or_truncated_database_has_no_known_members(stopped_etcd, tmp_path):
+    etcd_dir, _ = stopped_etcd
     assert known_members(tmp_path) == frozenset()
-    database = folder / "member" / "snap" / "db"
+    database = etcd_dir / "member" / "snap" / "db"
     database.write_bytes(database.read_bytes()[:8192])
-    assert known_members(folder) == frozenset()
+    assert known_members(etcd_dir) == frozenset()
 
 
 @given(st.binary(max_size=300))
-def test_no_bytes_end_in_another_error(content):
-    with pytest.raises(DamagedError):
+def test_random_bytes_raise_only_corrupt_file_error(content):
+    with pytest.raises(CorruptFileError):
         bolt.items(content, b"members")

@@ -15,26 +15,26 @@ from grpclib.const import Cardinality
 from grpclib.encoding.base import CodecBase
 from grpclib.exceptions import GRPCError, StreamTerminatedError
 
-from dwcp_runtime.consensus.etcd.errors import NoAnswerError, UnreachableError
-from dwcp_runtime.consensus.etcd.formats.protobuf import BOOL, BYTES, NUMBER, classes
+from dwcp_runtime.consensus.etcd.errors import NoResponseError, UnreachableError
+from dwcp_runtime.consensus.etcd.formats.protobuf import BOOL, BYTES, INT64, message_classes
 
 RANGE: Final = "/etcdserverpb.KV/Range"
 
-_, _, RangeRequest, RangeResponse = classes(
+_, _, RangeRequest, RangeResponse = message_classes(
     "range",
     {
-        "Header": {"revision": (3, NUMBER)},
+        "Header": {"revision": (3, INT64)},
         "KeyValue": {
             "key": (1, BYTES),
-            "create_revision": (2, NUMBER),
-            "mod_revision": (3, NUMBER),
+            "create_revision": (2, INT64),
+            "mod_revision": (3, INT64),
             "value": (5, BYTES),
         },
         "Request": {
             "key": (1, BYTES),
             "range_end": (2, BYTES),
-            "limit": (3, NUMBER),
-            "revision": (4, NUMBER),
+            "limit": (3, INT64),
+            "revision": (4, INT64),
             "serializable": (7, BOOL),
             "keys_only": (8, BOOL),
         },
@@ -42,20 +42,20 @@ _, _, RangeRequest, RangeResponse = classes(
             "header": (1, "Header"),
             "kvs": (2, "KeyValue"),
             "more": (3, BOOL),
-            "count": (4, NUMBER),
+            "count": (4, INT64),
         },
     },
 )
 """A range read, by the numbers of etcd's rpc.proto and kv.proto."""
 
-Answer = tuple[int, str, bytes]
+GrpcResult = tuple[int, str, bytes]
 """gRPC's code, 0 for success, its words, and the message."""
 
 
 _ADVICE: Final = "check that it is a running etcd client port"
 
 
-class _Bytes(CodecBase):
+class _RawCodec(CodecBase):
     """Leaves the encoding of messages to the caller."""
 
     __content_subtype__ = "proto"
@@ -68,7 +68,7 @@ class _Bytes(CodecBase):
 
 
 @asynccontextmanager
-async def connected(url: str, path: Path | None = None) -> AsyncIterator[GrpcConnection]:
+async def connect(url: str, path: Path | None = None) -> AsyncIterator[GrpcConnection]:
     """Yield a connection to the member at `url`, through the Unix socket `path` if it is given.
 
     The first call opens the connection. Raises UnreachableError if the socket's directory is missing.
@@ -76,13 +76,13 @@ async def connected(url: str, path: Path | None = None) -> AsyncIterator[GrpcCon
     with ExitStack() as stack:
         if path is None:
             parts = urlsplit(url)
-            channel = Channel(parts.hostname, parts.port, codec=_Bytes())
+            channel = Channel(parts.hostname, parts.port, codec=_RawCodec())
         else:
             with _as_unreachable(url):
                 directory = os.open(path.parent, os.O_PATH | os.O_DIRECTORY)
             stack.callback(os.close, directory)
             # The path of a Unix socket is limited to 107 bytes: see unix(7).
-            channel = Channel(path=f"/proc/self/fd/{directory}/{path.name}", codec=_Bytes())
+            channel = Channel(path=f"/proc/self/fd/{directory}/{path.name}", codec=_RawCodec())
         stack.callback(channel.close)
         yield GrpcConnection(url, channel)
 
@@ -94,13 +94,13 @@ class GrpcConnection:
         self._url = url
         self._channel = channel
 
-    async def call(self, method: str, request: bytes) -> Answer:
+    async def call(self, method: str, request: bytes) -> GrpcResult:
         """Raises UnreachableError if nothing was sent, and NoAnswerError for an incomplete response."""
         # grpclib aborts a call by cancelling its task, and never calls `uncancel`. In the caller's task, an
         # enclosing `asyncio.timeout` would later raise CancelledError instead of TimeoutError.
         return await asyncio.create_task(self._call(method, request))
 
-    async def _call(self, method: str, request: bytes) -> Answer:
+    async def _call(self, method: str, request: bytes) -> GrpcResult:
         stream = self._channel.request(method, Cardinality.UNARY_UNARY, bytes, bytes)
         try:
             async with stream:
@@ -112,16 +112,16 @@ class GrpcConnection:
         except GRPCError as error:
             # grpclib also makes up a status for a response that is not gRPC. That is not etcd's decision.
             if stream.trailing_metadata is None:
-                raise NoAnswerError(
+                raise NoResponseError(
                     f"{self._url} did not respond with gRPC ({error.message}); {_ADVICE}"
                 ) from error
             return error.status.value, error.message or "", b""
         except StreamTerminatedError as error:
-            raise NoAnswerError(f"{self._url} dropped the connection ({error}); {_ADVICE}") from error
+            raise NoResponseError(f"{self._url} dropped the connection ({error}); {_ADVICE}") from error
         except (AssertionError, NotImplementedError) as error:  # A truncated or compressed message.
-            raise NoAnswerError(f"{self._url} sent an invalid gRPC message ({error}); {_ADVICE}") from error
+            raise NoResponseError(f"{self._url} sent an invalid gRPC message ({error}); {_ADVICE}") from error
         if response is None:
-            raise NoAnswerError(f"{self._url} responded without a message; {_ADVICE}")
+            raise NoResponseError(f"{self._url} responded without a message; {_ADVICE}")
         return 0, "", response
 
 

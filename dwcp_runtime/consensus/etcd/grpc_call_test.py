@@ -8,7 +8,7 @@ from h2.connection import H2Connection
 from h2.events import StreamEnded
 
 from dwcp_runtime.consensus.etcd.client import EtcdClient
-from dwcp_runtime.consensus.etcd.errors import NoAnswerError, UnreachableError
+from dwcp_runtime.consensus.etcd.errors import NoResponseError, UnreachableError
 from tests.worker import port
 
 GRPC = [(":status", "200"), ("content-type", "application/grpc")]
@@ -16,7 +16,7 @@ OK = [("grpc-status", "0")]
 
 
 async def read(url, *, socket=None, timeout=20, **request):
-    async with EtcdClient(url, grpc=socket, timeout=timeout) as client, client.reading() as read_range:
+    async with EtcdClient(url, grpc=socket, timeout=timeout) as client, client.bulk_reader() as read_range:
         return await read_range(**{"key": b"a", **request})
 
 
@@ -65,9 +65,9 @@ async def http1(reader, writer):
         pytest.param(http2(GRPC, b"\1\0\0\0\0", OK), id="compressed message"),
     ],
 )
-async def test_response_that_is_not_grpc_raises_no_answer_error(handle):
+async def test_response_that_is_not_grpc_raises_no_response_error(handle):
     async with server(handle) as url:
-        with pytest.raises(NoAnswerError, match="etcd client port"):
+        with pytest.raises(NoResponseError, match="etcd client port"):
             await read(url)
     assert asyncio.current_task().cancelling() == 0
 
@@ -80,7 +80,7 @@ async def test_silent_server_times_out_and_the_connection_is_closed():
         closed.set()
 
     async with server(silent) as url:
-        with pytest.raises(NoAnswerError, match="did not respond in time"):
+        with pytest.raises(NoResponseError, match="did not respond in time"):
             await read(url, timeout=0.2)
         await closed.wait()
 

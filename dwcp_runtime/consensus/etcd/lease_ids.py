@@ -14,32 +14,36 @@ import secrets
 from collections.abc import Iterable
 from typing import Final
 
-_CLIENTS: Final = 1 << 62
+_CLIENT_BIT: Final = 1 << 62
 """This bit is set in ids of clients alone. etcd's ids have 63 bits."""
 
-_MADE: Final = 0xC3A5
-_BY_CHANCE: Final = 30
-_TEXT: Final = re.compile(r"[4-7][0-9a-f]{15}")
+_OWNER_MARKER: Final = 0xC3A5
+_RANDOM_BITS: Final = 30
+_CLIENT_ID_PATTERN: Final = re.compile(r"[4-7][0-9a-f]{15}")
 
 
-def agents_lease() -> int:
-    return secrets.randbelow(_CLIENTS - 1) + 1
+def new_agent_lease_id() -> int:
+    return secrets.randbelow(_CLIENT_BIT - 1) + 1
 
 
-def clients_lease(maker: str | None = None) -> int:
+def new_client_lease_id(owner: str | None = None) -> int:
     """`maker`: a name in its certificate."""
-    if maker is None:
-        return _CLIENTS | secrets.randbits(62)
-    return _CLIENTS | (_MADE << 16 | _hashed(maker)) << _BY_CHANCE | secrets.randbits(_BY_CHANCE)
+    if owner is None:
+        return _CLIENT_BIT | secrets.randbits(62)
+    return (
+        _CLIENT_BIT
+        | (_OWNER_MARKER << 16 | _name_hash(owner)) << _RANDOM_BITS
+        | secrets.randbits(_RANDOM_BITS)
+    )
 
 
-def made_by(lease: int, certified: Iterable[str]) -> bool | None:
+def is_owned_by(lease: int, cert_names: Iterable[str]) -> bool | None:
     """Whether a certificate with these names made the lease; None if the id says nothing."""
-    made, maker = divmod((lease ^ _CLIENTS) >> _BY_CHANCE, 1 << 16)
-    return any(_hashed(name) == maker for name in certified) if made == _MADE else None
+    marker, owner_hash = divmod((lease ^ _CLIENT_BIT) >> _RANDOM_BITS, 1 << 16)
+    return any(_name_hash(name) == owner_hash for name in cert_names) if marker == _OWNER_MARKER else None
 
 
-def _hashed(name: str) -> int:
+def _name_hash(name: str) -> int:
     return int.from_bytes(hashlib.sha256(name.encode()).digest()[:2])
 
 
@@ -49,4 +53,4 @@ def as_text(lease: int) -> str:
 
 def from_text(text: str) -> int | None:
     """The id; None if it is no client's."""
-    return int(text, 16) if _TEXT.fullmatch(text) else None
+    return int(text, 16) if _CLIENT_ID_PATTERN.fullmatch(text) else None

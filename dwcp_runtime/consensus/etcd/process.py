@@ -17,30 +17,38 @@ from typing import Any, Final
 
 from dwcp_runtime.consensus.etcd.tools import environment
 from dwcp_runtime.process import logs
-from dwcp_runtime.process.parent_death import tied_to
+from dwcp_runtime.process.parent_death import die_with_parent
 from dwcp_runtime.process.synced_file import write_synced
 
-STOP_SECONDS: Final = 15.0
+STOP_TIMEOUT_SECONDS: Final = 15.0
 """How long an etcd may take to close its store before it is killed."""
 
-CHECK_SECONDS: Final = 1.0
+REAP_CHECK_INTERVAL_SECONDS: Final = 1.0
 """How often it is checked that the exit code of an etcd is still to be had."""
 
-CODE_LOST: Final = 255
+EXIT_CODE_LOST: Final = 255
 """Stands for an exit code that somebody else has taken."""
 
-_SWITCHES: Final = re.compile(r"^(?:non)?voluntary_ctxt_switches:\s*(\d+)$", re.MULTILINE)
-_LONGEST_LINE_BYTES: Final = 1 << 20
+_CONTEXT_SWITCHES: Final = re.compile(r"^(?:non)?voluntary_ctxt_switches:\s*(\d+)$", re.MULTILINE)
+_MAX_LINE_BYTES: Final = 1 << 20
 _LEVELS: Final = {
     "warn": logging.WARNING,
     "error": logging.ERROR,
     "panic": logging.ERROR,
     "fatal": logging.ERROR,
 }
-_RELAYED: Final = ("raft.node", "elected leader", "became", "promoted", "removed", "added", "learner")
+_RELAYED_KEYWORDS: Final = (
+    "raft.node",
+    "elected leader",
+    "became",
+    "promoted",
+    "removed",
+    "added",
+    "learner",
+)
 """Messages that contain one of these are relayed, also when they are no warnings."""
 
-_KNOWN: Final = "scheme is http or unix while"
+_EXPECTED_WARNING: Final = "scheme is http or unix while"
 """It warns of the socket that takes no certificates."""
 
 _log = logs.logger("etcd")
@@ -50,7 +58,7 @@ class EtcdProcess:
     def __init__(self, process: asyncio.subprocess.Process, pid_file: Path) -> None:
         self._process = process
         self._pid_file = pid_file
-        self.last_words = ""
+        self.last_error = ""
         """The last error in its log: most likely why it ended."""
         self._stopping = False
         self._code_lost = False
@@ -62,15 +70,15 @@ class EtcdProcess:
 
     @property
     def running(self) -> bool:
-        return self.code is None
+        return self.exit_code is None
 
     @property
-    def code(self) -> int | None:
+    def exit_code(self) -> int | None:
         """Its exit code; below zero: the signal that ended it."""
-        return CODE_LOST if self._code_lost else self._process.returncode
+        return EXIT_CODE_LOST if self._code_lost else self._process.returncode
 
     @property
-    def work(self) -> int | None:
+    def activity(self) -> int | None:
         """A number that changes whenever it does something: how often its threads have gone off the processor
         (proc(5), status). None if the kernel doesn't say."""
         try:
@@ -78,16 +86,16 @@ class EtcdProcess:
         except OSError:
             # A thread has just ended: that is something.
             return time.monotonic_ns()
-        counts = [int(count) for thread in threads for count in _SWITCHES.findall(thread)]
+        counts = [int(count) for thread in threads for count in _CONTEXT_SWITCHES.findall(thread)]
         return sum(counts) if counts else None
 
     async def wait(self) -> int:
-        code = await self._end()
+        code = await self._wait_for_exit()
         with contextlib.suppress(asyncio.CancelledError):
             await asyncio.wait_for(asyncio.shield(self._relay), 1.0) if not self._relay.done() else None
         return code
 
-    async def stop(self, *, seconds: float = STOP_SECONDS) -> int:
+    async def stop(self, *, seconds: float = STOP_TIMEOUT_SECONDS) -> int:
         """End it: in good order, or after `seconds` at once."""
         self._stopping = True
         if self.running:
@@ -95,41 +103,41 @@ class EtcdProcess:
             # A process that was paused takes no signal until it goes on.
             self._signal(signal.SIGCONT)
             try:
-                await asyncio.wait_for(self._end(), seconds)
+                await asyncio.wait_for(self._wait_for_exit(), seconds)
             except TimeoutError:
                 self._signal(signal.SIGKILL)
-        code = await self._end()
+        code = await self._wait_for_exit()
         self._relay.cancel()
         self._pid_file.unlink(missing_ok=True)
         return code
 
-    async def _end(self) -> int:
+    async def _wait_for_exit(self) -> int:
         """Wait for the exit code. uvloop never tells of the end of a process whose code somebody else has
         taken: the member would stay down."""
-        ended = asyncio.ensure_future(self._process.wait())
-        found_taken = 0
+        exited = asyncio.ensure_future(self._process.wait())
+        times_reaped = 0
         try:
-            while self.running and not (await asyncio.wait({ended}, timeout=CHECK_SECONDS))[0]:
-                found_taken = found_taken + 1 if self._code_is_taken() else 0
+            while self.running and not (await asyncio.wait({exited}, timeout=REAP_CHECK_INTERVAL_SECONDS))[0]:
+                times_reaped = times_reaped + 1 if self._is_reaped() else 0
                 # At first it may have been the event loop, which is about to tell.
-                self._code_lost = found_taken > 1
-            return CODE_LOST if self._code_lost else await ended
+                self._code_lost = times_reaped > 1
+            return EXIT_CODE_LOST if self._code_lost else await exited
         finally:
-            ended.cancel()
+            exited.cancel()
 
-    def _code_is_taken(self) -> bool:
+    def _is_reaped(self) -> bool:
         try:
             os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
         except ChildProcessError:
             return True
         return False
 
-    def _signal(self, number: signal.Signals) -> None:
+    def _signal(self, signum: signal.Signals) -> None:
         """Send a signal past asyncio, which looks first whether the process has ended, and so takes the exit
         code away from its own thread that waits for it."""
-        if not self._code_is_taken():
+        if not self._is_reaped():
             with contextlib.suppress(ProcessLookupError):
-                os.kill(self.pid, number)
+                os.kill(self.pid, signum)
 
     async def _relay_log(self) -> None:
         assert self._process.stderr is not None
@@ -145,27 +153,27 @@ class EtcdProcess:
     def _log_line(self, line: bytes) -> None:
         level, message, fields = parse_line(line)
         if level >= logging.ERROR:
-            self.last_words = ": ".join(filter(None, (message, str(fields.get("error", "")))))
-        if self._stopping or message.startswith(_KNOWN):
+            self.last_error = ": ".join(filter(None, (message, str(fields.get("error", "")))))
+        if self._stopping or message.startswith(_EXPECTED_WARNING):
             # What etcd complains of while it stops, such as closed connections, is no problem either.
             level = min(level, logging.INFO)
-        if level > logging.INFO or any(word in message for word in _RELAYED):
+        if level > logging.INFO or any(keyword in message for keyword in _RELAYED_KEYWORDS):
             logs.event(_log, "etcd", level=level, message=message, **fields)
 
 
-async def start_etcd(words: Sequence[str], *, pid_file: Path, folder: Path | None = None) -> EtcdProcess:
+async def start_etcd(argv: Sequence[str], *, pid_file: Path, cwd: Path | None = None) -> EtcdProcess:
     """Start etcd by its command line, in `folder`. Raises OSError if there is no such program."""
     process = await asyncio.create_subprocess_exec(
-        *words,
+        *argv,
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.DEVNULL,
         stderr=asyncio.subprocess.PIPE,
         env=environment(),
-        cwd=folder,
-        preexec_fn=tied_to(os.getpid()),
+        cwd=cwd,
+        preexec_fn=die_with_parent(os.getpid()),
         # Ctrl-C on a terminal is for the agent, which then ends it in good order.
         start_new_session=True,
-        limit=_LONGEST_LINE_BYTES,
+        limit=_MAX_LINE_BYTES,
     )
     try:
         write_synced(pid_file, f"{process.pid}\n".encode())

@@ -11,51 +11,53 @@ from dwcp_runtime.consensus.etcd import process as process_module
 from dwcp_runtime.consensus.etcd.process import parse_line, start_etcd
 
 ROOT = Path(__file__).parents[3]
-PATIENT = [sys.executable, "-c", "import time; time.sleep(600)"]
-DEAF = [sys.executable, "-c", "import signal, time; signal.signal(15, signal.SIG_IGN); time.sleep(600)"]
-LOUD = [sys.executable, "-c", "import sys; print('panic: no', file=sys.stderr); sys.exit(3)"]
+SLEEPS = [sys.executable, "-c", "import time; time.sleep(600)"]
+IGNORES_SIGTERM = [
+    sys.executable,
+    "-c",
+    "import signal, time; signal.signal(15, signal.SIG_IGN); time.sleep(600)",
+]
+PANICS = [sys.executable, "-c", "import sys; print('panic: no', file=sys.stderr); sys.exit(3)"]
 
 
-def alive(pid):
+def is_alive(pid):
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] not in "ZX"
     except OSError:
         return False
 
 
-async def test_a_process_ends_in_good_order_and_takes_its_pid_file_along(tmp_path):
-    process = await start_etcd(PATIENT, pid_file=tmp_path / "pid")
+async def test_stop_sends_sigterm_and_removes_the_pid_file(tmp_path):
+    process = await start_etcd(SLEEPS, pid_file=tmp_path / "pid")
     assert (tmp_path / "pid").read_text().split()[0] == str(process.pid)
     assert await process.stop() == -signal.SIGTERM
     assert not (tmp_path / "pid").exists()
 
 
-async def test_a_process_that_does_not_end_is_killed(tmp_path):
-    process = await start_etcd(DEAF, pid_file=tmp_path / "pid")
+async def test_process_that_ignores_sigterm_is_killed(tmp_path):
+    process = await start_etcd(IGNORES_SIGTERM, pid_file=tmp_path / "pid")
     await asyncio.sleep(0.5)
     assert await process.stop(seconds=0.2) == -signal.SIGKILL
 
 
-async def test_the_end_of_a_process_is_noticed_though_somebody_else_has_taken_its_exit_code(
-    tmp_path, monkeypatch
-):
-    monkeypatch.setattr(process_module, "CHECK_SECONDS", 0.05)
-    process = await start_etcd(PATIENT, pid_file=tmp_path / "pid")
+async def test_exit_is_detected_when_other_code_reaps_the_process(tmp_path, monkeypatch):
+    monkeypatch.setattr(process_module, "REAP_CHECK_INTERVAL_SECONDS", 0.05)
+    process = await start_etcd(SLEEPS, pid_file=tmp_path / "pid")
     waiting = asyncio.ensure_future(process.wait())
     os.kill(process.pid, signal.SIGKILL)
     os.waitpid(process.pid, 0)
-    assert await asyncio.wait_for(waiting, 10) == process_module.CODE_LOST
+    assert await asyncio.wait_for(waiting, 10) == process_module.EXIT_CODE_LOST
     assert not process.running
-    assert await process.stop() == process_module.CODE_LOST
+    assert await process.stop() == process_module.EXIT_CODE_LOST
 
 
-async def test_the_last_words_of_a_process_are_kept(tmp_path):
-    process = await start_etcd(LOUD, pid_file=tmp_path / "pid")
+async def test_last_logged_error_is_recorded(tmp_path):
+    process = await start_etcd(PANICS, pid_file=tmp_path / "pid")
     assert await process.wait() == 3
-    assert process.last_words == "panic: no"
+    assert process.last_error == "panic: no"
 
 
-def test_a_process_dies_with_its_agent_even_if_that_is_killed(tmp_path):
+def test_process_dies_when_its_agent_is_killed(tmp_path):
     program = (
         "import asyncio, pathlib, sys, time\n"
         "from dwcp_runtime.consensus.etcd.process import start_etcd\n"
@@ -66,23 +68,23 @@ def test_a_process_dies_with_its_agent_even_if_that_is_killed(tmp_path):
         "asyncio.run(work())\n"
     )
     agent = subprocess.Popen(
-        [sys.executable, "-c", program, str(tmp_path / "pid"), *PATIENT],
+        [sys.executable, "-c", program, str(tmp_path / "pid"), *SLEEPS],
         cwd=ROOT,
         env={**os.environ, "PYTHONPATH": str(ROOT)},
         stdout=subprocess.PIPE,
         text=True,
     )
     pid = int(agent.stdout.readline())
-    assert alive(pid)
+    assert is_alive(pid)
     agent.kill()
     agent.communicate()
-    end = time.monotonic() + 20
-    while alive(pid):
-        assert time.monotonic() < end
+    deadline = time.monotonic() + 20
+    while is_alive(pid):
+        assert time.monotonic() < deadline
         time.sleep(0.02)
 
 
-def test_a_line_of_etcds_log_keeps_its_level_and_its_fields():
+def test_parse_line_preserves_level_and_fields():
     line = b'{"level":"warn","ts":"x","caller":"y","msg":"slow","took":"1s"}\n'
     assert parse_line(line) == (logging.WARNING, "slow", {"took": "1s"})
     assert parse_line(b"panic: x\n") == (logging.ERROR, "panic: x", {})

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract.processes.consensus_memory import of_etcd
+from charts_py.contract.processes.consensus_memory import etcd_memory_limit
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.etcd.formats.version import Version, check_version, parse_version
 from dwcp_runtime.process import memory
@@ -31,11 +31,11 @@ class EtcdTools:
     version: Version
 
 
-def find_tools(folder: Path | None) -> EtcdTools:
+def find_tools(directory: Path | None) -> EtcdTools:
     """Look in `folder`, or on PATH. Raises UserError, also for a version that is refused."""
-    etcd, etcdutl = _program("etcd", folder), _program("etcdutl", folder)
+    etcd, etcdutl = _find_program("etcd", directory), _find_program("etcdutl", directory)
     try:
-        printed = subprocess.run(
+        result = subprocess.run(
             [etcd, "--version"],
             capture_output=True,
             text=True,
@@ -46,69 +46,69 @@ def find_tools(folder: Path | None) -> EtcdTools:
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise UserError(f"cannot run {etcd}: {error}") from error
-    version = parse_version(printed.stdout)
+    version = parse_version(result.stdout)
     check_version(version)
     return EtcdTools(etcd=etcd, etcdutl=etcdutl, version=version)
 
 
-def _program(name: str, folder: Path | None) -> Path:
-    found = shutil.which(name, path=str(folder) if folder is not None else None)
-    if found is None:
-        where = f"in {folder}" if folder is not None else "on PATH"
-        raise UserError(f"{name} was not found {where}; specify its directory with --tools DIR")
-    return Path(found).resolve()
+def _find_program(name: str, directory: Path | None) -> Path:
+    path = shutil.which(name, path=str(directory) if directory is not None else None)
+    if path is None:
+        location = f"in {directory}" if directory is not None else "on PATH"
+        raise UserError(f"{name} was not found {location}; specify its directory with --tools DIR")
+    return Path(path).resolve()
 
 
-KEPT: Final = ("PATH", "TMPDIR", "GOMAXPROCS", "GOMEMLIMIT")
+INHERITED_VARIABLES: Final = ("PATH", "TMPDIR", "GOMAXPROCS", "GOMEMLIMIT")
 """Variables that are passed on. The last two say how many cores and how much memory a Go program may use."""
 
 
 def environment(
-    agents: Mapping[str, str] = os.environ, limit: Callable[[], int | None] = memory.limit
+    agent_env: Mapping[str, str] = os.environ, limit: Callable[[], int | None] = memory.limit
 ) -> dict[str, str]:
     """What of the agent's environment its programs get. Without `GOMEMLIMIT` a Go program takes twice what it
     needs before it gives anything back, whatever the container's `limit` is."""
-    found = {name: agents[name] for name in KEPT if name in agents}
-    if "GOMEMLIMIT" not in found and (most := limit()) is not None:
-        found["GOMEMLIMIT"] = str(of_etcd(most))
-    return found
+    env = {name: agent_env[name] for name in INHERITED_VARIABLES if name in agent_env}
+    if "GOMEMLIMIT" not in env and (limit_bytes := limit()) is not None:
+        env["GOMEMLIMIT"] = str(etcd_memory_limit(limit_bytes))
+    return env
 
 
-def ignored(agents: Mapping[str, str] = os.environ) -> tuple[str, ...]:
+def ignored_variables(agent_env: Mapping[str, str] = os.environ) -> tuple[str, ...]:
     """Variables that etcd would take for options, by name."""
-    return tuple(sorted(name for name in agents if name.startswith("ETCD_")))
+    return tuple(sorted(name for name in agent_env if name.startswith("ETCD_")))
 
 
 class EtcdutlError(Exception):
     """etcdutl failed. The text is the end of what it said."""
 
 
-async def run_etcdutl(etcdutl: Path, *words: str) -> bytes:
+async def run_etcdutl(etcdutl: Path, *args: str) -> bytes:
     """What it prints. Raises EtcdutlError. It is killed if the caller is cancelled."""
     process = await asyncio.create_subprocess_exec(
         str(etcdutl),
-        *words,
+        *args,
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
         env=environment(),
     )
     try:
-        printed, problem = await process.communicate()
+        stdout, stderr = await process.communicate()
     finally:
         if process.returncode is None:
             process.kill()
             await process.wait()
     if process.returncode != 0:
-        raise EtcdutlError(problem.decode(errors="replace").strip()[-300:])
-    return printed
+        raise EtcdutlError(stderr.decode(errors="replace").strip()[-300:])
+    return stdout
 
 
-async def store_revision(etcdutl: Path, path: Path) -> int:
+async def database_revision(etcdutl: Path, path: Path) -> int:
     """The store's revision in a snapshot or a database. It waits for an etcd that holds the database. Raises
     EtcdutlError."""
-    printed = await run_etcdutl(etcdutl, "snapshot", "status", str(path), "--write-out=json")
+    stdout = await run_etcdutl(etcdutl, "snapshot", "status", str(path), "--write-out=json")
     try:
-        return int(json.loads(printed)["revision"])
+        return int(json.loads(stdout)["revision"])
     except (ValueError, KeyError, TypeError) as error:
-        raise EtcdutlError(f"its output contains no revision: {printed[:200]!r}") from error
+        raise EtcdutlError(f"its output contains no revision: {stdout[:200]!r}") from error

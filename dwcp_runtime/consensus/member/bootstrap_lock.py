@@ -14,7 +14,7 @@ from typing import Protocol
 import msgspec
 
 from dwcp_runtime.consensus.decisions.bootstrap import Grant, GrantState
-from dwcp_runtime.process.synced_file import sync_folder, write_synced
+from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 
 class GrantError(Exception):
@@ -52,7 +52,7 @@ class NoGrant:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Given:
+class _GrantFile:
     """What the file says."""
 
     holder: str
@@ -70,27 +70,27 @@ class FileGrant:
 
     async def read(self) -> Grant:
         try:
-            given = msgspec.json.decode(self._path.read_bytes(), type=_Given)
-            return Grant(state=GrantState.GIVEN, **vars(given))
+            stored = msgspec.json.decode(self._path.read_bytes(), type=_GrantFile)
+            return Grant(state=GrantState.GIVEN, **vars(stored))
         except FileNotFoundError:
             return Grant(state=GrantState.ABSENT)
         except (OSError, ValueError) as error:
             return Grant(state=GrantState.UNKNOWN, problem=f"{self._path} cannot be read: {error}")
 
     async def take(self, instance: str) -> None:
-        content = msgspec.json.encode(_Given(holder=instance, epoch=1, founded=False, mark=instance))
+        content = msgspec.json.encode(_GrantFile(holder=instance, epoch=1, founded=False, mark=instance))
         # A link never replaces a file that is there, and readers never see half of the content.
-        new = self._path.with_name(f".{self._path.name}.{instance}")
+        temporary = self._path.with_name(f".{self._path.name}.{instance}")
         try:
             self._path.parent.mkdir(parents=True, exist_ok=True)
-            write_synced(new, content)
+            write_synced(temporary, content)
             try:
-                os.link(new, self._path)
+                os.link(temporary, self._path)
             except FileExistsError:
                 return
             finally:
-                new.unlink()
-            sync_folder(self._path.parent)
+                temporary.unlink()
+            sync_directory(self._path.parent)
         except OSError as error:
             raise GrantError(f"{self._path} cannot be created: {error.strerror}") from error
 
@@ -99,11 +99,11 @@ class FileGrant:
             with self._path.with_name(f".{self._path.name}.lock").open("a") as lock:
                 # Two hosts that raise it at once must not both believe that they did.
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                found = await self.read()
-                why = refusal(found, holder=holder, epoch=epoch, mark=mark)
-                if why is not None:
-                    raise GrantError(f"{self._path} was not updated: {why}")
-                new = _Given(holder=holder, epoch=epoch, founded=True, mark=mark or found.mark)
+                current = await self.read()
+                reason = update_refusal(current, holder=holder, epoch=epoch, mark=mark)
+                if reason is not None:
+                    raise GrantError(f"{self._path} was not updated: {reason}")
+                new = _GrantFile(holder=holder, epoch=epoch, founded=True, mark=mark or current.mark)
                 write_synced(self._path, msgspec.json.encode(new))
         except BlockingIOError as error:
             raise GrantError(f"{self._path} is being written by another agent; try again") from error
@@ -111,21 +111,21 @@ class FileGrant:
             raise GrantError(f"{self._path} cannot be written: {error.strerror or error}") from error
 
 
-def refusal(found: Grant, *, holder: str, epoch: int, mark: str | None) -> str | None:
+def update_refusal(current: Grant, *, holder: str, epoch: int, mark: str | None) -> str | None:
     """Why the grant must not be changed to these; None if it may. An epoch never falls, and keeps its holder:
     another one of the same epoch has founded a group with it. That of a founded group stays that group's."""
-    if found.state is GrantState.UNKNOWN:
-        return f"{found.problem}. Repair it, or move it away so that the running cluster recreates it"
-    if found.founded and mark is not None and found.mark not in (None, mark):
+    if current.state is GrantState.UNKNOWN:
+        return f"{current.problem}. Repair it, or move it away so that the running cluster recreates it"
+    if current.founded and mark is not None and current.mark not in (None, mark):
         return (
-            f"it belongs to cluster {found.mark}, but this is cluster {mark}; each cluster needs its own "
+            f"it belongs to cluster {current.mark}, but this is cluster {mark}; each cluster needs its own "
             "bootstrap grant"
         )
-    if found.state is not GrantState.GIVEN or found.epoch < epoch:
+    if current.state is not GrantState.GIVEN or current.epoch < epoch:
         return None
-    if found.epoch == epoch and found.holder == holder:
+    if current.epoch == epoch and current.holder == holder:
         return None
     return (
-        f"it is already at epoch {found.epoch} and held by {found.holder}, so it cannot be set to epoch "
+        f"it is already at epoch {current.epoch} and held by {current.holder}, so it cannot be set to epoch "
         f"{epoch} for {holder}"
     )

@@ -9,71 +9,73 @@ from contextlib import suppress
 from typing import Final
 
 from dwcp_runtime.consensus.decisions import cluster_identity
-from dwcp_runtime.consensus.decisions.bootstrap import Answering, Disk, Grant, Group, ListedMember
+from dwcp_runtime.consensus.decisions.bootstrap import Cluster, DiscoveredClusters, Disk, Grant, ListedMember
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap
 from dwcp_runtime.consensus.decisions.view import Joiner, SharedState
-from dwcp_runtime.consensus.etcd.client import Contexts, EtcdClient
+from dwcp_runtime.consensus.etcd.client import EtcdClient, TlsContextFactory
 from dwcp_runtime.consensus.etcd.errors import EtcdError, LeaseEndedError
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import MemberEntry
 
-ANSWER_SECONDS: Final = 3.0
+PEER_TIMEOUT_SECONDS: Final = 3.0
 """How long a member has to answer."""
 
-JOINING_SECONDS: Final = 30
+JOIN_REQUEST_TTL_SECONDS: Final = 30
 """How long a request to join stays when its agent has gone."""
 
 
-def listed(
+def cluster_from_members(
     entries: Iterable[MemberEntry],
     shared: SharedState,
     *,
     cluster_id: int,
     peers: PeerMap,
-    through: PeerAddress | None = None,
-) -> Group:
+    responder: PeerAddress | None = None,
+) -> Cluster:
     """The group with this id, by its member list."""
     members = tuple(
         ListedMember(id=entry.id, name=entry.name, peer_url=next(iter(entry.peer_urls), ""))
         for entry in entries
     )
-    in_place = cluster_identity.in_place(members, peers)
-    known = {**vars(shared), "cluster_id": cluster_id, "through": through}
-    return Group(**known, members=members, in_place=in_place)
+    matches_peers = cluster_identity.members_match_peers(members, peers)
+    fields = {**vars(shared), "cluster_id": cluster_id, "through": responder}
+    return Cluster(**fields, members=members, matches_peers=matches_peers)
 
 
-class GroupFinder:
+class ClusterFinder:
     """Looks for the group of `peers` without the member `me`. Close it."""
 
-    def __init__(self, peers: PeerMap, *, me: str, contexts: Contexts, tls: bool) -> None:
+    def __init__(self, peers: PeerMap, *, me: str, contexts: TlsContextFactory, tls: bool) -> None:
         self._peers = peers
         self._clients = {
-            peer: EtcdClient(peer.client_url(tls=tls), contexts, timeout=ANSWER_SECONDS)
+            peer: EtcdClient(peer.client_url(tls=tls), contexts, timeout=PEER_TIMEOUT_SECONDS)
             for peer in peers.members
             if peer.name != me
         }
         self._lease: tuple[str, int] | None = None
-        self.strangers: tuple[str, ...] = ()
+        self.foreign_addresses: tuple[str, ...] = ()
         """Addresses at which another group answered when it was last looked for."""
 
     async def close(self) -> None:
         await asyncio.gather(*(etcd.close() for etcd in self._clients.values()))
 
-    async def find(self, disk: Disk, grant: Grant) -> Answering:
+    async def find(self, disk: Disk, grant: Grant) -> DiscoveredClusters:
         """The group that the disk and the grant speak of, and who answers besides."""
-        answers = await asyncio.gather(*(self._ask(*each) for each in self._clients.items()))
-        found = cluster_identity.sort_out([each for each in answers if each is not None], disk, grant)
-        there = (each.through for each in found.others if each.through is not None)
-        self.strangers = tuple(f"{peer.host}:{peer.client_port}" for peer in there)
-        return found
+        responses = await asyncio.gather(*(self._query_peer(*each) for each in self._clients.items()))
+        discovered = cluster_identity.classify_clusters(
+            [each for each in responses if each is not None], disk, grant
+        )
+        foreign_peers = (each.responder for each in discovered.others if each.responder is not None)
+        self.foreign_addresses = tuple(f"{peer.host}:{peer.client_port}" for peer in foreign_peers)
+        return discovered
 
-    async def ask_to_join(self, group: Group, joiner: Joiner) -> None:
+    async def request_join(self, cluster: Cluster, joiner: Joiner) -> None:
         """Ask to be admitted, or go on asking. Raises EtcdError."""
-        etcd = self._through(group)
+        etcd = self._client_for(cluster)
         key = cluster_keys.joining_key(joiner.name)
         if self._lease is not None and self._lease[0] == joiner.instance:
             try:
-                await etcd.keep_lease(self._lease[1])
+                await etcd.renew_lease(self._lease[1])
                 if (await etcd.range(key)).kvs:
                     return
             except LeaseEndedError:
@@ -81,27 +83,29 @@ class GroupFinder:
             except EtcdError:
                 self._lease = None
                 raise
-        lease = (await etcd.grant_lease(JOINING_SECONDS)).id
+        lease = (await etcd.grant_lease(JOIN_REQUEST_TTL_SECONDS)).id
         await etcd.put(key, cluster_keys.joiner_value(joiner), lease=lease)
         self._lease = (joiner.instance, lease)
 
-    async def withdraw(self, group: Group, name: str) -> None:
+    async def withdraw(self, cluster: Cluster, name: str) -> None:
         """Delete the request, because it was granted: a group that is recovered from a disk of that time
         would take it for a new one. If that fails, its lease ends it."""
         self._lease = None
         with suppress(EtcdError):
-            await self._through(group).delete(cluster_keys.joining_key(name))
+            await self._client_for(cluster).delete(cluster_keys.joining_key(name))
 
-    def _through(self, group: Group) -> EtcdClient:
-        assert group.through is not None
-        return self._clients[group.through]
+    def _client_for(self, cluster: Cluster) -> EtcdClient:
+        assert cluster.responder is not None
+        return self._clients[cluster.responder]
 
-    async def _ask(self, peer: PeerAddress, etcd: EtcdClient) -> Group | None:
+    async def _query_peer(self, peer: PeerAddress, etcd: EtcdClient) -> Cluster | None:
         try:
-            async with asyncio.timeout(ANSWER_SECONDS):
-                found = await etcd.group()
-                shared = await etcd.shared()
+            async with asyncio.timeout(PEER_TIMEOUT_SECONDS):
+                response = await etcd.member_list()
+                shared = await etcd.shared_state()
         except (EtcdError, TimeoutError):
             return None
-        cluster_id = found.header.cluster_id
-        return listed(found.members, shared, cluster_id=cluster_id, peers=self._peers, through=peer)
+        cluster_id = response.header.cluster_id
+        return cluster_from_members(
+            response.members, shared, cluster_id=cluster_id, peers=self._peers, responder=peer
+        )

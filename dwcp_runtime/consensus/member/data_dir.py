@@ -31,15 +31,15 @@ import msgspec
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions.bootstrap import Disk, DiskState
 from dwcp_runtime.consensus.etcd import files
-from dwcp_runtime.process.synced_file import sync_folder, write_synced
+from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 ETCD: Final = "etcd"
 SNAPSHOTS: Final = "snapshots"
-_STATE: Final = "disk.json"
-_RUNS: Final = "member/runs"
+_STATE_FILE: Final = "disk.json"
+_RUNS_FILE: Final = "member/runs"
 """In etcd's folder, so that it goes wherever the log goes."""
-_ASIDE: Final = "set-aside"
-_LOCK: Final = "agent.lock"
+_SET_ASIDE_DIR: Final = "set-aside"
+_LOCK_FILE: Final = "agent.lock"
 
 
 class DataDirError(UserError):
@@ -79,9 +79,9 @@ class DataDir:
         try:
             self.root.mkdir(parents=True, exist_ok=True)
             # Kept open: the lock lives as long as the file is.
-            lock = (self.root / _LOCK).open("a+")
+            lock = (self.root / _LOCK_FILE).open("a+")
         except OSError as error:
-            raise DataDirError(f"{self.root} is not writable: {_why(error)}") from error
+            raise DataDirError(f"{self.root} is not writable: {_describe_error(error)}") from error
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
@@ -97,21 +97,23 @@ class DataDir:
             self._lock = None
 
     def state(self) -> DiskState:
-        path = self.root / _STATE
+        path = self.root / _STATE_FILE
         try:
-            return _read(path)
+            return _read_state(path)
         except (OSError, ValueError) as error:
             raise DataDirError(
-                f"{path} cannot be read ({_why(error)}), so the agent cannot tell which member owns this "
+                f"{path} cannot be read ({_describe_error(error)}), so the agent cannot tell which member owns this "
                 f"data. Move {self.root} away, and the member will rejoin with an empty data directory"
             ) from error
 
     def write(self, state: DiskState) -> None:
         """Write it down, whole or not at all."""
         try:
-            write_synced(self.root / _STATE, _document(state))
+            write_synced(self.root / _STATE_FILE, _encode_state(state))
         except OSError as error:
-            raise DataDirError(f"{self.root / _STATE} cannot be written: {_why(error)}") from error
+            raise DataDirError(
+                f"{self.root / _STATE_FILE} cannot be written: {_describe_error(error)}"
+            ) from error
 
     def update(self, **changes: Any) -> DiskState:
         """Write down what changed; nothing is written if nothing did."""
@@ -122,24 +124,24 @@ class DataDir:
         return after
 
     def disk(self) -> Disk:
-        return disk_of(self.state(), self.etcd)
+        return inspect_disk(self.state(), self.etcd)
 
     def has_log(self) -> bool:
         return files.has_log(self.etcd)
 
-    def aside(self) -> tuple[tuple[Path, DiskState], ...]:
+    def list_set_aside(self) -> tuple[tuple[Path, DiskState], ...]:
         """What was set aside: where it lies, and what was written down of that disk."""
-        found = []
-        for folder in sorted((self.root / _ASIDE).glob("*")):
+        entries = []
+        for directory in sorted((self.root / _SET_ASIDE_DIR).glob("*")):
             try:
-                found.append((folder, _read(folder / _STATE)))
+                entries.append((directory, _read_state(directory / _STATE_FILE)))
             except (OSError, ValueError):
-                found.append((folder, DiskState()))
-        return tuple(found)
+                entries.append((directory, DiskState()))
+        return tuple(entries)
 
-    def folder_of(self, source: Path) -> Path:
+    def resolve_source(self, source: Path) -> Path:
         """Where the data lies now that a plan calls `source`: in its place, or set aside."""
-        return self.root / _ASIDE / source.name if source.parent.name == _ASIDE else self.etcd
+        return self.root / _SET_ASIDE_DIR / source.name if source.parent.name == _SET_ASIDE_DIR else self.etcd
 
     def count_run(self) -> None:
         """Call it before etcd starts and after it has ended: the count beside the log tells later whether
@@ -147,14 +149,14 @@ class DataDir:
         if not self.has_log():
             return
         try:
-            runs = max(self.state().runs, _runs_of(self.etcd) or 0) + 1
+            runs = max(self.state().runs, _read_runs(self.etcd) or 0) + 1
             # First here: after a crash in between the log is ahead, and not behind.
-            write_synced(self.etcd / _RUNS, str(runs).encode())
+            write_synced(self.etcd / _RUNS_FILE, str(runs).encode())
             self.update(runs=runs)
         except (OSError, DataDirError):
             return
 
-    def name_disk(self) -> str:
+    def assign_disk_id(self) -> str:
         """Give an empty disk a name that no other has."""
         instance = secrets.token_hex(16)
         self.update(instance=instance)
@@ -162,58 +164,58 @@ class DataDir:
 
     def set_aside(self) -> Path | None:
         """Move etcd's data away and forget everything about it. Returns where it went, if there was any."""
-        kept: Path | None = None
+        destination: Path | None = None
         try:
             if self.etcd.exists():
-                folder = self.root / _ASIDE
+                directory = self.root / _SET_ASIDE_DIR
                 # An etcd that ended before it had a log has left nothing worth the place of older data.
                 mark = self.state().mark
-                for old, then in self.aside() if self.has_log() else ():
-                    if None in (mark, then.mark) or mark == then.mark:
+                for old, old_state in self.list_set_aside() if self.has_log() else ():
+                    if None in (mark, old_state.mark) or mark == old_state.mark:
                         shutil.rmtree(old)
-                folder.mkdir(exist_ok=True)
-                kept = folder / time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+                directory.mkdir(exist_ok=True)
+                destination = directory / time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
                 # Without it the data can still be moved, and a recovery knows less of it.
                 with contextlib.suppress(OSError, DataDirError):
-                    write_synced(self.etcd / _STATE, _document(self.state()))
-                self.etcd.rename(kept)
-                sync_folder(self.root)
+                    write_synced(self.etcd / _STATE_FILE, _encode_state(self.state()))
+                self.etcd.rename(destination)
+                sync_directory(self.root)
         except OSError as error:
-            raise DataDirError(f"{self.etcd} cannot be moved away: {_why(error)}") from error
+            raise DataDirError(f"{self.etcd} cannot be moved away: {_describe_error(error)}") from error
         self.write(DiskState())
-        return kept
+        return destination
 
 
-def disk_of(state: DiskState, etcd: Path) -> Disk:
+def inspect_disk(state: DiskState, etcd: Path) -> Disk:
     """What is known of the data in a folder of etcd's, of which `state` was written down."""
-    log = files.owner(etcd)
+    log = files.log_owner(etcd)
     return Disk(
         **vars(state),
         has_data=files.has_log(etcd),
         log_cluster_id=log.cluster_id if log is not None else None,
         log_member_id=log.member_id if log is not None else None,
-        store_members=files.known_members(etcd),
-        log_runs=_runs_of(etcd),
+        database_members=files.known_members(etcd),
+        log_runs=_read_runs(etcd),
     )
 
 
-def _runs_of(etcd: Path) -> int | None:
+def _read_runs(etcd: Path) -> int | None:
     try:
-        return int((etcd / _RUNS).read_bytes())
+        return int((etcd / _RUNS_FILE).read_bytes())
     except (OSError, ValueError):
         return None
 
 
-def _document(state: DiskState) -> bytes:
+def _encode_state(state: DiskState) -> bytes:
     return msgspec.json.format(msgspec.json.encode(state), indent=1)
 
 
-def _read(path: Path) -> DiskState:
+def _read_state(path: Path) -> DiskState:
     try:
         return msgspec.json.decode(path.read_bytes(), type=DiskState)
     except FileNotFoundError:
         return DiskState()
 
 
-def _why(error: BaseException) -> str:
+def _describe_error(error: BaseException) -> str:
     return getattr(error, "strerror", None) or str(error) or type(error).__name__

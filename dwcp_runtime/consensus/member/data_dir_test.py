@@ -10,18 +10,18 @@ from dwcp_runtime.consensus.member.data_dir import DataDir, DataDirError
 
 @pytest.fixture
 def data(tmp_path):
-    folder = DataDir(tmp_path / "data")
-    folder.open()
-    yield folder
-    folder.close()
+    directory = DataDir(tmp_path / "data")
+    directory.open()
+    yield directory
+    directory.close()
 
 
-def begin_log(data):
+def create_log(data):
     (data.etcd / "member" / "wal").mkdir(parents=True)
     (data.etcd / "member" / "wal" / "0.wal").write_bytes(b"x")
 
 
-def test_what_is_written_down_is_read_back(data):
+def test_disk_state_round_trips(data):
     state = DiskState(
         instance="a",
         started=True,
@@ -36,11 +36,11 @@ def test_what_is_written_down_is_read_back(data):
     assert data.state() == state
 
 
-def test_two_disks_never_get_the_same_name(data):
-    assert data.name_disk() != data.name_disk()
+def test_disk_ids_are_unique(data):
+    assert data.assign_disk_id() != data.assign_disk_id()
 
 
-def test_a_second_agent_is_kept_out_until_the_first_is_gone(data):
+def test_second_agent_is_locked_out_until_the_first_closes(data):
     other = DataDir(data.root)
     with pytest.raises(DataDirError, match="in use by another agent"):
         other.open()
@@ -49,45 +49,45 @@ def test_a_second_agent_is_kept_out_until_the_first_is_gone(data):
     other.close()
 
 
-def test_data_that_is_set_aside_leaves_an_empty_disk_without_a_name(data):
-    begin_log(data)
+def test_set_aside_leaves_an_empty_disk_without_an_id(data):
+    create_log(data)
     data.write(DiskState(instance="a", epoch=1))
-    kept = data.set_aside()
-    assert (kept / "member" / "wal" / "0.wal").is_file()
+    moved = data.set_aside()
+    assert (moved / "member" / "wal" / "0.wal").is_file()
     assert not data.has_log()
     assert data.disk().instance is None
 
 
-def test_only_the_newest_data_that_was_set_aside_is_kept(data):
+def test_set_aside_keeps_only_the_newest_data(data):
     for _ in range(3):
-        begin_log(data)
+        create_log(data)
         data.set_aside()
     assert len(list((data.root / "set-aside").iterdir())) == 1
 
 
-def test_data_of_another_group_that_was_set_aside_is_kept_beside_it(data):
+def test_set_aside_keeps_the_data_of_each_cluster(data):
     for mark in ("ours", "theirs", "ours"):
-        begin_log(data)
+        create_log(data)
         data.write(DiskState(instance="a", mark=mark))
-        kept = data.set_aside()
+        moved = data.set_aside()
         # As if some time had passed.
-        kept.rename(kept.with_name(f"{kept.name}-{len(list(kept.parent.iterdir()))}-{mark}"))
-    assert sorted(then.mark for _, then in data.aside()) == ["ours", "theirs"]
+        moved.rename(moved.with_name(f"{moved.name}-{len(list(moved.parent.iterdir()))}-{mark}"))
+    assert sorted(state.mark for _, state in data.list_set_aside()) == ["ours", "theirs"]
 
 
-def test_what_an_etcd_without_a_log_has_left_takes_no_place_of_data_that_was_set_aside(data):
-    begin_log(data)
-    kept = data.set_aside().rename(data.root / "set-aside" / "20260101T000000Z")
+def test_set_aside_without_a_log_does_not_displace_older_data(data):
+    create_log(data)
+    moved = data.set_aside().rename(data.root / "set-aside" / "20260101T000000Z")
     (data.etcd / "member" / "snap").mkdir(parents=True)
     data.set_aside()
-    assert (kept / "member" / "wal" / "0.wal").is_file()
+    assert (moved / "member" / "wal" / "0.wal").is_file()
     assert not data.etcd.exists()
 
 
-def test_a_log_that_was_put_back_is_behind_the_disk(data):
+def test_restored_older_log_has_a_lower_run_count_than_the_disk(data):
     data.count_run()
     assert (data.disk().runs, data.disk().log_runs) == (0, None)
-    begin_log(data)
+    create_log(data)
     data.count_run()
     shutil.copytree(data.etcd, data.root / "copy")
     data.count_run()
@@ -98,13 +98,13 @@ def test_a_log_that_was_put_back_is_behind_the_disk(data):
 
 
 @pytest.mark.parametrize("content", [b"{", b"[]", b'{"epoch": "x"}', b'{"timings": [1]}', b"\xff"])
-def test_a_damaged_description_is_told_by_its_path_and_never_taken_for_an_empty_disk(data, content):
+def test_corrupt_disk_json_raises_instead_of_reading_as_an_empty_disk(data, content):
     (data.root / "disk.json").write_bytes(content)
     with pytest.raises(DataDirError, match=r"disk\.json cannot be read"):
         data.disk()
 
 
-def test_a_write_that_fails_leaves_the_old_description(data, monkeypatch):
+def test_failed_write_keeps_the_previous_disk_state(data, monkeypatch):
     data.write(DiskState(instance="a"))
 
     def full(_descriptor):

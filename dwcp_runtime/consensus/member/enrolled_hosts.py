@@ -9,7 +9,7 @@ import yaml
 from dwcp_runtime.process.file_stamp import Stamp, stamp
 
 
-class HostsFile:
+class EnrolledHosts:
     def __init__(self, path: Path) -> None:
         self._path = path
         self._stamp: Stamp | None = None
@@ -17,12 +17,12 @@ class HostsFile:
 
     def names(self) -> frozenset[str]:
         """Those in their certificates. While the file can't be read, those that it had."""
-        now = stamp([self._path])
-        if now != self._stamp:
+        current_stamp = stamp([self._path])
+        if current_stamp != self._stamp:
             try:
-                told = yaml.safe_load(self._path.read_bytes())
-                self._names = frozenset(str(name).lower() for name in told.get("hosts") or ())
-                self._stamp = now
+                document = yaml.safe_load(self._path.read_bytes())
+                self._names = frozenset(str(name).lower() for name in document.get("hosts") or ())
+                self._stamp = current_stamp
             except (OSError, AttributeError, TypeError, yaml.YAMLError):
                 pass
         return self._names

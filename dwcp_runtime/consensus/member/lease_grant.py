@@ -13,12 +13,12 @@ import aiohttp
 
 from charts_py.contract import names
 from dwcp_runtime.consensus.decisions.bootstrap import Grant, GrantState
-from dwcp_runtime.consensus.member.bootstrap_lock import GrantError, refusal
+from dwcp_runtime.consensus.member.bootstrap_lock import GrantError, update_refusal
 from dwcp_runtime.process.api_server import ApiServer
 
-EPOCH: Final = f"{names.API_GROUP}/epoch"
-FOUNDED: Final = f"{names.API_GROUP}/founded"
-MARK: Final = f"{names.API_GROUP}/group"
+EPOCH_ANNOTATION: Final = f"{names.API_GROUP}/epoch"
+BOOTSTRAPPED_ANNOTATION: Final = f"{names.API_GROUP}/founded"
+MARK_ANNOTATION: Final = f"{names.API_GROUP}/group"
 
 TIMEOUT: Final = aiohttp.ClientTimeout(total=5.0)
 """How long the API server may take for one request."""
@@ -28,53 +28,57 @@ class LeaseGrant:
     def __init__(self, server: ApiServer, *, namespace: str) -> None:
         self._server = server
         self._namespace = namespace
-        self._all = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
-        self._one = f"{self._all}/{names.CONSENSUS_FOUNDING}"
+        self._collection_path = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
+        self._lease_path = f"{self._collection_path}/{names.CONSENSUS_FOUNDING}"
         self._name = f"Lease {namespace}/{names.CONSENSUS_FOUNDING}"
 
     async def read(self) -> Grant:
         try:
-            code, fields = await self._request("GET", self._one)
+            code, fields = await self._request("GET", self._lease_path)
         except GrantError as error:
             return Grant(state=GrantState.UNKNOWN, problem=str(error))
         if code == 404:
             return Grant(state=GrantState.ABSENT)
         if code != 200:
-            return Grant(state=GrantState.UNKNOWN, problem=self._refusal("read", code, fields))
-        return grant_of(fields, self._name)
+            return Grant(state=GrantState.UNKNOWN, problem=self._error_message("read", code, fields))
+        return grant_from_lease(fields, self._name)
 
     async def take(self, instance: str) -> None:
         code, fields = await self._request(
-            "POST", self._all, self._lease(instance, 1, instance, founded=False)
+            "POST", self._collection_path, self._lease(instance, 1, instance, founded=False)
         )
         if code not in (200, 201, 409):
-            raise GrantError(self._refusal("created", code, fields))
+            raise GrantError(self._error_message("created", code, fields))
 
     async def record(self, *, holder: str, epoch: int, mark: str | None = None) -> None:
-        code, fields = await self._request("GET", self._one)
-        found = grant_of(fields, self._name) if code == 200 else Grant(state=GrantState.ABSENT)
-        lease = self._lease(holder, epoch, mark or found.mark, founded=True)
+        code, fields = await self._request("GET", self._lease_path)
+        current = grant_from_lease(fields, self._name) if code == 200 else Grant(state=GrantState.ABSENT)
+        lease = self._lease(holder, epoch, mark or current.mark, founded=True)
         if code == 404:
-            code, fields = await self._request("POST", self._all, lease)
+            code, fields = await self._request("POST", self._collection_path, lease)
         elif code == 200:
-            why = refusal(found, holder=holder, epoch=epoch, mark=mark)
-            if why is not None:
-                raise GrantError(f"the {self._name} was not updated: {why}")
+            reason = update_refusal(current, holder=holder, epoch=epoch, mark=mark)
+            if reason is not None:
+                raise GrantError(f"the {self._name} was not updated: {reason}")
             # With the version that this was decided on: whoever wrote it meanwhile is not undone.
             lease["metadata"]["resourceVersion"] = fields.get("metadata", {}).get("resourceVersion")
-            code, fields = await self._request("PUT", self._one, lease)
+            code, fields = await self._request("PUT", self._lease_path, lease)
         if code not in (200, 201):
-            raise GrantError(self._refusal("written", code, fields))
+            raise GrantError(self._error_message("written", code, fields))
 
     def _lease(self, holder: str, epoch: int, mark: str | None, *, founded: bool) -> dict[str, Any]:
-        marked = {} if mark is None else {MARK: mark}
+        mark_annotation = {} if mark is None else {MARK_ANNOTATION: mark}
         return {
             "apiVersion": "coordination.k8s.io/v1",
             "kind": "Lease",
             "metadata": {
                 "name": names.CONSENSUS_FOUNDING,
                 "namespace": self._namespace,
-                "annotations": {EPOCH: str(epoch), FOUNDED: "true" if founded else "false", **marked},
+                "annotations": {
+                    EPOCH_ANNOTATION: str(epoch),
+                    BOOTSTRAPPED_ANNOTATION: "true" if founded else "false",
+                    **mark_annotation,
+                },
             },
             "spec": {"holderIdentity": holder},
         }
@@ -92,35 +96,35 @@ class LeaseGrant:
                     json=body,
                     headers={"Authorization": f"Bearer {server.token()}"},
                     ssl=server.context() if server.url.startswith("https") else True,
-                ) as answer,
+                ) as response,
             ):
-                fields = await answer.json(content_type=None)
-                return answer.status, fields if isinstance(fields, dict) else {}
+                fields = await response.json(content_type=None)
+                return response.status, fields if isinstance(fields, dict) else {}
         except (OSError, aiohttp.ClientError, TimeoutError, ValueError) as error:
-            why = str(error) or type(error).__name__
+            reason = str(error) or type(error).__name__
             raise GrantError(
-                f"the Kubernetes API server did not respond to a request for the {self._name}: {why}"
+                f"the Kubernetes API server did not respond to a request for the {self._name}: {reason}"
             ) from error
 
-    def _refusal(self, what: str, code: int, fields: Mapping[str, Any]) -> str:
-        said = f"{code} {fields.get('message', '')}".strip()
-        return f"the {self._name} cannot be {what}: the Kubernetes API server returned {said}"
+    def _error_message(self, operation: str, code: int, fields: Mapping[str, Any]) -> str:
+        detail = f"{code} {fields.get('message', '')}".strip()
+        return f"the {self._name} cannot be {operation}: the Kubernetes API server returned {detail}"
 
 
-def grant_of(fields: Mapping[str, Any], name: str) -> Grant:
+def grant_from_lease(fields: Mapping[str, Any], name: str) -> Grant:
     """The grant that a Lease stands for. One that was changed by hand into something else is unknown."""
     metadata, spec = fields.get("metadata") or {}, fields.get("spec") or {}
     annotations = metadata.get("annotations") or {}
-    epoch, holder = annotations.get(EPOCH), spec.get("holderIdentity")
+    epoch, holder = annotations.get(EPOCH_ANNOTATION), spec.get("holderIdentity")
     if not isinstance(epoch, str) or not epoch.isdigit() or int(epoch) < 1 or not holder:
         return Grant(
             state=GrantState.UNKNOWN,
-            problem=f"the {name} has no holderIdentity or no epoch in the annotation {EPOCH}",
+            problem=f"the {name} has no holderIdentity or no epoch in the annotation {EPOCH_ANNOTATION}",
         )
     return Grant(
         state=GrantState.GIVEN,
         holder=str(holder),
         epoch=int(epoch),
-        mark=annotations.get(MARK) or None,
-        founded=annotations.get(FOUNDED) == "true",
+        mark=annotations.get(MARK_ANNOTATION) or None,
+        founded=annotations.get(BOOTSTRAPPED_ANNOTATION) == "true",
     )

@@ -9,42 +9,42 @@ from dwcp_runtime.consensus.decisions import cluster_identity
 from dwcp_runtime.consensus.decisions.bootstrap import Disk, Grant
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.tools import find_tools
-from dwcp_runtime.consensus.member.cluster_discovery import GroupFinder
+from dwcp_runtime.consensus.member.cluster_discovery import ClusterFinder
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.consensus.member.options import MemberOptions, grant_store_of
-from dwcp_runtime.consensus.member.trust import Trust
+from dwcp_runtime.consensus.member.options import MemberOptions, create_grant_store
+from dwcp_runtime.consensus.member.trust import TrustBundle
 from dwcp_runtime.process import logs
-from dwcp_runtime.process.tls_context import TlsFilesError, TlsFolder
+from dwcp_runtime.process.tls_context import TlsDirectory, TlsFilesError
 
 _log = logs.logger("consensus")
 
 
-class OwnMember:
+class LocalMember:
     """What all that is done for it has in common. Raises UserError. Close it."""
 
     def __init__(self, options: MemberOptions) -> None:
         self.options = options
         self.name = options.me.name
         self.data = DataDir(options.data)
-        self.grant = grant_store_of(options)
-        self.trust: Trust | None = None
+        self.grant = create_grant_store(options)
+        self.trust: TrustBundle | None = None
         """None: there is no TLS."""
         if options.tls is not None:
             hosts = (peer.host for peer in options.peers.members)
             role = options.holder.name if options.holder is not None else None
-            self.trust = Trust(options.tls, self.data.trusted, hosts=hosts, role=role)
-            self._tls = TlsFolder(options.tls, warn=_bad_certificates, authorities=self.data.trusted)
+            self.trust = TrustBundle(options.tls, self.data.trusted, hosts=hosts, role=role)
+            self._tls = TlsDirectory(options.tls, warn=_log_reload_error, ca_file=self.data.trusted)
         self.tools = find_tools(options.tools)
         tls = options.tls is not None
-        self.etcd = EtcdClient(options.own_url, self.context, grpc=self.data.grpc if tls else None)
-        self.finder = GroupFinder(options.peers, me=self.name, contexts=self.context, tls=tls)
+        self.etcd = EtcdClient(options.local_url, self.client_context, grpc=self.data.grpc if tls else None)
+        self.finder = ClusterFinder(options.peers, me=self.name, contexts=self.client_context, tls=tls)
 
     async def close(self) -> None:
         await self.finder.close()
         await self.etcd.close()
         self.data.close()
 
-    def context(self) -> ssl.SSLContext | None:
+    def client_context(self) -> ssl.SSLContext | None:
         """For the next connection to a member."""
         return None if self.trust is None else self._tls.contexts().client
 
@@ -52,12 +52,12 @@ class OwnMember:
         """For the next connection to the agent, with TLS."""
         return self._tls.contexts().server
 
-    async def known(self) -> tuple[Disk, Grant]:
+    async def read_disk_and_grant(self) -> tuple[Disk, Grant]:
         """What lies on the disk, and the founding grant as far as it says something of that. Raises
         DataDirError."""
         disk = self.data.disk()
-        return disk, cluster_identity.of_this_group(await self.grant.read(), disk)
+        return disk, cluster_identity.grant_for_disk(await self.grant.read(), disk)
 
 
-def _bad_certificates(error: TlsFilesError) -> None:
+def _log_reload_error(error: TlsFilesError) -> None:
     logs.event(_log, "reload-refused", level=logging.ERROR, what="certificates", error=str(error))

@@ -8,25 +8,25 @@ import stat
 from pathlib import Path
 from typing import Final
 
-_OTHERS: Final = stat.S_IRWXG | stat.S_IRWXO
+_GROUP_AND_OTHER_BITS: Final = stat.S_IRWXG | stat.S_IRWXO
 
 
-def make_only_private() -> None:
+def set_private_umask() -> None:
     """From now on: what this process and those that it starts make is closed to other users."""
-    os.umask(_OTHERS)
+    os.umask(_GROUP_AND_OTHER_BITS)
 
 
-def close_to_others(folder: Path) -> None:
+def restrict_to_owner(directory: Path) -> None:
     """Everything in `folder`, at any depth; files of other users stay as they are.
 
     The folder itself does, too: of a volume Kubernetes decides by its mode whether the files in it have the
     right group, and would give them back to the group one by one at each start.
     """
-    for place, folders, files in os.walk(folder):
-        for name in (*folders, *files):
-            path = Path(place, name)
+    for parent, subdirectories, files in os.walk(directory):
+        for name in (*subdirectories, *files):
+            path = Path(parent, name)
             # A file may go meanwhile, as those of a running etcd do.
             with contextlib.suppress(OSError):
                 mode = path.lstat().st_mode
-                if not stat.S_ISLNK(mode) and mode & _OTHERS:
-                    path.chmod(stat.S_IMODE(mode) & ~_OTHERS)
+                if not stat.S_ISLNK(mode) and mode & _GROUP_AND_OTHER_BITS:
+                    path.chmod(stat.S_IMODE(mode) & ~_GROUP_AND_OTHER_BITS)

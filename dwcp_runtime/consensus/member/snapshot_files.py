@@ -16,16 +16,16 @@ from typing import Any, Final
 
 import msgspec
 
-from dwcp_runtime.consensus_client.status import Moment, SnapshotStatus
+from dwcp_runtime.consensus_client.status import SnapshotStatus, Timestamp
 from dwcp_runtime.process.synced_file import write_synced
 
-KEPT_COUNT: Final = 24
+MAX_SNAPSHOTS: Final = 24
 """How many snapshots of a member are kept: those of a day, one an hour."""
 
-KEPT_SECONDS: Final = 7 * 24 * 3600
+MAX_AGE_SECONDS: Final = 7 * 24 * 3600
 """Older snapshots are deleted, but never the newest one. The hourly backups are kept as long."""
 
-_NAME: Final = re.compile(r"-[0-9]{8}T[0-9]{6}Z-r[0-9]+\.db$")
+_NAME_PATTERN: Final = re.compile(r"-[0-9]{8}T[0-9]{6}Z-r[0-9]+\.db$")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -40,28 +40,30 @@ class StoredSnapshot:
     """Of the group that it was taken of. None: an agent without marks took it."""
 
     @property
-    def description(self) -> Path:
+    def metadata_path(self) -> Path:
         return self.path.with_suffix(".json")
 
     def delete(self) -> None:
         """Deletes the description first: if the agent ends in between, the rest counts as unfinished."""
-        self.description.unlink(missing_ok=True)
+        self.metadata_path.unlink(missing_ok=True)
         self.path.unlink(missing_ok=True)
 
     def write(self) -> None:
         fields = {**vars(self.status), "epoch": self.epoch, "member": self.member, "mark": self.mark}
-        write_synced(self.description, json.dumps(fields, indent=1).encode())
+        write_synced(self.metadata_path, json.dumps(fields, indent=1).encode())
 
 
-def stored(folder: Path) -> tuple[StoredSnapshot, ...]:
+def list_snapshots(directory: Path) -> tuple[StoredSnapshot, ...]:
     """Every finished snapshot, oldest first. What can't be read is left out."""
-    found = []
-    for description in folder.glob("*.json"):
+    snapshots = []
+    for metadata_path in directory.glob("*.json"):
         try:
-            fields = msgspec.json.decode(description.read_bytes(), type=dict[str, Any])
+            fields = msgspec.json.decode(metadata_path.read_bytes(), type=dict[str, Any])
             snapshot = StoredSnapshot(
-                status=msgspec.convert(fields, SnapshotStatus, dec_hook=lambda _, seconds: Moment(seconds)),
-                path=description.with_suffix(".db"),
+                status=msgspec.convert(
+                    fields, SnapshotStatus, dec_hook=lambda _, seconds: Timestamp(seconds)
+                ),
+                path=metadata_path.with_suffix(".db"),
                 epoch=int(fields["epoch"]),
                 member=str(fields["member"]),
                 mark=fields.get("mark"),
@@ -69,17 +71,17 @@ def stored(folder: Path) -> tuple[StoredSnapshot, ...]:
         except (OSError, ValueError, TypeError, KeyError):
             continue
         if snapshot.path.is_file():
-            found.append(snapshot)
-    return in_order(found)
+            snapshots.append(snapshot)
+    return oldest_first(snapshots)
 
 
-def of_group(snapshots: Iterable[StoredSnapshot], mark: str | None) -> tuple[StoredSnapshot, ...]:
+def for_cluster(snapshots: Iterable[StoredSnapshot], mark: str | None) -> tuple[StoredSnapshot, ...]:
     """Without those of other groups, whose revisions and epochs say nothing of this one. Nobody deletes
     them."""
     return tuple(each for each in snapshots if None in (each.mark, mark) or each.mark == mark)
 
 
-def in_order(snapshots: Iterable[StoredSnapshot], *, now: float = math.inf) -> tuple[StoredSnapshot, ...]:
+def oldest_first(snapshots: Iterable[StoredSnapshot], *, now: float = math.inf) -> tuple[StoredSnapshot, ...]:
     """Oldest first: by epoch and revision, which never go back. Clocks may, so times decide only between
     equal revisions, and a time that is yet to come counts as the oldest."""
     return tuple(
@@ -101,17 +103,20 @@ def expired(snapshots: Iterable[StoredSnapshot], *, now: float) -> tuple[StoredS
 
     Only one is deleted for its age: when a clock was set forward, all of them look too old.
     """
-    older = in_order(snapshots, now=now)[:-1]
-    surplus = older[: max(0, len(older) + 1 - KEPT_COUNT)]
-    left = older[len(surplus) :]
-    return (*surplus, *(each for each in left[:1] if now - each.status.taken_at > KEPT_SECONDS))
+    older = oldest_first(snapshots, now=now)[:-1]
+    surplus = older[: max(0, len(older) + 1 - MAX_SNAPSHOTS)]
+    remaining = older[len(surplus) :]
+    return (*surplus, *(each for each in remaining[:1] if now - each.status.taken_at > MAX_AGE_SECONDS))
 
 
-def unfinished(folder: Path) -> tuple[Path, ...]:
+def unfinished(directory: Path) -> tuple[Path, ...]:
     """Files of snapshots that were begun and never finished. Files with other names are left alone."""
-    begun = (each for each in folder.glob("*.db") if _NAME.search(each.name))
-    return (*folder.glob(".*.new"), *(each for each in begun if not each.with_suffix(".json").exists()))
+    candidates = (each for each in directory.glob("*.db") if _NAME_PATTERN.search(each.name))
+    return (
+        *directory.glob(".*.new"),
+        *(each for each in candidates if not each.with_suffix(".json").exists()),
+    )
 
 
-def name(member: str, *, taken_at: float, revision: int) -> str:
+def file_name(member: str, *, taken_at: float, revision: int) -> str:
     return f"{member}-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime(taken_at))}-r{revision}.db"

@@ -12,18 +12,18 @@ from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.consensus.decisions.peer_map import PeerMap
-from dwcp_runtime.consensus.etcd.client import Contexts, EtcdClient
+from dwcp_runtime.consensus.etcd.client import EtcdClient, TlsContextFactory
 from dwcp_runtime.consensus.etcd.errors import EtcdError
-from dwcp_runtime.consensus.etcd.tools import EtcdutlError, store_revision
+from dwcp_runtime.consensus.etcd.tools import EtcdutlError, database_revision
 from dwcp_runtime.consensus.member import snapshot_files
 from dwcp_runtime.consensus.member.snapshot_files import StoredSnapshot
-from dwcp_runtime.consensus_client.status import Moment, SnapshotStatus
-from dwcp_runtime.process.synced_file import sync_folder
+from dwcp_runtime.consensus_client.status import SnapshotStatus, Timestamp
+from dwcp_runtime.process.synced_file import sync_directory
 
 DIGEST_BYTES: Final = 32
 """Of the SHA-256 that etcd sends after the database."""
 
-SPARE_BYTES: Final = 128 << 20
+HEADROOM_BYTES: Final = 128 << 20
 """A snapshot is taken only if this much is free on the volume beside twice the size of the database: once for
 the snapshot, and once for what etcd writes meanwhile to the same disk. Its log grows by pieces of 64 MB, of
 which it makes the next one beforehand. etcd ends when the volume is full."""
@@ -36,7 +36,7 @@ class SnapshotError(Exception):
     """The snapshot could not be taken. The text says why; nothing of it is left on the disk."""
 
 
-class Snapshots:
+class SnapshotManager:
     """The snapshots of one member in `folder`. One is taken at a time.
 
     `clock` gives seconds since 1970, `free` the free bytes of a folder's volume.
@@ -44,14 +44,14 @@ class Snapshots:
 
     def __init__(
         self,
-        folder: Path,
+        directory: Path,
         *,
         etcd: EtcdClient,
         etcdutl: Path,
         clock: Callable[[], float] = time.time,
-        free: Callable[[Path], int] = lambda folder: shutil.disk_usage(folder).free,
+        free: Callable[[Path], int] = lambda directory: shutil.disk_usage(directory).free,
     ) -> None:
-        self._folder = folder
+        self._directory = directory
         self._etcd = etcd
         self._etcdutl = etcdutl
         self._clock = clock
@@ -64,7 +64,7 @@ class Snapshots:
         """Find the newest snapshot of the group with this mark in the folder, and delete unfinished ones."""
         self._mark = mark
         self._delete_unfinished()
-        self._newest = next(reversed(self._stored()), None)
+        self._newest = next(reversed(self._list()), None)
 
     @property
     def newest(self) -> SnapshotStatus | None:
@@ -96,16 +96,16 @@ class Snapshots:
 
     async def _take(self, member: str, epoch: int, mark: str | None) -> StoredSnapshot:
         self._mark = mark
-        self._folder.mkdir(exist_ok=True)
+        self._directory.mkdir(exist_ok=True)
         self._free_space((await self._etcd.status()).db_size)
-        taken_at = Moment(self._clock())
-        new = self._folder / f".{member}-{taken_at}.new"
+        taken_at = Timestamp(self._clock())
+        temporary = self._directory / f".{member}-{taken_at}.new"
         try:
-            size, digest = await self._receive(new)
-            revision = await self._verified_revision(new)
-            path = self._folder / snapshot_files.name(member, taken_at=taken_at, revision=revision)
-            new.replace(path)
-            sync_folder(self._folder)
+            size, digest = await self._receive(temporary)
+            revision = await self._verified_revision(temporary)
+            path = self._directory / snapshot_files.file_name(member, taken_at=taken_at, revision=revision)
+            temporary.replace(path)
+            sync_directory(self._directory)
             status = SnapshotStatus(
                 name=path.name, taken_at=taken_at, revision=revision, size_bytes=size, sha256=digest
             )
@@ -114,78 +114,78 @@ class Snapshots:
         finally:
             self._delete_unfinished()
         self._newest = taken
-        for old in snapshot_files.expired(self._stored(), now=self._clock()):
+        for old in snapshot_files.expired(self._list(), now=self._clock()):
             old.delete()
         return taken
 
     def _free_space(self, size: int) -> None:
         """Delete the oldest snapshots until there is room for one of a database of `size` bytes. The newest
         one stays, and all of them if that would not be enough. Raises SnapshotError."""
-        needed = 2 * size + SPARE_BYTES
-        older = self._stored()[:-1]
-        if self._free(self._folder) + sum(each.status.size_bytes for each in older) >= needed:
+        needed = 2 * size + HEADROOM_BYTES
+        older = self._list()[:-1]
+        if self._free(self._directory) + sum(each.status.size_bytes for each in older) >= needed:
             for old in older:
-                if self._free(self._folder) >= needed:
+                if self._free(self._directory) >= needed:
                     return
                 old.delete()
-        if (free := self._free(self._folder)) < needed:
+        if (free := self._free(self._directory)) < needed:
             raise SnapshotError(
-                f"{self._folder} has {free} bytes free, but a snapshot needs {needed} (twice the database "
-                f"size of {size} bytes, plus {SPARE_BYTES}); expand the volume or delete unneeded files"
+                f"{self._directory} has {free} bytes free, but a snapshot needs {needed} (twice the database "
+                f"size of {size} bytes, plus {HEADROOM_BYTES}); expand the volume or delete unneeded files"
             )
 
-    def _stored(self) -> tuple[StoredSnapshot, ...]:
-        found = snapshot_files.of_group(snapshot_files.stored(self._folder), self._mark)
-        return snapshot_files.in_order(found, now=self._clock())
+    def _list(self) -> tuple[StoredSnapshot, ...]:
+        snapshots = snapshot_files.for_cluster(snapshot_files.list_snapshots(self._directory), self._mark)
+        return snapshot_files.oldest_first(snapshots, now=self._clock())
 
     def _delete_unfinished(self) -> None:
-        for left in snapshot_files.unfinished(self._folder):
-            left.unlink(missing_ok=True)
+        for path in snapshot_files.unfinished(self._directory):
+            path.unlink(missing_ok=True)
 
     async def _receive(self, path: Path) -> tuple[int, str]:
         """Write what etcd sends; returns the file's size and SHA-256, the digest at its end checked."""
-        whole, body, tail, size = hashlib.sha256(), hashlib.sha256(), b"", 0
+        file_hash, body_hash, tail, size = hashlib.sha256(), hashlib.sha256(), b"", 0
         with path.open("wb") as file:
-            async for piece in self._etcd.snapshot():
+            async for chunk in self._etcd.snapshot():
                 # In the event loop, since neither takes long: hashing a piece of 32 kB takes 0.1 ms.
-                file.write(piece)
-                whole.update(piece)
-                size += len(piece)
-                tail += piece
-                body.update(tail[:-DIGEST_BYTES])
+                file.write(chunk)
+                file_hash.update(chunk)
+                size += len(chunk)
+                tail += chunk
+                body_hash.update(tail[:-DIGEST_BYTES])
                 tail = tail[-DIGEST_BYTES:]
             file.flush()
             await asyncio.to_thread(os.fsync, file.fileno())
-        if size % PAGE_BYTES != DIGEST_BYTES or body.digest() != tail:
+        if size % PAGE_BYTES != DIGEST_BYTES or body_hash.digest() != tail:
             raise SnapshotError(f"the snapshot is corrupt or truncated ({size} bytes received)")
-        return size, whole.hexdigest()
+        return size, file_hash.hexdigest()
 
     async def _verified_revision(self, path: Path) -> int:
         """The store's revision, read by the program that would restore it."""
         try:
-            return await store_revision(self._etcdutl, path)
+            return await database_revision(self._etcdutl, path)
         except EtcdutlError as error:
             raise SnapshotError(f"etcdutl rejected the snapshot: {error}") from error
 
 
 async def save(
-    peers: PeerMap, folder: Path, *, tls: bool, etcdutl: Path, contexts: Contexts
+    peers: PeerMap, directory: Path, *, tls: bool, etcdutl: Path, contexts: TlsContextFactory
 ) -> SnapshotStatus:
     """What backups keep: exactly one snapshot in `folder`, the new one, of whichever member answers. The
     group's epoch is read as a quorum agrees on it, so a member that is cut off, and may be behind, gives
     none. Raises SnapshotError, with what each member said, if none could be had; an older one then stays."""
-    refusals = []
+    errors = []
     for peer in peers.members:
         async with EtcdClient(peer.client_url(tls=tls), contexts) as etcd:
             try:
-                shared = await etcd.shared()
-                snapshots = Snapshots(folder, etcd=etcd, etcdutl=etcdutl)
+                shared = await etcd.shared_state()
+                snapshots = SnapshotManager(directory, etcd=etcd, etcdutl=etcdutl)
                 taken = await snapshots.take(member=peer.name, epoch=shared.epoch, mark=shared.mark)
             except (EtcdError, SnapshotError, OSError) as error:
-                refusals.append(f"{peer.name}: {error}")
+                errors.append(f"{peer.name}: {error}")
                 continue
-        for old in snapshot_files.of_group(snapshot_files.stored(folder), shared.mark):
+        for old in snapshot_files.for_cluster(snapshot_files.list_snapshots(directory), shared.mark):
             if old.status.name != taken.name:
                 old.delete()
         return taken
-    raise SnapshotError("\n  ".join(["no member provided a snapshot", *refusals]))
+    raise SnapshotError("\n  ".join(["no member provided a snapshot", *errors]))

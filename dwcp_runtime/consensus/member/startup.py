@@ -11,8 +11,8 @@ from typing import Final, Literal, assert_never
 from charts_py.contract import names
 from charts_py.contract.processes import consensus_memory
 from dwcp_runtime.consensus.decisions import bootstrap, cluster_identity, timing
-from dwcp_runtime.consensus.decisions.bootstrap import Group
-from dwcp_runtime.consensus.decisions.peer_map import MOST_MEMBERS
+from dwcp_runtime.consensus.decisions.bootstrap import Cluster
+from dwcp_runtime.consensus.decisions.peer_map import MAX_MEMBERS
 from dwcp_runtime.consensus.decisions.view import Joiner, Timings
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats.write_ahead_log import LogOwner
@@ -20,41 +20,41 @@ from dwcp_runtime.consensus.etcd.process import EtcdProcess, start_etcd
 from dwcp_runtime.consensus.etcd.tools import EtcdTools
 from dwcp_runtime.consensus.member.bootstrap_lock import GrantError
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.consensus.member.local_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.options import MemberOptions
 from dwcp_runtime.process import logs, memory
-from dwcp_runtime.process.tls_context import AUTHORITIES, CERTIFICATE, KEY
+from dwcp_runtime.process.tls_context import CA_BUNDLE, CERTIFICATE, KEY
 
-COMPACTION: Final = "1h"
+COMPACTION_RETENTION: Final = "1h"
 """How long old revisions are kept. A watch can be resumed from a revision that is no older."""
 
 _log = logs.logger("consensus")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Ready:
+class StartConfig:
     """etcd can be started now."""
 
     state: Literal["new", "existing"]
     """Of the group, at the member's first start."""
-    cluster: Mapping[str, str]
+    initial_cluster: Mapping[str, str]
     """Peer URLs of all members by name, its own included. etcd reads it at the member's first start only."""
     epoch: int
     token: str = names.CONSENSUS
     """See `cluster_token`."""
     timings: Timings
-    record: bool = False
+    record_grant: bool = False
     """Whether the grant is to say that the group is founded, once it has a leader."""
     joined: bool = False
     """Whether this is the first start as a member that was admitted."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class NotYet:
+class NotReady:
     """etcd can't be started yet; take another step."""
 
-    why: str = ""
-    again: bool = False
+    reason: str = ""
+    retry_now: bool = False
     """Whether the next step follows at once, since this one has done something."""
     joining: bool = False
     retired: bool = False
@@ -63,102 +63,108 @@ class NotYet:
 class Startup:
     """The steps until the own member's etcd runs."""
 
-    def __init__(self, own: OwnMember) -> None:
-        self._own = own
-        self._data = own.data
-        self._peer_url = own.options.me.peer_url(tls=own.trust is not None)
+    def __init__(self, member: LocalMember) -> None:
+        self._member = member
+        self._data = member.data
+        self._peer_url = member.options.me.peer_url(tls=member.trust is not None)
 
-    async def step(self) -> Ready | NotYet:
+    async def step(self) -> StartConfig | NotReady:
         """Decide and do one step. Raises DataDirError."""
-        disk, grant = await self._own.known()
-        found = await self._own.finder.find(disk, grant)
-        start = bootstrap.decide_start(self._own.name, disk, grant, found)
+        disk, grant = await self._member.read_disk_and_grant()
+        discovered = await self._member.finder.find(disk, grant)
+        start = bootstrap.decide_start(self._member.name, disk, grant, discovered)
         match start:
-            case bootstrap.NameDisk():
-                logs.event(_log, "disk-id-assigned", instance=self._data.name_disk())
+            case bootstrap.AssignDiskId():
+                logs.event(_log, "disk-id-assigned", instance=self._data.assign_disk_id())
             case bootstrap.TakeGrant(instance=instance):
                 try:
-                    await self._own.grant.take(instance)
+                    await self._member.grant.take(instance)
                 except GrantError as error:
-                    return NotYet(why=str(error))
+                    return NotReady(reason=str(error))
                 logs.event(_log, "grant-requested", instance=instance)
-            case bootstrap.SetAside(why=why):
-                kept = self._data.set_aside()
+            case bootstrap.SetAside(reason=reason):
+                moved_to = self._data.set_aside()
                 logs.event(
-                    _log, "data-set-aside", level=logging.WARNING, why=why, kept=str(kept) if kept else None
+                    _log,
+                    "data-set-aside",
+                    level=logging.WARNING,
+                    why=reason,
+                    kept=str(moved_to) if moved_to else None,
                 )
-            case bootstrap.StartNewGroup(epoch=epoch, mark=mark):
+            case bootstrap.StartNewCluster(epoch=epoch, mark=mark):
                 logs.event(_log, "bootstrapping", epoch=epoch, group=mark)
-                ids = founding_ids(self._peer_url, cluster_token(epoch, mark))
+                ids = bootstrap_ids(self._peer_url, cluster_token(epoch, mark))
                 self._data.update(epoch=epoch, mark=mark, cluster_id=ids.cluster_id, member_id=ids.member_id)
-                return self._ready("new", record=True)
-            case bootstrap.Restart(record_grant=record):
-                return self._ready("existing", record=record)
-            case bootstrap.AskToJoin(instance=instance):
-                assert found.own is not None
-                return await self._ask(found.own, instance)
+                return self._start_config("new", record_grant=True)
+            case bootstrap.Restart(record_grant=record_grant):
+                return self._start_config("existing", record_grant=record_grant)
+            case bootstrap.RequestJoin(instance=instance):
+                assert discovered.own is not None
+                return await self._request_join(discovered.own, instance)
             case bootstrap.StartAdmitted(member_id=member_id):
-                assert found.own is not None
-                return await self._start_admitted(found.own, member_id)
-            case bootstrap.Wait(why=why, retired=retired):
-                return NotYet(why=why, retired=retired)
+                assert discovered.own is not None
+                return await self._start_admitted(discovered.own, member_id)
+            case bootstrap.Wait(reason=reason, retired=retired):
+                return NotReady(reason=reason, retired=retired)
             case _:
                 assert_never(start)
-        return NotYet(again=True)
+        return NotReady(retry_now=True)
 
-    async def _ask(self, group: Group, instance: str) -> NotYet:
-        joiner = Joiner(name=self._own.name, peer_url=self._peer_url, instance=instance, mark=group.mark)
+    async def _request_join(self, cluster: Cluster, instance: str) -> NotReady:
+        joiner = Joiner(name=self._member.name, peer_url=self._peer_url, instance=instance, mark=cluster.mark)
         try:
-            await self._own.finder.ask_to_join(group, joiner)
+            await self._member.finder.request_join(cluster, joiner)
         except EtcdError as error:
-            return NotYet(why=f"cannot request to join: {error}", joining=True)
-        return NotYet(why="requested to join; waiting to be admitted as a learner", joining=True)
+            return NotReady(reason=f"cannot request to join: {error}", joining=True)
+        return NotReady(reason="requested to join; waiting to be admitted as a learner", joining=True)
 
-    async def _start_admitted(self, group: Group, member_id: int) -> Ready:
-        await self._own.finder.withdraw(group, self._own.name)
+    async def _start_admitted(self, cluster: Cluster, member_id: int) -> StartConfig:
+        await self._member.finder.withdraw(cluster, self._member.name)
         others = {
             member.name or f"unstarted-{member.id:x}": member.peer_url
-            for member in group.members
+            for member in cluster.members
             if member.id != member_id
         }
         self._data.update(
             started=True,
-            epoch=group.epoch,
-            mark=group.mark,
-            cluster_id=group.cluster_id,
+            epoch=cluster.epoch,
+            mark=cluster.mark,
+            cluster_id=cluster.cluster_id,
             member_id=member_id,
-            timings=group.wanted_timings or timing.DEFAULT_TIMINGS,
+            timings=cluster.desired_timings or timing.DEFAULT_TIMINGS,
         )
-        logs.event(_log, "admitted", member=f"{member_id:x}", members=len(group.members), epoch=group.epoch)
-        return self._ready("existing", others, joined=True)
+        logs.event(
+            _log, "admitted", member=f"{member_id:x}", members=len(cluster.members), epoch=cluster.epoch
+        )
+        return self._start_config("existing", others, joined=True)
 
-    def _ready(
+    def _start_config(
         self,
         state: Literal["new", "existing"],
         others: Mapping[str, str] = MappingProxyType({}),
         *,
-        record: bool = False,
+        record_grant: bool = False,
         joined: bool = False,
-    ) -> Ready:
-        disk = self._data.update(member_name=self._own.name)
+    ) -> StartConfig:
+        disk = self._data.update(member_name=self._member.name)
         epoch = disk.epoch or 1
-        return Ready(
+        return StartConfig(
             state=state,
-            cluster={**others, self._own.name: self._peer_url},
+            initial_cluster={**others, self._member.name: self._peer_url},
             token=cluster_token(epoch, disk.mark),
             epoch=epoch,
             timings=disk.timings or timing.DEFAULT_TIMINGS,
-            record=record,
+            record_grant=record_grant,
             joined=joined,
         )
 
-    async def start(self, ready: Ready) -> EtcdProcess:
+    async def start(self, ready: StartConfig) -> EtcdProcess:
         """Raises OSError if etcd can't be started."""
-        own = self._own
-        members = own.trust.started() if own.trust is not None else frozenset()
+        member = self._member
+        members = member.trust.record_start() if member.trust is not None else frozenset()
         self._data.count_run()
-        words = command(own.options, ready, data=own.data, tools=own.tools, members=members)
-        process = await start_etcd(words, folder=own.data.root, pid_file=own.data.pid_file)
+        argv = etcd_command(member.options, ready, data=member.data, tools=member.tools, members=members)
+        process = await start_etcd(argv, cwd=member.data.root, pid_file=member.data.pid_file)
         logs.event(
             _log,
             "etcd-started",
@@ -169,7 +175,7 @@ class Startup:
         )
         return process
 
-    def ended(self, ready: Ready) -> None:
+    def record_exit(self, ready: StartConfig) -> None:
         """Call it when an etcd has ended, or could not be started. If one that was to join has written no
         log, the disk counts as one on which none was started. Raises DataDirError."""
         self._data.count_run()
@@ -177,9 +183,9 @@ class Startup:
             self._data.update(started=False)
 
 
-def command(
+def etcd_command(
     options: MemberOptions,
-    ready: Ready,
+    ready: StartConfig,
     *,
     data: DataDir,
     tools: EtcdTools,
@@ -189,15 +195,15 @@ def command(
     """That of an etcd, to be run in the member's folder. `members`: with TLS, the names of which a
     certificate must have one. `force_new`: it makes its data a new group, of which it is the only member."""
     me, tls, limit = options.me, options.tls is not None, memory.limit()
-    scheme, old = "https" if tls else "http", tools.version < (3, 6, 0)
-    words = {
+    scheme, before_3_6 = "https" if tls else "http", tools.version < (3, 6, 0)
+    flags = {
         "name": me.name,
         "data-dir": data.etcd.absolute(),
         "listen-peer-urls": f"{scheme}://{options.listen}:{me.peer_port}",
         "listen-client-urls": f"{scheme}://{options.listen}:{me.client_port}",
         "initial-advertise-peer-urls": me.peer_url(tls=tls),
         "advertise-client-urls": me.client_url(tls=tls),
-        "initial-cluster": ",".join(f"{name}={url}" for name, url in ready.cluster.items()),
+        "initial-cluster": ",".join(f"{name}={url}" for name, url in ready.initial_cluster.items()),
         "initial-cluster-state": ready.state,
         "initial-cluster-token": ready.token,
         "heartbeat-interval": ready.timings.heartbeat_ms,
@@ -206,36 +212,36 @@ def command(
         "strict-reconfig-check": "true",
         "quota-backend-bytes": options.store_bytes,
         "auto-compaction-mode": "periodic",
-        "auto-compaction-retention": COMPACTION,
+        "auto-compaction-retention": COMPACTION_RETENTION,
         "logger": "zap",
         "log-outputs": "stderr",
         "log-level": "info",
-        "experimental-max-learners" if old else "max-learners": MOST_MEMBERS,
+        "experimental-max-learners" if before_3_6 else "max-learners": MAX_MEMBERS,
     }
     if limit is not None:
-        words["snapshot-count"] = consensus_memory.log_entries(limit)
-        if not old:
-            words["snapshot-catchup-entries"] = words["snapshot-count"]
+        flags["snapshot-count"] = consensus_memory.retained_log_entries(limit)
+        if not before_3_6:
+            flags["snapshot-catchup-entries"] = flags["snapshot-count"]
     if options.tls is not None:
         # etcd's JSON gateway dials the listener for gRPC. Over TLS it would refuse itself there, whatever its
         # certificate. So gRPC has a socket that only the own user reaches, and the port has the gateway.
-        words["listen-client-http-urls"] = words["listen-client-urls"]
-        words["listen-client-urls"] = f"unix://{data.grpc.name}"
-        folder = options.tls.absolute()
-        trusted = data.trusted if data.trusted.is_file() else folder / AUTHORITIES
+        flags["listen-client-http-urls"] = flags["listen-client-urls"]
+        flags["listen-client-urls"] = f"unix://{data.grpc.name}"
+        tls_dir = options.tls.absolute()
+        trusted = data.trusted if data.trusted.is_file() else tls_dir / CA_BUNDLE
         for prefix in ("", "peer-"):
-            words[f"{prefix}cert-file"] = folder / CERTIFICATE
-            words[f"{prefix}key-file"] = folder / KEY
-            words[f"{prefix}trusted-ca-file"] = trusted.absolute()
-            words[f"{prefix}client-cert-auth"] = "true"
-            words[f"{prefix or 'client-'}cert-allowed-hostname"] = ",".join(sorted(members))
+            flags[f"{prefix}cert-file"] = tls_dir / CERTIFICATE
+            flags[f"{prefix}key-file"] = tls_dir / KEY
+            flags[f"{prefix}trusted-ca-file"] = trusted.absolute()
+            flags[f"{prefix}client-cert-auth"] = "true"
+            flags[f"{prefix or 'client-'}cert-allowed-hostname"] = ",".join(sorted(members))
         # Without this option etcd looks up the names in a peer's certificate, and refuses a peer whose
         # address is none of theirs. That fails behind address translation and while DNS is down.
         skip = "peer-skip-client-san-verification"
-        words[f"experimental-{skip}" if old else skip] = "true"
+        flags[f"experimental-{skip}" if before_3_6 else skip] = "true"
     return [
         str(tools.etcd),
-        *(f"--{name}={value}" for name, value in words.items()),
+        *(f"--{name}={value}" for name, value in flags.items()),
         *(() if options.synced else ("--unsafe-no-fsync",)),
         *(("--force-new-cluster",) if force_new else ()),
     ]
@@ -247,7 +253,7 @@ def cluster_token(epoch: int, mark: str | None) -> str:
     return f"{names.CONSENSUS}-{epoch}-{mark}"
 
 
-def founding_ids(peer_url: str, token: str) -> LogOwner:
+def bootstrap_ids(peer_url: str, token: str) -> LogOwner:
     """Of the group that a member with this peer URL founds with this `--initial-cluster-token`."""
-    member_id = cluster_identity.hashed(peer_url.encode() + token.encode())
-    return LogOwner(cluster_id=cluster_identity.founded_by(member_id), member_id=member_id)
+    member_id = cluster_identity.etcd_id_hash(peer_url.encode() + token.encode())
+    return LogOwner(cluster_id=cluster_identity.cluster_id_for(member_id), member_id=member_id)

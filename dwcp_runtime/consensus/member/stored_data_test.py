@@ -7,7 +7,7 @@ from dwcp_runtime.consensus.etcd import files
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.member import stored_data
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.consensus.member.stored_data import LOST_SECONDS, DataWatch
+from dwcp_runtime.consensus.member.stored_data import LEADERLESS_DELAY_SECONDS, StoredDataMonitor
 from tests.fakes.clock import Clock
 
 
@@ -28,18 +28,18 @@ def data(etcd, tmp_path):
     opened.close()
 
 
-def test_what_an_etcd_has_is_read_while_it_holds_its_database(etcd, data, run):
+def test_data_is_readable_while_etcd_has_the_database_open(etcd, data, run):
     status = run(put(etcd, b"a"))
-    found = stored_data.read(data.etcd, data.state(), "only-0")
-    assert found.whole
-    assert (found.log.term, found.log.index) == (status.term, status.raft_index)
-    assert found.store.revision <= status.revision
-    assert [(each.id, each.name, each.learner) for each in found.store.members] == [
+    stored = stored_data.read(data.etcd, data.state(), "only-0")
+    assert stored.whole
+    assert (stored.log.term, stored.log.index) == (status.term, status.raft_index)
+    assert stored.store.revision <= status.revision
+    assert [(each.id, each.name, each.learner) for each in stored.store.members] == [
         (status.member_id, "lab-0", False)
     ]
 
 
-def test_damaged_data_and_data_of_others_is_not_whole(etcd, data, run):
+def test_damaged_or_foreign_data_is_incomplete(etcd, data, run):
     run(put(etcd, b"a"))
     etcd.process.terminate()
     etcd.process.wait()
@@ -52,53 +52,51 @@ def test_damaged_data_and_data_of_others_is_not_whole(etcd, data, run):
     # All but the pages that say where the others are.
     content[2 * 4096 :] = bytes(len(content) - 2 * 4096)
     database.write_bytes(content)
-    found = stored_data.read(data.etcd, data.state(), "only-0")
-    assert found.store is None
-    assert not found.whole
+    stored = stored_data.read(data.etcd, data.state(), "only-0")
+    assert stored.store is None
+    assert not stored.whole
 
 
-async def test_the_data_is_read_when_a_leader_has_been_missed_for_a_while_and_anew_when_it_has_grown(
-    etcd, data
-):
+async def test_monitor_reads_data_after_the_leaderless_delay_and_again_when_the_log_grows(etcd, data):
     clock = Clock()
-    watch = DataWatch(data, "only-0", clock=clock)
+    monitor = StoredDataMonitor(data, "only-0", clock=clock)
     await put(etcd, b"a")
-    await watch.update(led=False)
-    clock.now += LOST_SECONDS - 0.1
-    await watch.update(led=False)
-    assert watch.found is None
+    await monitor.update(has_leader=False)
+    clock.now += LEADERLESS_DELAY_SECONDS - 0.1
+    await monitor.update(has_leader=False)
+    assert monitor.latest is None
     clock.now += 0.1
-    await watch.update(led=False)
-    first = watch.found.log
+    await monitor.update(has_leader=False)
+    first = monitor.latest.log
     assert first == files.log_end(etcd.data)
     await put(etcd, b"b")
-    await watch.update(led=False)
-    assert watch.found.log.index > first.index
-    await watch.update(led=True)
-    assert watch.found is None
-    await watch.update(led=False)
-    assert watch.found is None
+    await monitor.update(has_leader=False)
+    assert monitor.latest.log.index > first.index
+    await monitor.update(has_leader=True)
+    assert monitor.latest is None
+    await monitor.update(has_leader=False)
+    assert monitor.latest is None
 
 
-async def test_data_that_has_not_grown_is_not_read_again(etcd, data, monkeypatch):
+async def test_monitor_does_not_reread_unchanged_data(etcd, data, monkeypatch):
     clock = Clock()
-    watch = DataWatch(data, "only-0", clock=clock)
-    await watch.update(led=False)
-    clock.now += LOST_SECONDS
-    await watch.update(led=False)
+    monitor = StoredDataMonitor(data, "only-0", clock=clock)
+    await monitor.update(has_leader=False)
+    clock.now += LEADERLESS_DELAY_SECONDS
+    await monitor.update(has_leader=False)
     etcd.process.kill()
     etcd.process.wait()
-    await watch.update(led=False)
-    before = watch.found
+    await monitor.update(has_leader=False)
+    before = monitor.latest
     monkeypatch.setattr(stored_data, "read", lambda *_: pytest.fail("it was read again"))
-    await watch.update(led=False)
-    assert watch.found == before
+    await monitor.update(has_leader=False)
+    assert monitor.latest == before
 
 
-def test_an_empty_folder_has_no_data(tmp_path, run):
+def test_empty_directory_has_no_data(tmp_path, run):
     clock = Clock()
-    watch = DataWatch(DataDir(tmp_path), "only-0", clock=clock)
-    run(watch.update(led=False))
-    clock.now += LOST_SECONDS
-    run(watch.update(led=False))
-    assert watch.found is None
+    monitor = StoredDataMonitor(DataDir(tmp_path), "only-0", clock=clock)
+    run(monitor.update(has_leader=False))
+    clock.now += LEADERLESS_DELAY_SECONDS
+    run(monitor.update(has_leader=False))
+    assert monitor.latest is None

@@ -4,109 +4,109 @@ import os
 import pytest
 import trustme
 
-from dwcp_runtime.consensus.member.trust import CHECK_SECONDS, KEPT_SECONDS, Trust
+from dwcp_runtime.consensus.member.trust import CHECK_INTERVAL_SECONDS, OLD_CA_GRACE_SECONDS, TrustBundle
 from dwcp_runtime.process.tls_check import certificates
 from tests.fakes.clock import Clock
 
 OLD, NEW = trustme.CA(), trustme.CA()
 
 
-class Member:
+class FakeMember:
     """A folder of certificates, and what its member trusts."""
 
     def __init__(self, root, clock):
-        self.folder, self.clock = root / "tls", clock
-        self.folder.mkdir()
+        self.tls_dir, self.clock = root / "tls", clock
+        self.tls_dir.mkdir()
         self.issue(OLD)
-        self.name(OLD)
-        self.trust = Trust(self.folder, root / "trusted.crt", clock=clock)
-        assert self.renew() is False
-        self.trust.started()
+        self.mount_cas(OLD)
+        self.trust = TrustBundle(self.tls_dir, root / "trusted.crt", clock=clock)
+        assert self.refresh() is False
+        self.trust.record_start()
 
-    def issue(self, authority):
-        made = authority.issue_cert("a.example")
-        (self.folder / "tls.key").write_bytes(made.private_key_pem.bytes())
-        (self.folder / "tls.crt").write_bytes(made.cert_chain_pems[0].bytes())
+    def issue(self, ca):
+        certificate = ca.issue_cert("a.example")
+        (self.tls_dir / "tls.key").write_bytes(certificate.private_key_pem.bytes())
+        (self.tls_dir / "tls.crt").write_bytes(certificate.cert_chain_pems[0].bytes())
 
-    def name(self, *authorities):
-        self.pem = b"".join(authority.cert_pem.bytes() for authority in authorities)
-        (self.folder / "ca.crt").write_bytes(self.pem)
+    def mount_cas(self, *cas):
+        self.pem = b"".join(ca.cert_pem.bytes() for ca in cas)
+        (self.tls_dir / "ca.crt").write_bytes(self.pem)
 
-    def renew(self):
+    def refresh(self):
         """As at `clock`, at which a new file is written, too."""
         before = self.trust.digest
-        refuses = self.trust.renew()
+        needs_restart = self.trust.refresh()
         if self.trust.digest != before:
             os.utime(self.trust.path, (self.clock(), self.clock()))
-        return refuses
+        return needs_restart
 
     def trusted(self):
         return set(certificates(self.trust.path.read_bytes()))
 
 
-def pem(*authorities):
-    return {each.cert_pem.bytes().strip() for each in authorities}
+def pem(*cas):
+    return {each.cert_pem.bytes().strip() for each in cas}
 
 
 @pytest.fixture
 def member(tmp_path):
-    return Member(tmp_path, Clock(2_000_000_000.0))
+    return FakeMember(tmp_path, Clock(2_000_000_000.0))
 
 
-def test_without_a_change_a_member_trusts_its_file_and_nothing_else(member):
+def test_bundle_equals_the_mounted_ca_when_nothing_changed(member):
     assert member.trusted() == pem(OLD)
     assert member.trust.digest == hashlib.sha256(member.pem).hexdigest()
     assert member.trust.problem is None
-    assert member.trust.ends is not None
+    assert member.trust.expires_at is not None
 
 
-def test_an_authority_that_comes_at_once_with_its_certificates_needs_a_restart_and_keeps_the_old_one(member):
-    member.name(NEW)
+def test_simultaneous_ca_and_certificate_rotation_restarts_and_keeps_the_old_ca(member):
+    member.mount_cas(NEW)
     member.issue(NEW)
-    assert member.renew() is True
+    assert member.refresh() is True
     assert member.trusted() == pem(OLD, NEW)
-    member.trust.started()
-    member.clock.now += KEPT_SECONDS - 1
-    assert member.renew() is False
+    member.trust.record_start()
+    member.clock.now += OLD_CA_GRACE_SECONDS - 1
+    assert member.refresh() is False
     assert member.trusted() == pem(OLD, NEW)
-    member.clock.now += CHECK_SECONDS
-    assert member.renew() is False
+    member.clock.now += CHECK_INTERVAL_SECONDS
+    assert member.refresh() is False
     assert member.trusted() == pem(NEW)
 
 
 @pytest.mark.parametrize("first", ["name", "issue"])
-def test_files_that_come_one_after_another_end_the_same(member, first):
-    steps = {"name": lambda: member.name(NEW), "issue": lambda: member.issue(NEW)}
+def test_ca_and_certificate_may_arrive_in_either_order(member, first):
+    steps = {"name": lambda: member.mount_cas(NEW), "issue": lambda: member.issue(NEW)}
     steps.pop(first)()
-    assert member.renew() is False
+    assert member.refresh() is False
     (last,) = steps.values()
     last()
-    assert member.renew() is True
+    assert member.refresh() is True
     assert member.trusted() == pem(OLD, NEW)
 
 
-def test_a_change_in_steps_needs_no_restart_in_haste_and_keeps_nothing(member):
+def test_staged_ca_rotation_needs_no_forced_restart_and_keeps_no_old_ca(member):
     for trusted, issuer in [((NEW, OLD), OLD), ((NEW, OLD), NEW), ((NEW,), NEW)]:
-        member.name(*trusted)
+        member.mount_cas(*trusted)
         member.issue(issuer)
-        assert member.renew() is False
+        assert member.refresh() is False
         assert member.trusted() == pem(*trusted)
-        member.trust.started()
+        member.trust.record_start()
 
 
-def test_an_agent_that_starts_after_the_change_still_takes_the_others_old_certificates(member):
-    member.name(NEW)
+def test_agent_started_after_ca_rotation_still_trusts_the_old_ca(member):
+    member.mount_cas(NEW)
     member.issue(NEW)
-    later = Trust(member.folder, member.trust.path, clock=member.clock)
-    assert later.renew() is False
+    later = TrustBundle(member.tls_dir, member.trust.path, clock=member.clock)
+    assert later.refresh() is False
     assert member.trusted() == pem(OLD, NEW)
 
 
-def test_a_certificate_that_nobody_takes_is_named_and_restarts_nothing(member):
+def test_untrusted_local_certificate_is_reported_without_a_restart(member):
     member.issue(NEW)
-    assert member.renew() is False
+    assert member.refresh() is False
     assert "unable to get" in member.trust.problem
     assert member.trusted() == pem(OLD)
-    (member.folder / "ca.crt").unlink()
-    assert member.renew() is False
+    (member.tls_dir / "ca.crt").unlink()
+    assert member.refresh() is False
     assert member.trusted() == pem(OLD)

@@ -10,182 +10,185 @@ import pytest
 from dwcp_runtime.consensus.decisions import recovery_plan
 from dwcp_runtime.consensus.decisions.recovery_plan import RecoveryPlan, Survivor
 from dwcp_runtime.consensus.etcd.client import EtcdClient
-from dwcp_runtime.consensus.member.cluster_discovery import GroupFinder
+from dwcp_runtime.consensus.member.cluster_discovery import ClusterFinder
 from dwcp_runtime.consensus.member.data_dir import DataDirError
 from dwcp_runtime.consensus.recovery import pending_recovery
-from dwcp_runtime.consensus.recovery.pending_recovery import FILE, REFUSED, RecoveryError
+from dwcp_runtime.consensus.recovery.pending_recovery import PLAN_FILE, REJECTED_PLAN_FILE, RecoveryError
 from dwcp_runtime.consensus.recovery.recover import Recovery
-from tests.fakes.local_member import options_of, own_member
+from tests.fakes.local_member import open_member, options_of
 
 
-def plan_of(data, **changes):
+def make_plan(data, **changes):
     fields = {"kind": "data-dir", "name": "lab-0", "path": str(data.etcd), "intact": True, "epoch": 1}
     source = Survivor(**{**fields, "revision": 1, **changes})
     return RecoveryPlan(source=source, epoch=2, may_lose="", fenced=(), steps=())
 
 
 @asynccontextmanager
-async def with_a_plan(options):
-    async with own_member(options) as made:
-        await made.grant.take("founder")
-        await made.grant.record(holder="founder", epoch=1)
-        plan = recovery_plan.as_json(plan_of(made.data))
-        (made.data.root / FILE).write_text(json.dumps(plan))
-        yield made
+async def member_with_plan(options):
+    async with open_member(options) as local_member:
+        await local_member.grant.take("founder")
+        await local_member.grant.record(holder="founder", epoch=1)
+        plan = recovery_plan.as_json(make_plan(local_member.data))
+        (local_member.data.root / PLAN_FILE).write_text(json.dumps(plan))
+        yield local_member
 
 
 @pytest.fixture
-def own(tools, tmp_path):
+def member(tools, tmp_path):
     """A member of a group of epoch 1, in whose data folder there is a plan."""
-    return with_a_plan(options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant"))
+    return member_with_plan(options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant"))
 
 
 @pytest.fixture
-def carried_out(monkeypatch):
+def executed(monkeypatch):
     """Under which names plans were carried out, of which only the grant is done here."""
     names = []
 
-    async def make_anew(recovery, plan, *, holder):
+    async def record_grant(recovery, plan, *, holder):
         names.append(holder)
-        await recovery._own.grant.record(holder=holder, epoch=plan.epoch)
+        await recovery._member.grant.record_grant(holder=holder, epoch=plan.epoch)
 
-    monkeypatch.setattr(Recovery, "make_anew", make_anew)
+    monkeypatch.setattr(Recovery, "rebuild_cluster", record_grant)
     return names
 
 
-def left(own):
-    return {each.name for each in own.data.root.iterdir()} & {FILE, REFUSED}
+def plan_files(member):
+    return {each.name for each in member.data.root.iterdir()} & {PLAN_FILE, REJECTED_PLAN_FILE}
 
 
-async def test_it_is_due_while_no_quorum_answers_if_it_can_be_read(own):
-    recovery = Recovery(own)
-    assert await recovery.due()
-    (own.data.root / FILE).write_text("{")
-    assert not await recovery.due()
-    (own.data.root / FILE).unlink()
-    assert not await recovery.due()
+async def test_recovery_is_due_without_quorum_if_the_plan_is_readable(member):
+    recovery = Recovery(member)
+    assert await recovery.is_due()
+    (member.data.root / PLAN_FILE).write_text("{")
+    assert not await recovery.is_due()
+    (member.data.root / PLAN_FILE).unlink()
+    assert not await recovery.is_due()
 
 
-async def test_it_is_put_away_when_a_quorum_stands_again(own, etcd, monkeypatch):
-    async with EtcdClient(etcd.client_url) as answering:
-        own.etcd = answering
+async def test_plan_is_rejected_when_quorum_returns(member, etcd, monkeypatch):
+    async with EtcdClient(etcd.client_url) as client:
+        member.etcd = client
         with monkeypatch.context() as read_only:
             read_only.setattr(
-                pending_recovery, "refuse", lambda _: (_ for _ in ()).throw(OSError(30, "read-only"))
+                pending_recovery, "reject", lambda _: (_ for _ in ()).throw(OSError(30, "read-only"))
             )
-            assert not await Recovery(own).due()
-        assert left(own) == {FILE}
-        assert not await Recovery(own).due()
-        assert left(own) == {REFUSED}
+            assert not await Recovery(member).is_due()
+        assert plan_files(member) == {PLAN_FILE}
+        assert not await Recovery(member).is_due()
+        assert plan_files(member) == {REJECTED_PLAN_FILE}
 
 
 @pytest.mark.parametrize("mark", ["founder", "of-another-group"])
-async def test_a_plan_for_another_group_is_put_away(own, carried_out, mark):
-    plan = replace(plan_of(own.data), mark=mark)
-    (own.data.root / FILE).write_text(json.dumps(recovery_plan.as_json(plan)))
-    await Recovery(own).carry_out()
-    assert (bool(carried_out), left(own)) == ((True, {FILE}) if mark == "founder" else (False, {REFUSED}))
-    own.data.update(mark="founder")
-    assert ("this member belongs to cluster founder" in str(pending_recovery.missing(own.data, plan))) == (
-        mark != "founder"
+async def test_plan_for_another_cluster_is_rejected(member, executed, mark):
+    plan = replace(make_plan(member.data), mark=mark)
+    (member.data.root / PLAN_FILE).write_text(json.dumps(recovery_plan.as_json(plan)))
+    await Recovery(member).execute()
+    assert (bool(executed), plan_files(member)) == (
+        (True, {PLAN_FILE}) if mark == "founder" else (False, {REJECTED_PLAN_FILE})
     )
+    member.data.update(mark="founder")
+    assert (
+        "this member belongs to cluster founder"
+        in str(pending_recovery.unmet_precondition(member.data, plan))
+    ) == (mark != "founder")
 
 
-async def test_one_that_has_begun_has_a_name_and_goes_on_whatever_its_peers_say(
-    own, carried_out, monkeypatch
-):
-    await Recovery(own).carry_out()
-    name = pending_recovery.read(own.data).name
-    assert (await own.grant.read()).holder == name
+async def test_started_recovery_resumes_under_its_name_without_querying_peers(member, executed, monkeypatch):
+    await Recovery(member).execute()
+    name = pending_recovery.read(member.data).name
+    assert (await member.grant.read()).holder == name
 
-    async def found(*_):
+    async def fail_if_called(*_):
         return pytest.fail("nobody is asked")
 
-    monkeypatch.setattr(GroupFinder, "find", found)
-    await Recovery(own).carry_out()
-    assert carried_out == [name, name]
+    monkeypatch.setattr(ClusterFinder, "find", fail_if_called)
+    await Recovery(member).execute()
+    assert executed == [name, name]
 
 
-@pytest.mark.parametrize(("begun", "epoch"), [(False, 2), (False, 3), (True, 3)])
-async def test_one_whose_epoch_another_recovery_has_reached_is_put_away(
-    own, carried_out, caplog, begun, epoch
+@pytest.mark.parametrize(("started", "epoch"), [(False, 2), (False, 3), (True, 3)])
+async def test_plan_is_rejected_if_another_recovery_reached_its_epoch(
+    member, executed, caplog, started, epoch
 ):
-    if begun:
-        await Recovery(own).carry_out()
-    await own.grant.record(holder="recovery-of-another-host", epoch=epoch)
-    await Recovery(own).carry_out()
-    assert len(carried_out) == begun
-    found = await own.grant.read()
-    assert (found.holder, found.epoch) == ("recovery-of-another-host", epoch)
-    assert left(own) == {REFUSED}
+    if started:
+        await Recovery(member).execute()
+    await member.grant.record(holder="recovery-of-another-host", epoch=epoch)
+    await Recovery(member).execute()
+    assert len(executed) == started
+    grant = await member.grant.read()
+    assert (grant.holder, grant.epoch) == ("recovery-of-another-host", epoch)
+    assert plan_files(member) == {REJECTED_PLAN_FILE}
     assert "create a new plan" in caplog.records[-1].dwcp_fields["why"]
 
 
-async def test_a_plan_is_wanted_once_until_it_is_removed_and_then_again_as_another_one(own, carried_out):
-    await Recovery(own).carry_out()
-    before = pending_recovery.read(own.data)
-    assert not pending_recovery.ask(own.data, before.plan)
+async def test_submit_is_idempotent_and_a_resubmitted_plan_is_a_new_recovery(member, executed):
+    await Recovery(member).execute()
+    before = pending_recovery.read(member.data)
+    assert not pending_recovery.submit(member.data, before.plan)
     with pytest.raises(
         RecoveryError, match=r"recover\.json contains a different plan.*remove .*recover\.json"
     ):
-        pending_recovery.ask(own.data, replace(before.plan, epoch=3))
-    assert pending_recovery.read(own.data) == before
-    (own.data.root / FILE).unlink()
-    assert pending_recovery.ask(own.data, before.plan)
-    await Recovery(own).carry_out()
-    assert len(carried_out) == 1
-    assert left(own) == {REFUSED}
+        pending_recovery.submit(member.data, replace(before.plan, epoch=3))
+    assert pending_recovery.read(member.data) == before
+    (member.data.root / PLAN_FILE).unlink()
+    assert pending_recovery.submit(member.data, before.plan)
+    await Recovery(member).execute()
+    assert len(executed) == 1
+    assert plan_files(member) == {REJECTED_PLAN_FILE}
 
 
-async def test_nothing_is_carried_out_while_the_grant_can_not_be_read(own, carried_out, tmp_path):
+async def test_recovery_does_not_run_while_the_grant_is_unreadable(member, executed, tmp_path):
     (tmp_path / "grant").write_text("{")
     with pytest.raises(RecoveryError, match="cannot be read"):
-        await Recovery(own).carry_out()
-    assert carried_out == []
+        await Recovery(member).execute()
+    assert executed == []
 
 
 @pytest.mark.parametrize("error", [RecoveryError, DataDirError, OSError])
-async def test_what_cannot_be_carried_out_says_how_to_give_it_up(own, monkeypatch, error):
+async def test_failed_recovery_explains_how_to_cancel_it(member, monkeypatch, error):
     async def fail(*_, **__):
         raise error("so it is")
 
-    monkeypatch.setattr(Recovery, "make_anew", fail)
-    with pytest.raises(RecoveryError, match=rf"so it is.*remove {own.data.root / FILE}"):
-        await Recovery(own).carry_out()
+    monkeypatch.setattr(Recovery, "rebuild_cluster", fail)
+    with pytest.raises(RecoveryError, match=rf"so it is.*remove {member.data.root / PLAN_FILE}"):
+        await Recovery(member).execute()
 
 
-async def test_a_file_that_is_no_plan_says_so_and_how_to_give_it_up(own):
-    (own.data.root / FILE).write_text("{")
-    said = rf"{own.data.root / FILE}: not a valid recovery plan.*remove {own.data.root / FILE}"
-    with pytest.raises(RecoveryError, match=said):
-        await Recovery(own).carry_out()
-    with pytest.raises(RecoveryError, match=said):
-        pending_recovery.ask(own.data, plan_of(own.data))
+async def test_invalid_plan_file_is_reported_with_how_to_cancel_it(member):
+    (member.data.root / PLAN_FILE).write_text("{")
+    message = (
+        rf"{member.data.root / PLAN_FILE}: not a valid recovery plan.*remove {member.data.root / PLAN_FILE}"
+    )
+    with pytest.raises(RecoveryError, match=message):
+        await Recovery(member).execute()
+    with pytest.raises(RecoveryError, match=message):
+        pending_recovery.submit(member.data, make_plan(member.data))
 
 
-def leave_copies(root):
+def create_copies(root):
     """As a recovery of the member's data does on its way."""
-    for folder in ("etcd", "etcd.copy", "etcd.restored"):
-        (root / folder / "member" / "wal").mkdir(parents=True)
-        (root / folder / "member" / "wal" / "0.wal").write_bytes(b"x")
+    for name in ("etcd", "etcd.copy", "etcd.restored"):
+        (root / name / "member" / "wal").mkdir(parents=True)
+        (root / name / "member" / "wal" / "0.wal").write_bytes(b"x")
     (root / "recovered.db").write_bytes(b"x")
 
 
-@pytest.mark.parametrize("refused", [True, False])
-async def test_a_recovery_that_does_not_go_on_leaves_no_copies_of_the_data(own, refused):
-    leave_copies(own.data.root)
-    if refused:
-        await own.grant.record(holder="recovery-of-another-host", epoch=2)
+@pytest.mark.parametrize("rejected", [True, False])
+async def test_rejected_or_cancelled_recovery_deletes_its_copies(member, rejected):
+    create_copies(member.data.root)
+    if rejected:
+        await member.grant.record(holder="recovery-of-another-host", epoch=2)
     else:
-        (own.data.root / FILE).unlink()
-    await Recovery(own).carry_out()
-    there = {each.name for each in own.data.root.iterdir()}
-    assert there == {"agent.lock", "etcd", *([REFUSED] if refused else [])}
+        (member.data.root / PLAN_FILE).unlink()
+    await Recovery(member).execute()
+    names = {each.name for each in member.data.root.iterdir()}
+    assert names == {"agent.lock", "etcd", *([REJECTED_PLAN_FILE] if rejected else [])}
 
 
-async def test_the_copies_stay_while_they_are_all_that_is_in_place(own):
-    leave_copies(own.data.root)
-    (own.data.root / FILE).unlink()
-    own.data.set_aside()
-    await Recovery(own).carry_out()
-    assert {"recovered.db", "etcd.restored"} < {each.name for each in own.data.root.iterdir()}
+async def test_copies_are_kept_while_the_original_data_is_set_aside(member):
+    create_copies(member.data.root)
+    (member.data.root / PLAN_FILE).unlink()
+    member.data.set_aside()
+    await Recovery(member).execute()
+    assert {"recovered.db", "etcd.restored"} < {each.name for each in member.data.root.iterdir()}

@@ -22,19 +22,23 @@ from dwcp_runtime.consensus.decisions import recovery_plan
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState, GrantState
 from dwcp_runtime.consensus.decisions.recovery_plan import RecoveryPlan
 from dwcp_runtime.consensus.etcd import files
-from dwcp_runtime.consensus.etcd.errors import DamagedError, EtcdError
+from dwcp_runtime.consensus.etcd.errors import CorruptFileError, EtcdError
 from dwcp_runtime.consensus.etcd.formats import cluster_keys, write_ahead_log
-from dwcp_runtime.consensus.etcd.tools import EtcdutlError, run_etcdutl, store_revision
+from dwcp_runtime.consensus.etcd.tools import EtcdutlError, database_revision, run_etcdutl
 from dwcp_runtime.consensus.member.bootstrap_lock import GrantError, NoGrant
 from dwcp_runtime.consensus.member.data_dir import DataDir, DataDirError
-from dwcp_runtime.consensus.member.local_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.startup import cluster_token
 from dwcp_runtime.consensus.recovery import pending_recovery, standalone_etcd
-from dwcp_runtime.consensus.recovery.pending_recovery import RECOVERED, RecoveryError, WantedRecovery
+from dwcp_runtime.consensus.recovery.pending_recovery import (
+    RECOVERED_SNAPSHOT_FILE,
+    PendingRecovery,
+    RecoveryError,
+)
 from dwcp_runtime.process import logs
-from dwcp_runtime.process.synced_file import sync_folder, write_synced
+from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
-QUORUM_STANDS: Final = (
+QUORUM_RESTORED: Final = (
     "the cluster has a quorum again, so the plan would discard writes that were acknowledged after it was "
     "created"
 )
@@ -49,11 +53,11 @@ class Recovery:
     recovery. One that has begun is finished in any case; its name is in the grant then.
     """
 
-    def __init__(self, own: OwnMember) -> None:
-        self._own = own
-        self._data = own.data
+    def __init__(self, member: LocalMember) -> None:
+        self._member = member
+        self._data = member.data
 
-    async def due(self) -> bool:
+    async def is_due(self) -> bool:
         """Whether etcd is to be stopped for it. An answer of the own member shows a quorum."""
         try:
             if pending_recovery.read(self._data) is None:
@@ -61,44 +65,44 @@ class Recovery:
         except RecoveryError:
             return False
         try:
-            await self._own.etcd.range(cluster_keys.EPOCH)
+            await self._member.etcd.range(cluster_keys.EPOCH)
         except EtcdError:
             return True
         try:
-            self._refuse(QUORUM_STANDS)
+            self._reject(QUORUM_RESTORED)
         except OSError as error:
-            path = str(self._data.root / pending_recovery.FILE)
+            path = str(self._data.root / pending_recovery.PLAN_FILE)
             logs.event(_log, "recovery-plan-not-removed", level=logging.ERROR, path=path, error=str(error))
         return False
 
-    async def carry_out(self) -> None:
+    async def execute(self) -> None:
         """Do it, if there is something to do; etcd must be stopped. Raises RecoveryError, which says what to
         do. Then etcd must not be started."""
-        found = pending_recovery.read(self._data)
+        pending = pending_recovery.read(self._data)
         try:
-            if found is None:
+            if pending is None:
                 # One that was given up may have left some.
                 pending_recovery.delete_copies(self._data)
-            elif (why := await self._why_refused(found)) is not None:
-                self._refuse(why)
+            elif (reason := await self._rejection_reason(pending)) is not None:
+                self._reject(reason)
             else:
-                plan = found.plan
+                plan = pending.plan
                 logs.event(
                     _log, "recovering", level=logging.WARNING, epoch=plan.epoch, source=plan.source.path
                 )
-                await self.make_anew(plan, holder=pending_recovery.begun(self._data, found))
+                await self.rebuild_cluster(plan, holder=pending_recovery.assign_name(self._data, pending))
                 logs.event(_log, "recovered", level=logging.WARNING, epoch=plan.epoch)
         except (RecoveryError, DataDirError, OSError) as error:
-            raise RecoveryError(f"{error}. {pending_recovery.how_to_give_up(self._data.root)}") from error
+            raise RecoveryError(f"{error}. {pending_recovery.cancel_hint(self._data.root)}") from error
 
-    async def _why_refused(self, found: WantedRecovery) -> str | None:
-        plan = found.plan
-        disk, grant = await self._own.known()
+    async def _rejection_reason(self, pending: PendingRecovery) -> str | None:
+        plan = pending.plan
+        disk, grant = await self._member.read_disk_and_grant()
         if grant.state is GrantState.UNKNOWN:
             raise RecoveryError(f"{grant.problem}; nothing was changed")
-        if (other := pending_recovery.why_of_another_group(plan, grant.mark or disk.mark)) is not None:
-            return other
-        if grant.epoch == plan.epoch and grant.holder is not None and grant.holder == found.name:
+        if (mismatch := pending_recovery.cluster_mismatch(plan, grant.mark or disk.mark)) is not None:
+            return mismatch
+        if grant.epoch == plan.epoch and grant.holder is not None and grant.holder == pending.name:
             return None
         if grant.epoch >= plan.epoch:
             return (
@@ -106,23 +110,29 @@ class Recovery:
                 f"to epoch {grant.epoch}. Members with older data set it aside and join the recovered "
                 "cluster. If that cluster is also lost, create a new plan with `consensus recover`"
             )
-        answering = await self._own.finder.find(disk, grant)
-        return QUORUM_STANDS if answering.own is not None or answering.unclear is not None else None
+        clusters = await self._member.finder.find(disk, grant)
+        return QUORUM_RESTORED if clusters.own is not None or clusters.unclear is not None else None
 
-    def _refuse(self, why: str) -> None:
-        pending_recovery.refuse(self._data)
-        logs.event(_log, "recovery-refused", level=logging.ERROR, why=why, kept=pending_recovery.REFUSED)
+    def _reject(self, reason: str) -> None:
+        pending_recovery.reject(self._data)
+        logs.event(
+            _log,
+            "recovery-refused",
+            level=logging.ERROR,
+            why=reason,
+            kept=pending_recovery.REJECTED_PLAN_FILE,
+        )
 
-    async def make_anew(self, plan: RecoveryPlan, *, holder: str) -> None:
+    async def rebuild_cluster(self, plan: RecoveryPlan, *, holder: str) -> None:
         """Make the own disk the first member of the new group. `holder` is the recovery's name, which
         the grant has from then on. Raises RecoveryError, DataDirError and OSError."""
-        data, grant, name = self._data, self._own.grant, self._own.name
+        data, grant, name = self._data, self._member.grant, self._member.name
         if isinstance(grant, NoGrant):
             raise RecoveryError(
                 "recovery needs a bootstrap grant to keep the old members from voting again; start this "
                 "agent with --founding-grant FILE"
             )
-        state, given = data.state(), await grant.read()
+        state, current_grant = data.state(), await grant.read()
         if state.epoch == plan.epoch and data.has_log():
             self._finish()
             return
@@ -136,15 +146,15 @@ class Recovery:
         if plan.source.kind == "data-dir":
             if plan.source.name != name:
                 raise RecoveryError(f"the plan's source is on {plan.source.name}; run the plan there")
-            source = await self._snapshot_of(data.folder_of(source))
+            source = await self._snapshot_data_dir(data.resolve_source(source))
         if not source.is_file():
             raise RecoveryError(f"{source} does not exist; run the plan on the host that has this file")
-        instance = state.instance or data.name_disk()
+        instance = state.instance or data.assign_disk_id()
         # The same group goes on, and its old members follow. Where nothing says which one it is, as with a
         # snapshot beside an empty disk, it is a new one: the group that the snapshot was taken of may live.
-        mark = given.mark or plan.mark or state.mark or instance
+        mark = current_grant.mark or plan.mark or state.mark or instance
         await self._restore(source, restored, cluster_token(plan.epoch, mark))
-        owner = files.owner(restored)
+        owner = files.log_owner(restored)
         state_after = DiskState(
             instance=instance,
             epoch=plan.epoch,
@@ -153,82 +163,86 @@ class Recovery:
             member_id=owner.member_id if owner is not None else None,
             timings=state.timings,
         )
-        with _unchanged("", GrantError):
+        with _abort_on("", GrantError):
             # From here on data of an older epoch can't vote again.
             await grant.record(holder=holder, epoch=plan.epoch, mark=mark)
         data.set_aside()
         restored.rename(data.etcd)
-        sync_folder(data.root)
+        sync_directory(data.root)
         data.write(state_after)
         self._finish()
 
     def _finish(self) -> None:
         pending_recovery.delete_copies(self._data)
-        (self._data.root / pending_recovery.FILE).unlink(missing_ok=True)
-        sync_folder(self._data.root)
+        (self._data.root / pending_recovery.PLAN_FILE).unlink(missing_ok=True)
+        sync_directory(self._data.root)
 
-    async def _snapshot_of(self, folder: Path) -> Path:
+    async def _snapshot_data_dir(self, etcd_dir: Path) -> Path:
         """A snapshot of everything that the log in `folder` holds, which may be more than the database does.
         So an etcd must read the log: it is started alone, with a copy, and the data itself stays as it is."""
-        copy, path = DataDir(self._data.root / "etcd.copy"), self._data.root / RECOVERED
+        copy, path = DataDir(self._data.root / "etcd.copy"), self._data.root / RECOVERED_SNAPSHOT_FILE
         shutil.rmtree(copy.root, ignore_errors=True)
-        if not pending_recovery.has_data(folder):
+        if not pending_recovery.has_data(etcd_dir):
             if path.is_file():
                 # An earlier attempt has taken the snapshot, and has moved the old data away since.
                 return path
-            raise RecoveryError(f"{folder} contains no data")
-        end, store = await asyncio.to_thread(lambda: (files.log_end(folder), files.store(folder)))
-        if store is not None and end.index < store.index:
+            raise RecoveryError(f"{etcd_dir} contains no data")
+        end, database = await asyncio.to_thread(
+            lambda: (files.log_end(etcd_dir), files.inspect_database(etcd_dir))
+        )
+        if database is not None and end.index < database.index:
             # No etcd starts on a log that ends before its database does. But such a log has nothing to add.
-            await asyncio.to_thread(_copy, files.database(folder), path)
+            await asyncio.to_thread(_copy_atomically, files.database_path(etcd_dir), path)
             return path
         try:
-            await asyncio.to_thread(shutil.copytree, folder, copy.etcd)
+            await asyncio.to_thread(shutil.copytree, etcd_dir, copy.etcd)
             if self._data.trusted.is_file():
                 shutil.copyfile(self._data.trusted, copy.trusted)
         except OSError as error:
             # The unfinished copy may be what fills the disk.
             shutil.rmtree(copy.root, ignore_errors=True)
-            raise RecoveryError(f"{folder} cannot be copied: {_why(error)}; nothing was changed") from error
-        with _unchanged(f"the log in {folder} is not usable: ", OSError, DamagedError):
+            raise RecoveryError(
+                f"{etcd_dir} cannot be copied: {_describe_error(error)}; nothing was changed"
+            ) from error
+        with _abort_on(f"the log in {etcd_dir} is not usable: ", OSError, CorruptFileError):
             await asyncio.to_thread(_mark_committed, copy.etcd)
-        own, options = self._own, self._own.options
+        member, options = self._member, self._member.options
         with (
-            _unchanged("cannot take a snapshot of the old data: ", EtcdError, OSError),
-            _unchanged("cannot start a standalone etcd from the old data: ", RecoveryError),
+            _abort_on("cannot take a snapshot of the old data: ", EtcdError, OSError),
+            _abort_on("cannot start a standalone etcd from the old data: ", RecoveryError),
         ):
-            async with standalone_etcd.started(
+            async with standalone_etcd.running(
                 copy,
-                name=own.name,
-                tools=own.tools,
+                name=member.name,
+                tools=member.tools,
                 tls=options.tls,
-                contexts=own.context,
+                contexts=member.client_context,
                 synced=options.synced,
             ) as etcd:
                 with path.open("wb") as file:
-                    async for piece in etcd.snapshot():
-                        file.write(piece)
+                    async for chunk in etcd.snapshot():
+                        file.write(chunk)
                     file.flush()
                     os.fsync(file.fileno())
         return path
 
     async def _restore(self, source: Path, target: Path, token: str) -> None:
-        name, etcdutl = self._own.name, self._own.tools.etcdutl
-        peer_url = self._own.options.me.peer_url(tls=self._own.trust is not None)
+        name, etcdutl = self._member.name, self._member.tools.etcdutl
+        peer_url = self._member.options.me.peer_url(tls=self._member.trust is not None)
         # The database as it lay in etcd's folder has no checksum at its end (`hasChecksum` in etcdutl's
         # snapshot/v3_snapshot.go).
-        bare = source.name == RECOVERED and source.stat().st_size % 512 == 0
+        no_checksum = source.name == RECOVERED_SNAPSHOT_FILE and source.stat().st_size % 512 == 0
         try:
-            with _unchanged("", UserError), _unchanged(f"etcdutl cannot restore {source}: ", EtcdutlError):
+            with _abort_on("", UserError), _abort_on(f"etcdutl cannot restore {source}: ", EtcdutlError):
                 # Lost writes have had revisions, and so have those of other backups that were restored.
-                bump = recovery_plan.revision_bump(await store_revision(etcdutl, source), time.time())
+                bump = recovery_plan.revision_bump(await database_revision(etcdutl, source), time.time())
                 await run_etcdutl(
                     etcdutl,
                     *("snapshot", "restore", str(source), f"--data-dir={target}", f"--name={name}"),
                     *(f"--initial-cluster={name}={peer_url}", f"--initial-cluster-token={token}"),
                     f"--initial-advertise-peer-urls={peer_url}",
                     *(f"--bump-revision={bump}", "--mark-compacted"),
-                    *(("--skip-hash-check",) if bare else ()),
+                    *(("--skip-hash-check",) if no_checksum else ()),
                 )
         except RecoveryError:
             shutil.rmtree(target, ignore_errors=True)
@@ -236,32 +250,32 @@ class Recovery:
 
 
 @contextmanager
-def _unchanged(what: str, *errors: type[Exception]) -> Iterator[None]:
+def _abort_on(prefix: str, *errors: type[Exception]) -> Iterator[None]:
     """These errors end the recovery while the data is as it was."""
     try:
         yield
     except errors as error:
-        raise RecoveryError(f"{what}{error}; nothing was changed") from error
+        raise RecoveryError(f"{prefix}{error}; nothing was changed") from error
 
 
-def _copy(source: Path, target: Path) -> None:
+def _copy_atomically(source: Path, target: Path) -> None:
     """Whole and on the disk, or not at all."""
-    new = target.with_name(f".{target.name}.new")
-    shutil.copyfile(source, new)
-    with new.open("rb") as file:
+    temporary = target.with_name(f".{target.name}.new")
+    shutil.copyfile(source, temporary)
+    with temporary.open("rb") as file:
         os.fsync(file.fileno())
-    new.replace(target)
-    sync_folder(target.parent)
+    temporary.replace(target)
+    sync_directory(target.parent)
 
 
-def _mark_committed(folder: Path) -> None:
+def _mark_committed(etcd_dir: Path) -> None:
     """Make the log in `folder` say that all of its entries are committed."""
-    segments = files.last_segments(folder)
-    tail = write_ahead_log.all_committed([segment.read_bytes() for segment in segments])
+    segments = files.last_segments(etcd_dir)
+    tail = write_ahead_log.mark_all_committed([segment.read_bytes() for segment in segments])
     write_synced(segments[-1], tail)
 
 
-def _why(error: OSError) -> str:
+def _describe_error(error: OSError) -> str:
     """The reason in words. `copytree` raises one error with a list of all files that failed."""
     failed = error.args[0] if isinstance(error, shutil.Error) and error.args else None
     if isinstance(failed, list) and failed:

@@ -16,11 +16,11 @@ from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.tools import find_tools
 from dwcp_runtime.consensus.member.bootstrap_lock import FileGrant
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.consensus.member.local_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.snapshot_files_test import snapshot
 from dwcp_runtime.consensus.recovery import pending_recovery, standalone_etcd
 from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
-from dwcp_runtime.consensus.recovery.pending_recovery_test import plan_of
+from dwcp_runtime.consensus.recovery.pending_recovery_test import make_plan
 from dwcp_runtime.consensus.recovery.recover import Recovery
 from dwcp_runtime.consensus.recovery.survivors import find_survivors
 from tests.fakes.local_member import options_of
@@ -29,34 +29,34 @@ HOLDER = "recovery-of-the-test"
 
 
 @pytest.fixture
-def kept(tmp_path):
+def adopt_data(tmp_path):
     """Makes the data folder of lab-0 out of the data that its etcd left."""
     data = DataDir(tmp_path / "data")
     data.open()
 
-    def keep(etcd):
+    def adopt(etcd):
         etcd.process.kill()
         etcd.process.wait()
         shutil.move(etcd.data, data.etcd)
         data.write(DiskState(instance="disk", epoch=1, voters=("lab-0", "lab-1", "lab-2")))
         return data
 
-    yield keep
+    yield adopt
     data.close()
 
 
 @pytest.fixture
-def old(start_etcd, kept, run):
+def crashed_member(start_etcd, adopt_data, run):
     """The data folder of lab-0, whose etcd was killed just after its last write."""
     etcd = start_etcd("lab-0")
-    revision = run(written(etcd))
-    return kept(etcd), revision
+    revision = run(write_keys(etcd))
+    return adopt_data(etcd), revision
 
 
 WRITTEN = {b"k%d" % number for number in range(30)}
 
 
-async def written(etcd):
+async def write_keys(etcd):
     """30 writes; the revision of the last."""
     async with EtcdClient(etcd.client_url) as client:
         for key in sorted(WRITTEN):
@@ -65,73 +65,73 @@ async def written(etcd):
 
 
 @pytest.fixture
-def of_lab_0(tools, tmp_path):
+def with_member(tools, tmp_path):
     """Runs work for the member lab-0, whose data folder is another's."""
     options = options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant")
 
-    async def work_for(work, **changes):
-        own = OwnMember(replace(options, **changes))
+    async def run_with_member(action, **changes):
+        member = LocalMember(replace(options, **changes))
         try:
-            return await work(own)
+            return await action(member)
         finally:
-            await own.close()
+            await member.close()
 
-    return work_for
-
-
-@pytest.fixture
-def carry_out(of_lab_0, run):
-    def carry(plan, **changes):
-        run(of_lab_0(lambda own: Recovery(own).make_anew(plan, holder=HOLDER), **changes))
-
-    return carry
+    return run_with_member
 
 
 @pytest.fixture
-def remains(of_lab_0, run):
+def rebuild(with_member, run):
+    def run_plan(plan, **changes):
+        run(with_member(lambda member: Recovery(member).rebuild_cluster(plan, holder=HOLDER), **changes))
+
+    return run_plan
+
+
+@pytest.fixture
+def scan_survivors(with_member, run):
     """What lab-0 finds of its group."""
 
     def find(*snapshots, **changes):
-        return run(of_lab_0(lambda own: find_survivors(own, snapshots), **changes))
+        return run(with_member(lambda member: find_survivors(member, snapshots), **changes))
 
     return find
 
 
-def recovered(data, tools, run):
+def read_recovered(data, tools, run):
     """The revision of the new group, and its keys."""
 
     async def read():
-        found = find_tools(tools)
-        async with standalone_etcd.started(data, name="lab-0", tools=found, synced=False) as etcd:
+        result = find_tools(tools)
+        async with standalone_etcd.running(data, name="lab-0", tools=result, synced=False) as etcd:
             return await etcd.range(b"\0", b"\0")
 
-    found = run(read())
-    return found.revision, {kv.key for kv in found.kvs}
+    result = run(read())
+    return result.revision, {kv.key for kv in result.kvs}
 
 
-class CutError(Exception):
+class SimulatedCrashError(Exception):
     """Here the agent was killed."""
 
 
-def cut(monkeypatch, owner, name, when=lambda *_: True, *, after=False):
+def crash_at(monkeypatch, owner, name, when=lambda *_: True, *, after=False):
     """Have the agent end instead of a call, or after it, the first time that `when` holds of its words."""
-    plain = getattr(owner, name)
+    original = getattr(owner, name)
 
-    def call(*words, **named):
-        if when(*words) and not after:
-            raise CutError
-        return ended(plain(*words, **named)) if after else plain(*words, **named)
+    def call(*args, **kwargs):
+        if when(*args) and not after:
+            raise SimulatedCrashError
+        return crash_after(original(*args, **kwargs)) if after else original(*args, **kwargs)
 
-    async def ended(work):
-        await work
-        raise CutError
+    async def crash_after(awaitable):
+        await awaitable
+        raise SimulatedCrashError
 
     monkeypatch.setattr(owner, name, call)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "words",
+    "crash_point",
     [
         (Recovery, "make_anew"),
         (Recovery, "_restore"),
@@ -140,124 +140,124 @@ def cut(monkeypatch, owner, name, when=lambda *_: True, *, after=False):
         (Path, "rename", lambda path, _: path.name == "etcd.restored"),
         (DataDir, "write", lambda _, state: state.epoch == 2),
         (Recovery, "_finish"),
-        (Path, "unlink", lambda path, **_: path.name == pending_recovery.FILE),
+        (Path, "unlink", lambda path, **_: path.name == pending_recovery.PLAN_FILE),
     ],
     ids=["begin", "snapshot", "grant", "set-aside", "put-in-place", "write-down", "tidy-up", "remove-plan"],
 )
-def test_a_recovery_that_is_cut_short_goes_on_where_it_was(
-    old, of_lab_0, tools, run, tmp_path, monkeypatch, words
+def test_interrupted_recovery_resumes_from_any_step(
+    crashed_member, with_member, tools, run, tmp_path, monkeypatch, crash_point
 ):
-    data, _ = old
-    begun = time.time()
-    pending_recovery.ask(data, plan_of(data))
+    data, _ = crashed_member
+    started_at = time.time()
+    pending_recovery.submit(data, make_plan(data))
     with monkeypatch.context() as patched:
-        cut(patched, *words, after=words[0] is FileGrant)
-        with pytest.raises(CutError):
-            run(of_lab_0(lambda own: Recovery(own).carry_out()))
-    run(of_lab_0(lambda own: Recovery(own).carry_out()))
-    revision, keys = recovered(data, tools, run)
+        crash_at(patched, *crash_point, after=crash_point[0] is FileGrant)
+        with pytest.raises(SimulatedCrashError):
+            run(with_member(lambda member: Recovery(member).execute()))
+    run(with_member(lambda member: Recovery(member).execute()))
+    revision, keys = read_recovered(data, tools, run)
     assert keys == WRITTEN
-    assert begun * 1e6 <= revision <= time.time() * 1e6, "a revision of the old group may come twice"
+    assert started_at * 1e6 <= revision <= time.time() * 1e6, "a revision of the old group may come twice"
     assert data.state().epoch == 2
     assert pending_recovery.read(data) is None
-    assert not (data.root / pending_recovery.REFUSED).exists()
+    assert not (data.root / pending_recovery.REJECTED_PLAN_FILE).exists()
     assert json.loads((tmp_path / "grant").read_text())["epoch"] == 2
     assert not any((data.root / name).exists() for name in ("etcd.copy", "etcd.restored", "recovered.db"))
 
 
-def test_what_cannot_be_carried_out_changes_nothing(old, carry_out, tmp_path):
-    data, _ = old
+def test_plan_that_cannot_be_executed_changes_nothing(crashed_member, rebuild, tmp_path):
+    data, _ = crashed_member
     before = data.state()
     bad = tmp_path / "bad.db"
     bad.write_bytes(b"no database")
-    for plan, changes, said in (
-        (plan_of(data), {"grant": None}, "--founding-grant"),
-        (plan_of(data, name="lab-1"), {}, "on lab-1"),
-        (plan_of(data, kind="snapshot", path=str(tmp_path / "none.db")), {}, "does not exist"),
-        (plan_of(data, kind="snapshot", path=str(bad)), {}, "etcdutl cannot restore"),
+    for plan, changes, message in (
+        (make_plan(data), {"grant": None}, "--founding-grant"),
+        (make_plan(data, name="lab-1"), {}, "on lab-1"),
+        (make_plan(data, kind="snapshot", path=str(tmp_path / "none.db")), {}, "does not exist"),
+        (make_plan(data, kind="snapshot", path=str(bad)), {}, "etcdutl cannot restore"),
     ):
-        with pytest.raises(RecoveryError, match=said):
-            carry_out(plan, **changes)
+        with pytest.raises(RecoveryError, match=message):
+            rebuild(plan, **changes)
         assert data.state() == before
         assert data.has_log()
         assert not (tmp_path / "grant").exists()
 
 
-def test_a_stopped_disk_is_a_survivor_with_the_end_of_its_log(old, remains):
-    _, revision = old
-    left = remains()
-    (survivor,) = left.survivors
+def test_stopped_disk_is_a_survivor_with_its_log_end(crashed_member, scan_survivors):
+    _, revision = crashed_member
+    surviving = scan_survivors()
+    (survivor,) = surviving.survivors
     assert (survivor.kind, survivor.name, survivor.intact, survivor.epoch) == ("data-dir", "lab-0", True, 1)
     assert survivor.raft_index >= 30
     assert survivor.revision <= revision
-    assert (left.voters, left.leader) == (("lab-0",), None)
+    assert (surviving.voters, surviving.leader) == (("lab-0",), None)
 
 
-def test_a_snapshot_is_named_so_that_an_agent_finds_it_that_was_started_in_another_folder(
-    remains, tmp_path, monkeypatch
-):
+def test_surviving_snapshots_have_absolute_paths(scan_survivors, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    own = snapshot(1, Path("data/snapshots"))
-    own.path.parent.mkdir(parents=True)
-    own.path.write_bytes(b"x")
-    own.write()
-    left = remains(Path("backup.db"), data=Path("data"))
-    found = [survivor.path for survivor in left.survivors]
-    assert found == [str(tmp_path / own.path), str(tmp_path / "backup.db")]
+    local_snapshot = snapshot(1, Path("data/snapshots"))
+    local_snapshot.path.parent.mkdir(parents=True)
+    local_snapshot.path.write_bytes(b"x")
+    local_snapshot.write()
+    surviving = scan_survivors(Path("backup.db"), data=Path("data"))
+    paths = [survivor.path for survivor in surviving.survivors]
+    assert paths == [str(tmp_path / local_snapshot.path), str(tmp_path / "backup.db")]
 
 
 @pytest.mark.slow
-def test_data_that_cannot_be_copied_says_why_and_leaves_no_copy(old, carry_out):
-    data, _ = old
+def test_failed_copy_reports_the_cause_and_is_removed(crashed_member, rebuild):
+    data, _ = crashed_member
     os.mkfifo(data.etcd / "pipe")
     with pytest.raises(RecoveryError, match=r"cannot be copied: .*named pipe"):
-        carry_out(plan_of(data))
+        rebuild(make_plan(data))
     assert not (data.root / "etcd.copy").exists()
 
 
 @pytest.mark.slow
-def test_data_that_was_set_aside_is_found_and_recovered(old, carry_out, remains, tools, run, tmp_path):
+def test_data_that_was_set_aside_is_found_and_recovered(
+    crashed_member, rebuild, scan_survivors, tools, run, tmp_path
+):
     """As when a recovery that had begun was given up."""
-    data, _ = old
+    data, _ = crashed_member
     data.set_aside()
-    left = remains()
-    (kept,) = left.survivors
-    assert (kept.intact, kept.whole, kept.epoch, kept.voter) == (True, True, 1, False)
+    surviving = scan_survivors()
+    (survivor,) = surviving.survivors
+    assert (survivor.intact, survivor.whole, survivor.epoch, survivor.voter) == (True, True, 1, False)
     run(FileGrant(tmp_path / "grant").record(holder="given-up", epoch=2))
-    carry_out(recovery_plan.plan(left, granted=2))
+    rebuild(recovery_plan.plan(surviving, grant_epoch=2))
     assert data.state().epoch == 3
     assert len(files.known_members(data.etcd)) == 1
-    assert recovered(data, tools, run)[0] > kept.revision
+    assert read_recovered(data, tools, run)[0] > survivor.revision
 
 
-def lost(folder):
-    shutil.rmtree(folder / "member" / "wal")
+def delete_log(etcd_dir):
+    shutil.rmtree(etcd_dir / "member" / "wal")
 
 
-def torn(folder):
+def corrupt_log(etcd_dir):
     """Damaged so early that the database is further on."""
-    segment = max((folder / "member" / "wal").glob("*.wal"))
+    segment = max((etcd_dir / "member" / "wal").glob("*.wal"))
     content = segment.read_bytes()
-    place = content.index(b"\x02k5") + 1
-    segment.write_bytes(content[:place] + b"X" + content[place + 1 :])
+    offset = content.index(b"\x02k5") + 1
+    segment.write_bytes(content[:offset] + b"X" + content[offset + 1 :])
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("damage", [lost, torn])
-def test_a_disk_whose_log_is_lost_or_damaged_early_gives_what_its_database_has(
-    start_etcd, kept, carry_out, remains, tools, run, damage
+@pytest.mark.parametrize("damage", [delete_log, corrupt_log])
+def test_disk_with_a_missing_or_corrupt_log_is_recovered_from_its_database(
+    start_etcd, adopt_data, rebuild, scan_survivors, tools, run, damage
 ):
     etcd = start_etcd("lab-0")
-    revision = run(written(etcd))
+    revision = run(write_keys(etcd))
     # It writes its database before it ends.
     etcd.process.terminate()
     etcd.process.wait()
-    data = kept(etcd)
+    data = adopt_data(etcd)
     damage(data.etcd)
-    left = remains()
-    (survivor,) = left.survivors
+    surviving = scan_survivors()
+    (survivor,) = surviving.survivors
     assert (survivor.intact, survivor.whole, survivor.revision) == (True, False, revision)
-    assert "loses the writes committed after index" in left.problems[0]
-    carry_out(plan_of(data))
-    assert recovered(data, tools, run)[0] > revision
+    assert "loses the writes committed after index" in surviving.problems[0]
+    rebuild(make_plan(data))
+    assert read_recovered(data, tools, run)[0] > revision
     assert data.state().epoch == 2

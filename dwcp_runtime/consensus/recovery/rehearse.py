@@ -19,15 +19,15 @@ from dwcp_runtime.consensus.member.data_dir import DataDir
 from dwcp_runtime.consensus.recovery import standalone_etcd
 from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
 
-SCRATCH: Final = ".rehearsal"
+SCRATCH_DIR: Final = ".rehearsal"
 """The folder beside the snapshot in which the group lives for a moment."""
 
-_EVERY_KEY: Final = (b"\0", b"\0")
+_ALL_KEYS: Final = (b"\0", b"\0")
 _NAME: Final = "rehearsal"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Rehearsal:
+class RehearsalResult:
     snapshot: str
     """The name of its file."""
     taken_at: int
@@ -35,40 +35,43 @@ class Rehearsal:
     keys: int
 
 
-async def rehearse(folder: Path, tools: EtcdTools) -> Rehearsal:
+async def rehearse(directory: Path, tools: EtcdTools) -> RehearsalResult:
     """Try the newest snapshot in `folder`. Raises RecoveryError."""
-    found = snapshot_files.stored(folder)
-    if not found:
-        raise RecoveryError(f"{folder} contains no complete snapshot")
-    newest = found[-1]
-    scratch = folder / SCRATCH
+    snapshots = snapshot_files.list_snapshots(directory)
+    if not snapshots:
+        raise RecoveryError(f"{directory} contains no complete snapshot")
+    newest = snapshots[-1]
+    scratch = directory / SCRATCH_DIR
     shutil.rmtree(scratch, ignore_errors=True)
     try:
         if await asyncio.to_thread(_digest, newest.path) != newest.status.sha256:
             raise RecoveryError("its SHA-256 differs from the checksum recorded when it was saved")
         scratch.mkdir()
         data = DataDir(scratch)
-        restored = ("snapshot", "restore", str(newest.path), f"--data-dir={data.etcd}", f"--name={_NAME}")
-        alone = f"--initial-cluster={_NAME}=http://127.0.0.1:2380"
+        restore_args = ("snapshot", "restore", str(newest.path), f"--data-dir={data.etcd}", f"--name={_NAME}")
+        initial_cluster = f"--initial-cluster={_NAME}=http://127.0.0.1:2380"
         await run_etcdutl(
-            tools.etcdutl, *restored, alone, "--initial-advertise-peer-urls=http://127.0.0.1:2380"
+            tools.etcdutl,
+            *restore_args,
+            initial_cluster,
+            "--initial-advertise-peer-urls=http://127.0.0.1:2380",
         )
-        async with standalone_etcd.started(data, name=_NAME, tools=tools, synced=False) as etcd:
-            read = await etcd.range(*_EVERY_KEY, limit=1)
+        async with standalone_etcd.running(data, name=_NAME, tools=tools, synced=False) as etcd:
+            result = await etcd.range(*_ALL_KEYS, limit=1)
     except (EtcdutlError, RecoveryError, EtcdError, OSError) as error:
         raise RecoveryError(f"cannot start a cluster from {newest.path.name}: {error}") from error
     finally:
         shutil.rmtree(scratch, ignore_errors=True)
-    if read.revision < newest.status.revision:
+    if result.revision < newest.status.revision:
         raise RecoveryError(
             f"{newest.path.name} was saved at revision {newest.status.revision}, but the restored cluster "
-            f"is at revision {read.revision}"
+            f"is at revision {result.revision}"
         )
-    return Rehearsal(
+    return RehearsalResult(
         snapshot=newest.status.name,
         taken_at=newest.status.taken_at,
-        revision=read.revision,
-        keys=read.count,
+        revision=result.revision,
+        keys=result.count,
     )
 
 

@@ -11,28 +11,28 @@ from typing import Final
 
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress, PeerMap
 from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS
-from dwcp_runtime.consensus.etcd.client import Contexts, EtcdClient, no_tls
+from dwcp_runtime.consensus.etcd.client import EtcdClient, TlsContextFactory, no_tls
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.process import EtcdProcess, start_etcd
 from dwcp_runtime.consensus.etcd.tools import EtcdTools
 from dwcp_runtime.consensus.member.data_dir import DataDir
 from dwcp_runtime.consensus.member.options import MemberOptions
-from dwcp_runtime.consensus.member.startup import Ready, command
-from dwcp_runtime.consensus.member.trust import Trust
+from dwcp_runtime.consensus.member.startup import StartConfig, etcd_command
+from dwcp_runtime.consensus.member.trust import TrustBundle
 from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
 
-ALONE_SECONDS: Final = 60.0
+START_TIMEOUT_SECONDS: Final = 60.0
 """How long the data may take to start alone."""
 
 
 @asynccontextmanager
-async def started(
+async def running(
     data: DataDir,
     *,
     name: str,
     tools: EtcdTools,
     tls: Path | None = None,
-    contexts: Contexts = no_tls,
+    contexts: TlsContextFactory = no_tls,
     synced: bool = True,
 ) -> AsyncIterator[EtcdClient]:
     """Make the data a group of one, and give a client of it. `name` is the member's. Raises RecoveryError and
@@ -41,21 +41,21 @@ async def started(
     me = PeerAddress(name=name, ordinal=0, host="127.0.0.1", **ports)
     options = MemberOptions(me=me, peers=PeerMap(members=(me,)), tls=tls, synced=synced)
     cluster = {name: me.peer_url(tls=tls is not None)}
-    ready = Ready(state="existing", cluster=cluster, epoch=1, timings=DEFAULT_TIMINGS)
-    known = Trust(tls, data.trusted, hosts=[me.host]).members_at_etcd() if tls is not None else ()
-    words = command(options, ready, data=data, tools=tools, members=known, force_new=True)
-    process = await start_etcd(words, folder=data.root, pid_file=data.pid_file)
+    config = StartConfig(state="existing", initial_cluster=cluster, epoch=1, timings=DEFAULT_TIMINGS)
+    member_names = TrustBundle(tls, data.trusted, hosts=[me.host]).names_for_etcd() if tls is not None else ()
+    argv = etcd_command(options, config, data=data, tools=tools, members=member_names, force_new=True)
+    process = await start_etcd(argv, cwd=data.root, pid_file=data.pid_file)
     try:
-        async with EtcdClient(options.own_url, contexts) as etcd:
-            await _until_leading(etcd, process)
+        async with EtcdClient(options.local_url, contexts) as etcd:
+            await _wait_until_leader(etcd, process)
             yield etcd
     finally:
         await process.stop()
 
 
-async def _until_leading(etcd: EtcdClient, process: EtcdProcess) -> None:
-    end = asyncio.get_running_loop().time() + ALONE_SECONDS
-    while process.running and asyncio.get_running_loop().time() < end:
+async def _wait_until_leader(etcd: EtcdClient, process: EtcdProcess) -> None:
+    deadline = asyncio.get_running_loop().time() + START_TIMEOUT_SECONDS
+    while process.running and asyncio.get_running_loop().time() < deadline:
         try:
             status = await etcd.status()
             if status.leader == status.member_id and status.raft_applied >= status.raft_index:
@@ -63,7 +63,7 @@ async def _until_leading(etcd: EtcdClient, process: EtcdProcess) -> None:
         except EtcdError:
             pass
         await asyncio.sleep(0.1)
-    raise RecoveryError(process.last_words or "timed out waiting for a leader")
+    raise RecoveryError(process.last_error or "timed out waiting for a leader")
 
 
 def _free_port() -> int:

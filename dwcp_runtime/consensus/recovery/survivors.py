@@ -18,35 +18,35 @@ from typing import Any, Final
 import aiohttp
 
 from dwcp_runtime.consensus.decisions import cluster_identity
-from dwcp_runtime.consensus.decisions.bootstrap import DiskState, Group
-from dwcp_runtime.consensus.decisions.cluster_identity import Kin
+from dwcp_runtime.consensus.decisions.bootstrap import Cluster, DiskState
+from dwcp_runtime.consensus.decisions.cluster_identity import ClusterMatch
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress
-from dwcp_runtime.consensus.decisions.recovery_plan import Remains, Survivor
+from dwcp_runtime.consensus.decisions.recovery_plan import SurvivingState, Survivor
 from dwcp_runtime.consensus.etcd import files
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats.write_ahead_log import LogEnd
-from dwcp_runtime.consensus.etcd.tools import EtcdutlError, store_revision
+from dwcp_runtime.consensus.etcd.tools import EtcdutlError, database_revision
 from dwcp_runtime.consensus.member import snapshot_files, stored_data
-from dwcp_runtime.consensus.member.cluster_discovery import listed
+from dwcp_runtime.consensus.member.cluster_discovery import cluster_from_members
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.consensus.member.local_member import OwnMember
+from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.stored_data import StoredData
-from dwcp_runtime.consensus.observe import agent_report
-from dwcp_runtime.consensus_client.status import GroupStatus
+from dwcp_runtime.consensus.observe import fetch_agent_status
+from dwcp_runtime.consensus_client.status import ClusterStatus
 
-ANSWER_SECONDS: Final = 3.0
+RESPONSE_TIMEOUT_SECONDS: Final = 3.0
 """How long a member or its agent may take to answer."""
 
-READ_SECONDS: Final = 60.0
+OPEN_TIMEOUT_SECONDS: Final = 60.0
 """How long etcdutl may take to open a database. The time to read it comes on top."""
 
-READ_BYTES_PER_SECOND: Final = 20e6
+MIN_READ_BYTES_PER_SECOND: Final = 20e6
 """With slower reading a database counts as one that can't be read."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class MemberAnswer:
+class MemberReport:
     """What a member says of itself and the group, or what its disk says."""
 
     survivor: Survivor
@@ -56,113 +56,122 @@ class MemberAnswer:
     """Its name, or its id if the member list has no name for it."""
     term: int = 0
     """The member's term, which may be newer than that of its last entry."""
-    group: Group | None = None
+    cluster: Cluster | None = None
     """Of whom it speaks; None for the own disk."""
 
 
-def remains_of(
-    answers: Iterable[MemberAnswer], *, voters: tuple[str, ...], learners: tuple[str, ...]
-) -> Remains:
+def merge_reports(
+    reports: Iterable[MemberReport], *, voters: tuple[str, ...], learners: tuple[str, ...]
+) -> SurvivingState:
     """The group as its newest voter knows it. If none knows it, it is `voters` and `learners`.
 
     Answers of learners don't count: they give no member list, and they go on naming a leader that has died,
     since a learner never starts an election.
     """
-    of_voters = [answer for answer in answers if answer.survivor.voter]
-    leader = next((answer.leader for answer in of_voters if answer.leader is not None), None)
+    voter_reports = [report for report in reports if report.survivor.voter]
+    leader = next((report.leader for report in voter_reports if report.leader is not None), None)
     newest = max(
-        (answer for answer in of_voters if answer.voters),
+        (report for report in voter_reports if report.voters),
         key=lambda each: (each.survivor.epoch, each.term, each.survivor.raft_index or 0),
         default=None,
     )
     if newest is not None:
         voters, learners = newest.voters, newest.learners
-    return Remains(voters=voters, learners=learners, leader=leader)
+    return SurvivingState(voters=voters, learners=learners, leader=leader)
 
 
-async def find_survivors(own: OwnMember, snapshots: Iterable[Path] = ()) -> Remains:
+async def find_survivors(member: LocalMember, snapshots: Iterable[Path] = ()) -> SurvivingState:
     """Ask every member that answers, and read the own disk and the snapshots there and in `snapshots`. Those
     get absolute paths: the agent that carries a plan out may work in another folder."""
-    data, me = own.data, own.name
-    asked = await asyncio.gather(*(_member(peer, own) for peer in own.options.peers.members))
-    disk, grant = await own.known()
+    data, me = member.data, member.name
+    results = await asyncio.gather(*(_query_member(peer, member) for peer in member.options.peers.members))
+    disk, grant = await member.read_disk_and_grant()
     mark = disk.mark or grant.mark
-    answers, problems = [], []
-    for answer in asked:
-        if answer is None:
+    reports, problems = [], []
+    for report in results:
+        if report is None:
             continue
-        if answer.group is None or cluster_identity.kin_of(answer.group, disk, grant) is not Kin.OTHER:
-            answers.append(answer)
+        if (
+            report.cluster is None
+            or cluster_identity.match_cluster(report.cluster, disk, grant) is not ClusterMatch.OTHER
+        ):
+            reports.append(report)
         else:
             problems.append(
-                f"skipped {answer.survivor.name}: the member at its address belongs to another cluster"
+                f"skipped {report.survivor.name}: the member at its address belongs to another cluster"
             )
     if not data.root.is_dir():
         problems.append(f"--data {data.root} does not exist, so the disk of {me} was not read")
-    if all(answer.survivor.name != me for answer in answers):
+    if all(report.survivor.name != me for report in reports):
         state = data.state()
         stored = await asyncio.to_thread(stored_data.read, data.etcd, state, me)
         if stored is not None:
-            answers.append(_on_disk(stored, data.etcd, state, me))
-            problems += _problems(stored, data)
-    survivors = [answer.survivor for answer in answers]
-    for folder, then in data.aside():
-        if None not in (mark, then.mark) and then.mark != mark:
+            reports.append(_report_from_disk(stored, data.etcd, state, me))
+            problems += _disk_problems(stored, data)
+    survivors = [report.survivor for report in reports]
+    for etcd_dir, old_state in data.list_set_aside():
+        if None not in (mark, old_state.mark) and old_state.mark != mark:
             problems.append(
-                f"skipped {folder}: its data belongs to cluster {then.mark}, but this is cluster {mark}"
+                f"skipped {etcd_dir}: its data belongs to cluster {old_state.mark}, but this is cluster {mark}"
             )
             continue
-        stored = await asyncio.to_thread(stored_data.read, folder, then, me)
+        stored = await asyncio.to_thread(stored_data.read, etcd_dir, old_state, me)
         if stored is not None:
             # It votes no more: what the group has written since is not in it.
-            survivors.append(replace(_on_disk(stored, folder, then, me).survivor, voter=False))
-    for kept in snapshot_files.of_group(snapshot_files.stored(data.snapshots), mark):
-        age = max(0.0, time.time() - kept.status.taken_at)
-        known = {"epoch": kept.epoch, "revision": kept.status.revision, "age": age}
-        intact = await readable_revision(own.tools.etcdutl, kept.path) is not None
-        survivors.append(_snapshot(kept.path, kept.member, intact=intact, **known))
+            survivors.append(
+                replace(_report_from_disk(stored, etcd_dir, old_state, me).survivor, voter=False)
+            )
+    for snapshot in snapshot_files.for_cluster(snapshot_files.list_snapshots(data.snapshots), mark):
+        age = max(0.0, time.time() - snapshot.status.taken_at)
+        fields = {"epoch": snapshot.epoch, "revision": snapshot.status.revision, "age": age}
+        intact = await readable_revision(member.tools.etcdutl, snapshot.path) is not None
+        survivors.append(_snapshot_survivor(snapshot.path, snapshot.member, intact=intact, **fields))
     for path in snapshots:
-        revision = await readable_revision(own.tools.etcdutl, path)
+        revision = await readable_revision(member.tools.etcdutl, path)
         if revision is None:
             problems.append(f"{path} is not a snapshot that etcdutl can read")
-        known = {"epoch": disk.epoch or 1, "revision": revision or 0}
-        survivors.append(_snapshot(path, me, intact=revision is not None, **known))
-    left = remains_of(answers, voters=disk.voters, learners=disk.learners)
-    return replace(left, survivors=tuple(survivors), problems=tuple(problems), mark=mark)
+        fields = {"epoch": disk.epoch or 1, "revision": revision or 0}
+        survivors.append(_snapshot_survivor(path, me, intact=revision is not None, **fields))
+    surviving = merge_reports(reports, voters=disk.voters, learners=disk.learners)
+    return replace(surviving, survivors=tuple(survivors), problems=tuple(problems), mark=mark)
 
 
-def _snapshot(path: Path, member: str, **known: Any) -> Survivor:
-    return Survivor(kind="snapshot", name=member, path=str(path.absolute()), **known)
+def _snapshot_survivor(path: Path, member: str, **fields: Any) -> Survivor:
+    return Survivor(kind="snapshot", name=member, path=str(path.absolute()), **fields)
 
 
 async def readable_revision(etcdutl: Path, path: Path) -> int | None:
     """The revision of a snapshot; None if etcdutl can't read it, or not in time."""
     try:
-        seconds = READ_SECONDS + path.stat().st_size / READ_BYTES_PER_SECOND
-        return await asyncio.wait_for(store_revision(etcdutl, path), seconds)
+        seconds = OPEN_TIMEOUT_SECONDS + path.stat().st_size / MIN_READ_BYTES_PER_SECOND
+        return await asyncio.wait_for(database_revision(etcdutl, path), seconds)
     except (EtcdutlError, OSError):
         return None
 
 
-async def _member(peer: PeerAddress, own: OwnMember) -> MemberAnswer | None:
+async def _query_member(peer: PeerAddress, member: LocalMember) -> MemberReport | None:
     """By its etcd, or else by its agent. The own one's agent isn't asked: its disk is here."""
-    mine, peers = peer.name == own.name, own.options.peers
-    url = peer.client_url(tls=own.trust is not None)
-    async with EtcdClient(url, own.context, timeout=ANSWER_SECONDS) as etcd:
+    is_local, peers = peer.name == member.name, member.options.peers
+    url = peer.client_url(tls=member.trust is not None)
+    async with EtcdClient(url, member.client_context, timeout=RESPONSE_TIMEOUT_SECONDS) as etcd:
         try:
             status = await etcd.status()
-            shared = await etcd.shared(serializable=True)
+            shared = await etcd.shared_state(serializable=True)
             entries = () if status.learner else await etcd.members(linearizable=False)
         except EtcdError:
-            return None if mine else _by_agent(peer, await _report(peer))
+            return None if is_local else _report_from_agent(peer, await _fetch_agent_status(peer))
     names = {entry.id: entry.name for entry in entries}
-    end = await _own_end(own.data) if mine else _end(await _report(peer), status.member_id)
+    end = (
+        await _local_log_end(member.data)
+        if is_local
+        else _reported_log_end(await _fetch_agent_status(peer), status.member_id)
+    )
     if end is not None and end.index < status.raft_index:
         end = None
     survivor = Survivor(
         kind="data-dir",
         name=peer.name,
-        path=str(own.data.etcd) if mine else f"the data of {peer.name}",
+        path=str(member.data.etcd) if is_local else f"the data of {peer.name}",
         intact=True,
         epoch=shared.epoch,
         voter=not status.learner,
@@ -170,9 +179,9 @@ async def _member(peer: PeerAddress, own: OwnMember) -> MemberAnswer | None:
         raft_term=end.term if end is not None else None,
         raft_index=end.index if end is not None else status.raft_index,
     )
-    return MemberAnswer(
+    return MemberReport(
         survivor=survivor,
-        group=listed(entries, shared, cluster_id=status.cluster_id, peers=peers),
+        cluster=cluster_from_members(entries, shared, cluster_id=status.cluster_id, peers=peers),
         term=status.term,
         voters=tuple(sorted(entry.name for entry in entries if not entry.learner)),
         learners=tuple(sorted(entry.name for entry in entries if entry.learner and entry.name)),
@@ -180,32 +189,32 @@ async def _member(peer: PeerAddress, own: OwnMember) -> MemberAnswer | None:
     )
 
 
-async def _own_end(data: DataDir) -> LogEnd | None:
+async def _local_log_end(data: DataDir) -> LogEnd | None:
     try:
         return await asyncio.to_thread(files.log_end, data.etcd)
     except OSError:
         return None
 
 
-async def _report(peer: PeerAddress) -> GroupStatus | None:
-    timeout = aiohttp.ClientTimeout(total=ANSWER_SECONDS)
+async def _fetch_agent_status(peer: PeerAddress) -> ClusterStatus | None:
+    timeout = aiohttp.ClientTimeout(total=RESPONSE_TIMEOUT_SECONDS)
     async with aiohttp.ClientSession(timeout=timeout, trust_env=False) as session:
-        return await agent_report(peer, session)
+        return await fetch_agent_status(peer, session)
 
 
-def _end(report: GroupStatus | None, member_id: int) -> LogEnd | None:
+def _reported_log_end(status: ClusterStatus | None, member_id: int) -> LogEnd | None:
     """Where the log ends, by the report of the member's agent. None if it doesn't say it."""
-    if report is None or report.log_end is None or report.member_id != member_id:
+    if status is None or status.log_end is None or status.member_id != member_id:
         return None
-    return LogEnd(term=report.log_end.term, index=report.log_end.index)
+    return LogEnd(term=status.log_end.term, index=status.log_end.index)
 
 
-def _by_agent(peer: PeerAddress, report: GroupStatus | None) -> MemberAnswer | None:
+def _report_from_agent(peer: PeerAddress, status: ClusterStatus | None) -> MemberReport | None:
     """A member whose etcd answers nobody. None if its agent speaks of no data either."""
-    if report is None or report.member_id is None:
+    if status is None or status.member_id is None:
         return None
-    end, epoch = report.log_end, report.epoch or 1
-    learners = tuple(sorted(each.name for each in report.members if each.learner and each.name))
+    end, epoch = status.log_end, status.epoch or 1
+    learners = tuple(sorted(each.name for each in status.members if each.learner and each.name))
     survivor = Survivor(
         kind="data-dir",
         name=peer.name,
@@ -218,41 +227,45 @@ def _by_agent(peer: PeerAddress, report: GroupStatus | None) -> MemberAnswer | N
         raft_term=end.term if end is not None else None,
         raft_index=end.index if end is not None else None,
     )
-    in_place = report.name == peer.name
-    return MemberAnswer(
+    matches_peers = status.name == peer.name
+    return MemberReport(
         survivor=survivor,
-        group=Group(
-            cluster_id=report.cluster_id or 0, epoch=epoch, mark=report.mark, members=(), in_place=in_place
+        cluster=Cluster(
+            cluster_id=status.cluster_id or 0,
+            epoch=epoch,
+            mark=status.mark,
+            members=(),
+            matches_peers=matches_peers,
         ),
         term=end.term if end is not None else 0,
-        voters=tuple(sorted(each.name for each in report.voters)),
+        voters=tuple(sorted(each.name for each in status.voters)),
         learners=learners,
-        leader=report.leader,
+        leader=status.leader,
     )
 
 
-def _on_disk(stored: StoredData, etcd: Path, state: DiskState, me: str) -> MemberAnswer:
+def _report_from_disk(stored: StoredData, etcd_dir: Path, state: DiskState, me: str) -> MemberReport:
     term, index = stored.end
     # What people have put there says nothing of the group. But it may be all that is left.
-    known = stored.store.members if stored.store is not None and stored.foreign is None else ()
-    learners = tuple(each.name for each in known if each.learner and each.name)
+    members = stored.store.members if stored.store is not None and stored.foreign is None else ()
+    learners = tuple(each.name for each in members if each.learner and each.name)
     survivor = Survivor(
         kind="data-dir",
         name=me,
-        path=str(etcd),
+        path=str(etcd_dir),
         intact=stored.store is not None,
         whole=stored.whole,
         epoch=state.epoch or 1,
-        voter=me not in (learners if known else state.learners),
+        voter=me not in (learners if members else state.learners),
         revision=stored.store.revision if stored.store is not None else 0,
         raft_term=term,
         raft_index=index,
     )
-    voters = tuple(each.name for each in known if not each.learner)
-    return MemberAnswer(survivor=survivor, term=term, voters=voters, learners=learners)
+    voters = tuple(each.name for each in members if not each.learner)
+    return MemberReport(survivor=survivor, term=term, voters=voters, learners=learners)
 
 
-def _problems(stored: StoredData, data: DataDir) -> tuple[str, ...]:
+def _disk_problems(stored: StoredData, data: DataDir) -> tuple[str, ...]:
     if stored.foreign is not None:
         return (
             f"the data in {data.etcd} was replaced: {stored.foreign}; recovering from it loses all later "
@@ -264,9 +277,9 @@ def _problems(stored: StoredData, data: DataDir) -> tuple[str, ...]:
             "recovery",
         )
     if not stored.whole:
-        what = f"corrupt after index {stored.log.index}" if stored.log.index else "missing"
+        damage = f"corrupt after index {stored.log.index}" if stored.log.index else "missing"
         return (
-            f"the log in {data.etcd} is {what}; recovering from this disk loses the writes committed after "
+            f"the log in {data.etcd} is {damage}; recovering from this disk loses the writes committed after "
             f"index {stored.end[1]}",
         )
     return ()

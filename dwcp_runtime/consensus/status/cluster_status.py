@@ -13,11 +13,11 @@ from typing import NamedTuple
 
 from charts_py.contract.settings.dwcp import quorum
 from dwcp_runtime.consensus.decisions.view import Timings, View
-from dwcp_runtime.consensus.etcd.formats.database import StoreMember
+from dwcp_runtime.consensus.etcd.formats.database import DatabaseMember
 from dwcp_runtime.consensus.etcd.formats.messages import EtcdStatus
 from dwcp_runtime.consensus_client.status import (
-    GroupStatus,
-    Id,
+    ClusterStatus,
+    EtcdId,
     MemberStatus,
     Phase,
     Quorum,
@@ -26,7 +26,7 @@ from dwcp_runtime.consensus_client.status import (
 )
 
 
-def role(view: View | None, *, learner: bool) -> Role:
+def local_role(view: View | None, *, learner: bool) -> Role:
     if learner:
         return Role.LEARNER
     if view is None:
@@ -36,54 +36,60 @@ def role(view: View | None, *, learner: bool) -> Role:
     return Role.FOLLOWER if view.leader is not None else Role.NONE
 
 
-def members(view: View) -> tuple[MemberStatus, ...]:
+def member_statuses(view: View) -> tuple[MemberStatus, ...]:
     leader = view.member(view.leader)
-    newest = leader.raft_index if leader is not None else None
+    leader_index = leader.raft_index if leader is not None else None
     return tuple(
         MemberStatus(
             name=member.name,
-            id=Id(member.id),
+            id=EtcdId(member.id),
             learner=member.learner,
             reachable=member.reachable,
-            lag=max(0, newest - member.raft_index)
-            if newest is not None and member.raft_index is not None
+            lag=max(0, leader_index - member.raft_index)
+            if leader_index is not None and member.raft_index is not None
             else None,
         )
         for member in sorted(view.members, key=lambda member: (member.rank, member.id))
     )
 
 
-def quorum_of(view: View, *, answered: bool = True) -> Quorum:
+def quorum_status(view: View, *, leader_responsive: bool = True) -> Quorum:
     """Whether a majority of the voters follows the leader that the own member knows, and is `answered` by."""
     voters = view.voters
     healthy = sum(member.reachable for member in voters)
     size = quorum(len(voters))
-    held = view.leader is not None and answered and healthy >= size
+    held = view.leader is not None and leader_responsive and healthy >= size
     return Quorum(size=size, voters=len(voters), healthy=healthy, held=held)
 
 
-def seen(view: View, *, answered: bool) -> tuple[str | None, tuple[MemberStatus, ...], Quorum]:
+def summarize_view(
+    view: View, *, leader_responsive: bool
+) -> tuple[str | None, tuple[MemberStatus, ...], Quorum]:
     """Who leads, the members and the quorum, as the own member sees them."""
     leader = view.member(view.leader)
-    return leader.name if leader is not None else None, members(view), quorum_of(view, answered=answered)
+    return (
+        leader.name if leader is not None else None,
+        member_statuses(view),
+        quorum_status(view, leader_responsive=leader_responsive),
+    )
 
 
-def timings_of(told: TimingStatus | None) -> Timings | None:
-    return Timings(told.heartbeat_ms, told.election_ms) if told is not None else None
+def timings_from_status(status: TimingStatus | None) -> Timings | None:
+    return Timings(status.heartbeat_ms, status.election_ms) if status is not None else None
 
 
-def timing(timings: Timings | None) -> TimingStatus | None:
+def timings_to_status(timings: Timings | None) -> TimingStatus | None:
     return TimingStatus(**timings._asdict()) if timings is not None else None
 
 
-def best_report(reports: Iterable[GroupStatus], learner: EtcdStatus) -> GroupStatus | None:
+def best_report(reports: Iterable[ClusterStatus], learner: EtcdStatus) -> ClusterStatus | None:
     """The report to believe: of the newest term; then one with a quorum; then the leader's. None if no voter
     lists the learner as a member, or all of them follow another leader than it does."""
-    fitting = [report for report in reports if _fits(report, learner)]
-    return max(fitting, key=_rank, default=None)
+    relevant = [report for report in reports if _is_relevant(report, learner)]
+    return max(relevant, key=_rank, default=None)
 
 
-def _fits(report: GroupStatus, learner: EtcdStatus) -> bool:
+def _is_relevant(report: ClusterStatus, learner: EtcdStatus) -> bool:
     if report.phase is not Phase.RUNNING or report.role is Role.LEARNER or report.quorum is None:
         return False
     if report.cluster_id != learner.cluster_id:
@@ -96,41 +102,42 @@ def _fits(report: GroupStatus, learner: EtcdStatus) -> bool:
     return leader == learner.leader
 
 
-def _rank(report: GroupStatus) -> tuple[int, bool, bool]:
-    return report.term or 0, report.held, report.role is Role.LEADER
+def _rank(report: ClusterStatus) -> tuple[int, bool, bool]:
+    return report.term or 0, report.has_quorum, report.role is Role.LEADER
 
 
-class GroupOnDisk(NamedTuple):
+class ClusterOnDisk(NamedTuple):
     members: tuple[MemberStatus, ...]
     quorum: Quorum
 
 
-def group_of(
-    members: Iterable[StoreMember],
+def cluster_from_disk(
+    members: Iterable[DatabaseMember],
     *,
     me: int | None,
     cluster_id: int | None,
-    reports: Mapping[str, GroupStatus],
-) -> GroupOnDisk | None:
+    reports: Mapping[str, ClusterStatus],
+) -> ClusterOnDisk | None:
     """`me`: the id of the own member, whose etcd runs. `reports`: what the other agents say, by name. None if
     one of them is in a quorum: then only this member is not there yet."""
-    same = {name: report for name, report in reports.items() if report.cluster_id == cluster_id}
-    if any(report.held for report in same.values()):
+    same_cluster = {name: report for name, report in reports.items() if report.cluster_id == cluster_id}
+    if any(report.has_quorum for report in same_cluster.values()):
         return None
-    listed = tuple(
+    statuses = tuple(
         MemberStatus(
-            name=each.name,
-            id=Id(each.id),
-            learner=each.learner,
-            reachable=each.id == me or (each.name in same and same[each.name].timings_running is not None),
+            name=member.name,
+            id=EtcdId(member.id),
+            learner=member.learner,
+            reachable=member.id == me
+            or (member.name in same_cluster and same_cluster[member.name].timings_running is not None),
         )
-        for each in members
+        for member in members
     )
-    voters = [each for each in listed if not each.learner]
+    voters = [member for member in statuses if not member.learner]
     if not voters:
         return None
-    answering = sum(each.reachable for each in voters)
-    return GroupOnDisk(
-        members=listed,
-        quorum=Quorum(size=quorum(len(voters)), voters=len(voters), healthy=answering, held=False),
+    reachable = sum(member.reachable for member in voters)
+    return ClusterOnDisk(
+        members=statuses,
+        quorum=Quorum(size=quorum(len(voters)), voters=len(voters), healthy=reachable, held=False),
     )

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from dwcp_runtime.consensus.etcd.formats import messages
-from dwcp_runtime.consensus_client.status import Condition, GroupStatus, Phase, Role, Truth
+from dwcp_runtime.consensus_client.status import ClusterStatus, Condition, ConditionStatus, Phase, Role
 
 RUNBOOK_QUORUM: Final = "docs/runbooks/novacron-consensus-quorum-lost.md"
 
@@ -30,47 +30,49 @@ _ALARMS: Final = (
 )
 
 
-def conditions(status: GroupStatus) -> tuple[Condition, ...]:
+def conditions(status: ClusterStatus) -> tuple[Condition, ...]:
     """Those that follow from the other fields of the status, then those that the agent has put there."""
-    held = quorum_held(status)
-    told = status.conditions
-    if held.status is Truth.FALSE:
-        refused = Condition(WRITES, Truth.FALSE, held.reason, "all writes are rejected without a quorum")
-        told = tuple(refused if each.type == WRITES else each for each in told)
-    return (held, _tolerance(status), _serving(status), *told)
+    quorum_state = quorum_condition(status)
+    reported = status.conditions
+    if quorum_state.status is ConditionStatus.FALSE:
+        writes_rejected = Condition(
+            WRITES, ConditionStatus.FALSE, quorum_state.reason, "all writes are rejected without a quorum"
+        )
+        reported = tuple(writes_rejected if each.type == WRITES else each for each in reported)
+    return (quorum_state, _tolerance_condition(status), _serving_condition(status), *reported)
 
 
-def quorum_held(status: GroupStatus) -> Condition:
+def quorum_condition(status: ClusterStatus) -> Condition:
     """Whether a majority of the voters follows a leader, as far as this member sees."""
     quorum = status.quorum
     if status.phase is Phase.RUNNING and status.role is Role.LEARNER and quorum is None:
         message = (
             "this member is a learner, and no voter's agent reports a cluster with a quorum that includes it"
         )
-        return Condition(QUORUM, Truth.UNKNOWN, "NotTold", message)
+        return Condition(QUORUM, ConditionStatus.UNKNOWN, "NotTold", message)
     # An etcd that was started without a quorum answers nobody, and never gets further than that.
     lost = status.phase is Phase.STARTING and quorum is not None and not quorum.held
     if quorum is None or not (lost or status.phase is Phase.RUNNING):
-        return Condition(QUORUM, Truth.UNKNOWN, "NotAMember", _why_not_running(status))
-    counted = f"{quorum.healthy} of {quorum.voters} voters are reachable, {quorum.size} required"
+        return Condition(QUORUM, ConditionStatus.UNKNOWN, "NotAMember", _phase_message(status))
+    counts = f"{quorum.healthy} of {quorum.voters} voters are reachable, {quorum.size} required"
     if quorum.held:
-        return Condition(QUORUM, Truth.TRUE, "MajorityAnswers", counted)
-    if unanswered(status):
+        return Condition(QUORUM, ConditionStatus.TRUE, "MajorityAnswers", counts)
+    if leader_unresponsive(status):
         message = (
             f"the leader {status.leader} does not respond to this member: one of them cannot reach the "
             "other's peer port (2380 by default). This member cannot serve reads or writes; other members "
             "are not affected"
         )
-        return Condition(QUORUM, Truth.FALSE, "LeaderDoesNotAnswer", message)
+        return Condition(QUORUM, ConditionStatus.FALSE, "LeaderDoesNotAnswer", message)
     if quorum.healthy >= quorum.size:
-        reason, message = "NoLeader", f"{counted}, but no leader is known: an election is in progress"
+        reason, message = "NoLeader", f"{counts}, but no leader is known: an election is in progress"
     else:
-        reason, message = "MajorityLost", f"{counted}: {_away(status)}"
+        reason, message = "MajorityLost", f"{counts}: {_unreachable_message(status)}"
     message += ". All writes are rejected, but the data is safe: do not delete volumes"
-    return Condition(QUORUM, Truth.FALSE, reason, message, RUNBOOK_QUORUM)
+    return Condition(QUORUM, ConditionStatus.FALSE, reason, message, RUNBOOK_QUORUM)
 
 
-def unanswered(status: GroupStatus) -> bool:
+def leader_unresponsive(status: ClusterStatus) -> bool:
     """Whether the member follows a leader of a majority, and gets no answer from it."""
     quorum = status.quorum
     if status.role is not Role.FOLLOWER or quorum is None or status.leader is None:
@@ -78,39 +80,39 @@ def unanswered(status: GroupStatus) -> bool:
     return not quorum.held and quorum.healthy >= quorum.size
 
 
-def healthy(status: GroupStatus) -> bool:
+def is_healthy(status: ClusterStatus) -> bool:
     """Whether the member is part of a quorum, as a learner too."""
-    return quorum_held(status).status is Truth.TRUE and status.role is not Role.NONE
+    return quorum_condition(status).status is ConditionStatus.TRUE and status.role is not Role.NONE
 
 
-def ready(status: GroupStatus) -> bool:
+def is_ready(status: ClusterStatus) -> bool:
     """Whether clients should use this member. A learner answers no linearizable read."""
-    return healthy(status) and status.role is not Role.LEARNER
+    return is_healthy(status) and status.role is not Role.LEARNER
 
 
-def not_serving(status: GroupStatus) -> Condition | None:
+def blocking_condition(status: ClusterStatus) -> Condition | None:
     """Why keys can't be read and written here now, or None."""
-    held = quorum_held(status)
-    if held.status is not Truth.TRUE:
-        return held
-    serving = _serving(status)
-    return None if serving.status is Truth.TRUE else serving
+    quorum_state = quorum_condition(status)
+    if quorum_state.status is not ConditionStatus.TRUE:
+        return quorum_state
+    serving = _serving_condition(status)
+    return None if serving.status is ConditionStatus.TRUE else serving
 
 
-def takes_writes(errors: tuple[str, ...]) -> Condition:
+def writes_condition(errors: tuple[str, ...]) -> Condition:
     """What alarms mean for those who write. `errors`: what etcd says of itself. Reads are taken in any case,
     so the member stays ready."""
-    said = " ".join(errors)
+    text = " ".join(errors)
     for alarm, reason, message in _ALARMS:
-        if alarm in said:
-            return Condition(WRITES, Truth.FALSE, reason, message)
-    return Condition(WRITES, Truth.TRUE, "NoAlarm", "etcd has no active alarms")
+        if alarm in text:
+            return Condition(WRITES, ConditionStatus.FALSE, reason, message)
+    return Condition(WRITES, ConditionStatus.TRUE, "NoAlarm", "etcd has no active alarms")
 
 
-def _tolerance(status: GroupStatus) -> Condition:
+def _tolerance_condition(status: ClusterStatus) -> Condition:
     quorum = status.quorum
     if quorum is None or not quorum.held:
-        return Condition(TOLERANCE, Truth.UNKNOWN, "NoQuorum", "the cluster has no quorum")
+        return Condition(TOLERANCE, ConditionStatus.UNKNOWN, "NoQuorum", "the cluster has no quorum")
     spare = quorum.healthy - quorum.size
     if spare >= 1:
         message = (
@@ -118,49 +120,55 @@ def _tolerance(status: GroupStatus) -> Condition:
             if spare > 1
             else "the cluster tolerates one more voter failure"
         )
-        return Condition(TOLERANCE, Truth.TRUE, "Spare", message)
+        return Condition(TOLERANCE, ConditionStatus.TRUE, "Spare", message)
     if quorum.voters == quorum.healthy:
         message = f"the cluster has too few voters ({quorum.voters}) to tolerate a failure"
-        return Condition(TOLERANCE, Truth.FALSE, "TooFewVoters", message)
-    message = f"the cluster cannot tolerate another voter failure: {_away(status)}"
-    return Condition(TOLERANCE, Truth.FALSE, "VotersAway", message, RUNBOOK_QUORUM)
+        return Condition(TOLERANCE, ConditionStatus.FALSE, "TooFewVoters", message)
+    message = f"the cluster cannot tolerate another voter failure: {_unreachable_message(status)}"
+    return Condition(TOLERANCE, ConditionStatus.FALSE, "VotersAway", message, RUNBOOK_QUORUM)
 
 
-def _serving(status: GroupStatus) -> Condition:
-    if ready(status):
-        return Condition(SERVING, Truth.TRUE, "Member", "the member is serving reads and writes")
+def _serving_condition(status: ClusterStatus) -> Condition:
+    if is_ready(status):
+        return Condition(SERVING, ConditionStatus.TRUE, "Member", "the member is serving reads and writes")
     if status.phase is not Phase.RUNNING:
-        reason, message = status.phase.value.capitalize(), _why_not_running(status)
+        reason, message = status.phase.value.capitalize(), _phase_message(status)
     elif status.role is Role.LEARNER:
         reason = "Learner"
         message = "this member is a learner and does not serve reads or writes yet; use another member"
     else:
         reason, message = "NoQuorum", "reads and writes need a quorum"
-    return Condition(SERVING, Truth.FALSE, reason, message)
+    return Condition(SERVING, ConditionStatus.FALSE, reason, message)
 
 
-def _why_not_running(status: GroupStatus) -> str:
+def _phase_message(status: ClusterStatus) -> str:
     reasons = "; ".join(status.waiting_for)
     return f"the member is {status.phase.value}" + (f": {reasons}" if reasons else "")
 
 
-def _away(status: GroupStatus) -> str:
-    away = [each.name or f"{each.id:x}" for each in status.members if not each.learner and not each.reachable]
-    return f"{', '.join(away)} cannot be reached" if away else "the other members cannot be reached"
+def _unreachable_message(status: ClusterStatus) -> str:
+    unreachable = [
+        each.name or f"{each.id:x}" for each in status.members if not each.learner and not each.reachable
+    ]
+    return (
+        f"{', '.join(unreachable)} cannot be reached"
+        if unreachable
+        else "the other members cannot be reached"
+    )
 
 
-def neighbours(strangers: Iterable[str]) -> Iterator[Condition]:
+def foreign_cluster_conditions(foreign_addresses: Iterable[str]) -> Iterator[Condition]:
     """Other groups at the addresses of the own one's peers."""
-    if addresses := ", ".join(strangers):
+    if addresses := ", ".join(foreign_addresses):
         message = f"ignoring members of another cluster at these peer addresses: {addresses}"
-        yield Condition("AddressesAreOwn", Truth.FALSE, "AnotherGroup", message)
+        yield Condition("AddressesAreOwn", ConditionStatus.FALSE, "AnotherGroup", message)
 
 
 RUNBOOK_MEMORY: Final = "docs/runbooks/novacron-out-of-memory.md"
 RUNBOOK_SNAPSHOT: Final = "docs/runbooks/novacron-consensus-snapshot-late.md"
 
 
-def upkeep(*, kills: int, snapshot_problem: str) -> Iterator[Condition]:
+def maintenance_conditions(*, kills: int, snapshot_problem: str) -> Iterator[Condition]:
     """What is wrong with the member's memory and snapshots. kills: processes that the kernel has ended for
     lack of memory since the container started. snapshot_problem: why no snapshot can be taken; empty if
     nothing is known to be wrong."""
@@ -169,7 +177,7 @@ def upkeep(*, kills: int, snapshot_problem: str) -> Iterator[Condition]:
             f"the kernel OOM-killed {kills} of this member's processes; raise consensus.resources in the "
             "fleet file"
         )
-        yield Condition("EnoughMemory", Truth.FALSE, "Killed", message, RUNBOOK_MEMORY)
+        yield Condition("EnoughMemory", ConditionStatus.FALSE, "Killed", message, RUNBOOK_MEMORY)
     if snapshot_problem:
         message = f"the scheduled snapshot failed: {snapshot_problem}"
-        yield Condition("SnapshotTaken", Truth.FALSE, "Failed", message, RUNBOOK_SNAPSHOT)
+        yield Condition("SnapshotTaken", ConditionStatus.FALSE, "Failed", message, RUNBOOK_SNAPSHOT)

@@ -4,52 +4,59 @@ import pytest
 from hypothesis import given
 
 from dwcp_runtime.consensus.status import health
-from dwcp_runtime.consensus_client.status import GroupStatus, Phase, Quorum, Role, Truth
-from tests.fakes.consensus_statuses import ALONE, ANY_STATUS, AWAY, STEADY
+from dwcp_runtime.consensus_client.status import ClusterStatus, ConditionStatus, Phase, Quorum, Role
+from tests.fakes.consensus_statuses import ANY_STATUS, HEALTHY, NO_QUORUM, UNREACHABLE_MEMBER
 
 
-def test_a_member_of_a_whole_group_is_healthy_ready_and_serves():
-    assert health.healthy(STEADY)
-    assert health.ready(STEADY)
-    assert health.not_serving(STEADY) is None
-    assert {each.status for each in health.conditions(STEADY)} == {Truth.TRUE}
+def test_member_of_a_healthy_cluster_is_healthy_ready_and_serving():
+    assert health.is_healthy(HEALTHY)
+    assert health.is_ready(HEALTHY)
+    assert health.blocking_condition(HEALTHY) is None
+    assert {each.status for each in health.conditions(HEALTHY)} == {ConditionStatus.TRUE}
 
 
-LEARNER = replace(STEADY, role=Role.LEARNER)
-UNHEARD = Quorum(size=2, voters=3, healthy=3, held=False)
-RETIRED = GroupStatus(name="d", phase=Phase.RETIRED, waiting_for=("it was removed; 3 voters are wanted",))
+LEARNER = replace(HEALTHY, role=Role.LEARNER)
+MAJORITY_NOT_HELD = Quorum(size=2, voters=3, healthy=3, held=False)
+RETIRED = ClusterStatus(name="d", phase=Phase.RETIRED, waiting_for=("it was removed; 3 voters are wanted",))
 
 
 @pytest.mark.parametrize(
-    ("status", "healthy", "reason", "said"),
+    ("status", "healthy", "reason", "message"),
     [
-        (ALONE, False, "MajorityLost", "b, c cannot be reached"),
-        (replace(ALONE, quorum=UNHEARD), False, "NoLeader", "an election is in progress"),
-        (replace(STEADY, quorum=UNHEARD), False, "LeaderDoesNotAnswer", "leader b does not respond"),
+        (NO_QUORUM, False, "MajorityLost", "b, c cannot be reached"),
+        (replace(NO_QUORUM, quorum=MAJORITY_NOT_HELD), False, "NoLeader", "an election is in progress"),
+        (
+            replace(HEALTHY, quorum=MAJORITY_NOT_HELD),
+            False,
+            "LeaderDoesNotAnswer",
+            "leader b does not respond",
+        ),
         (LEARNER, True, "Learner", "use another member"),
         (replace(LEARNER, leader=None, members=(), quorum=None), False, "NotTold", "no voter's agent"),
         (RETIRED, False, "NotAMember", "the member is retired: it was removed; 3 voters are wanted"),
     ],
     ids=["alone", "election", "unheard", "learner", "learner-untold", "retired"],
 )
-def test_a_member_that_takes_no_clients_says_why(status, healthy, reason, said):
-    assert health.healthy(status) == healthy
-    assert not health.ready(status)
-    condition = health.not_serving(status)
+def test_member_that_is_not_ready_reports_the_reason(status, healthy, reason, message):
+    assert health.is_healthy(status) == healthy
+    assert not health.is_ready(status)
+    condition = health.blocking_condition(status)
     assert condition.reason == reason
-    assert said in condition.message
+    assert message in condition.message
     assert bool(condition.runbook) == (reason in ("MajorityLost", "NoLeader"))
-    assert (condition.status is Truth.UNKNOWN) == (reason in ("NotTold", "NotAMember"))
+    assert (condition.status is ConditionStatus.UNKNOWN) == (reason in ("NotTold", "NotAMember"))
 
 
-def test_a_group_that_can_lose_nobody_more_says_whom_it_lost():
-    thin = replace(
-        STEADY, members=(*STEADY.members[:2], AWAY), quorum=Quorum(size=2, voters=3, healthy=2, held=True)
+def test_cluster_without_failure_tolerance_names_the_unreachable_voters():
+    degraded = replace(
+        HEALTHY,
+        members=(*HEALTHY.members[:2], UNREACHABLE_MEMBER),
+        quorum=Quorum(size=2, voters=3, healthy=2, held=True),
     )
-    assert health.healthy(thin)
-    found = {each.type: each for each in health.conditions(thin)}[health.TOLERANCE]
-    assert (found.status, found.reason) == (Truth.FALSE, "VotersAway")
-    assert "c cannot be reached" in found.message
+    assert health.is_healthy(degraded)
+    condition = {each.type: each for each in health.conditions(degraded)}[health.TOLERANCE]
+    assert (condition.status, condition.reason) == (ConditionStatus.FALSE, "VotersAway")
+    assert "c cannot be reached" in condition.message
 
 
 @pytest.mark.parametrize(
@@ -62,16 +69,16 @@ def test_a_group_that_can_lose_nobody_more_says_whom_it_lost():
     ],
     ids=["well", "no-leader", "full", "damaged"],
 )
-def test_an_alarm_of_etcd_says_what_is_refused(errors, reason):
-    condition = health.takes_writes(errors)
+def test_etcd_alarms_determine_the_writes_condition(errors, reason):
+    condition = health.writes_condition(errors)
     assert condition.reason == reason
-    assert (condition.status is Truth.TRUE) == (reason == "NoAlarm")
+    assert (condition.status is ConditionStatus.TRUE) == (reason == "NoAlarm")
 
 
 @pytest.mark.slow
 @given(ANY_STATUS)
-def test_nothing_is_ready_that_is_not_healthy_and_what_is_not_served_has_a_reason(status):
-    assert health.healthy(status) or not health.ready(status)
-    condition = health.not_serving(status)
-    assert (condition is None) == health.ready(status) or status.role is Role.NONE
+def test_ready_implies_healthy_and_every_blocking_condition_has_a_message(status):
+    assert health.is_healthy(status) or not health.is_ready(status)
+    condition = health.blocking_condition(status)
+    assert (condition is None) == health.is_ready(status) or status.role is Role.NONE
     assert condition is None or condition.message

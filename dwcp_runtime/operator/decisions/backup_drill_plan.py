@@ -12,42 +12,42 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands, snapshot_restore
 from dwcp_runtime.operator.kube.kind import RESTORES
 
-SCHEDULE: Final = "velero.io/schedule-name"
+SCHEDULE_LABEL: Final = "velero.io/schedule-name"
 """The label by which Velero says which schedule made a backup."""
 
-RESTORED_BY: Final = "velero.io/restore-name"
+RESTORE_NAME_LABEL: Final = "velero.io/restore-name"
 """The label by which Velero says which Restore brought an object."""
 
-_HOOK: Final = "rehearsal"
+_HOOK_NAME: Final = "rehearsal"
 
-_OWN_LOCATIONS: Final = (names.BACKUP_LOCATION, names.CROSS_REGION_LOCATION)
+_LOCAL_LOCATIONS: Final = (names.BACKUP_LOCATION, names.CROSS_REGION_LOCATION)
 """Other regions have schedules of the same names, and a restore may have shown their backups here."""
 
-_ENDED: Final = frozenset({"Completed", "PartiallyFailed", "Failed", "FailedValidation"})
+_FINAL_PHASES: Final = frozenset({"Completed", "PartiallyFailed", "Failed", "FailedValidation"})
 
 
 @dataclass(frozen=True, kw_only=True)
-class Source:
+class SourceBackup:
     name: str
-    begun: float
+    started_at: float
     """In seconds since 1970. It holds nothing that was written later."""
 
 
-def newest(backups: Iterable[Manifest]) -> Source | None:
+def newest_backup(backups: Iterable[Manifest]) -> SourceBackup | None:
     """The newest whole backup that the region's own schedules have made."""
-    found = [
-        Source(name=each["metadata"]["name"], begun=_seconds(each["status"]["startTimestamp"]))
+    candidates = [
+        SourceBackup(name=each["metadata"]["name"], started_at=_parse_time(each["status"]["startTimestamp"]))
         for each in backups
         if (each.get("status") or {}).get("phase") == "Completed"
-        and str(each["metadata"].get("labels", {}).get(SCHEDULE, "")).startswith(f"{names.PRODUCT}-")
-        and each["spec"].get("storageLocation") in _OWN_LOCATIONS
+        and str(each["metadata"].get("labels", {}).get(SCHEDULE_LABEL, "")).startswith(f"{names.PRODUCT}-")
+        and each["spec"].get("storageLocation") in _LOCAL_LOCATIONS
     ]
-    return max(found, key=lambda each: each.begun, default=None)
+    return max(candidates, key=lambda each: each.started_at, default=None)
 
 
-def restore(source: Source, *, wait_seconds: int) -> Manifest:
+def restore_manifest(source: SourceBackup, *, wait_seconds: int) -> Manifest:
     """Velero's Restore: the snapshot comes into the drill's namespace, and a group is made of it there."""
-    rehearsal = {
+    exec_hook = {
         "container": names.CONSENSUS_BACKUP_CONTAINER,
         "command": list(commands.REHEARSE_COMMAND),
         "onError": "Fail",
@@ -55,47 +55,47 @@ def restore(source: Source, *, wait_seconds: int) -> Manifest:
         "execTimeout": f"{wait_seconds}s",
     }
     hook = {
-        "name": _HOOK,
+        "name": _HOOK_NAME,
         "includedNamespaces": [names.DRILL_NAMESPACE],
         "includedResources": ["pods"],
-        "postHooks": [{"exec": rehearsal}],
+        "postHooks": [{"exec": exec_hook}],
     }
-    spec = snapshot_restore.spec(names.DRILL_NAMESPACE, backupName=source.name)
-    return RESTORES.made(names.DRILL, spec={**spec, "hooks": {"resources": [hook]}})
+    spec = snapshot_restore.restore_spec(names.DRILL_NAMESPACE, backupName=source.name)
+    return RESTORES.manifest(names.DRILL, spec={**spec, "hooks": {"resources": [hook]}})
 
 
-def is_drill(found: Manifest) -> bool:
+def is_drill_restore(restore: Manifest) -> bool:
     """Whether a Restore is one that `restore` gives. People may have made one of its name."""
-    hooks = (found["spec"].get("hooks") or {}).get("resources") or ()
+    hooks = (restore["spec"].get("hooks") or {}).get("resources") or ()
     return [(each["name"], each.get("includedNamespaces")) for each in hooks] == [
-        (_HOOK, [names.DRILL_NAMESPACE])
+        (_HOOK_NAME, [names.DRILL_NAMESPACE])
     ]
 
 
-def ended(restored: Manifest) -> bool:
+def is_finished(restore: Manifest) -> bool:
     """Whether Velero has done all that it will do."""
-    return _status(restored).get("phase") in _ENDED
+    return _status(restore).get("phase") in _FINAL_PHASES
 
 
-def problem(restored: Manifest) -> str | None:
+def failure_reason(restore: Manifest) -> str | None:
     """Why an ended restore is no recovery; None if it is one."""
-    status = _status(restored)
+    status = _status(restore)
     phase, hooks = status["phase"], status.get("hookStatus") or {}
-    backup = restored["spec"]["backupName"]
+    backup = restore["spec"]["backupName"]
     if hooks.get("hooksFailed"):
         return f"etcd could not start from the snapshot in {backup}; see `velero restore logs {names.DRILL}`"
     if phase != "Completed":
-        said = [*(status.get("validationErrors") or ()), status.get("failureReason") or ""]
-        why = "; ".join(filter(None, said)) or f"see `velero restore logs {names.DRILL}`"
-        return f"the restore of {backup} finished in phase {phase}: {why}"
+        errors = [*(status.get("validationErrors") or ()), status.get("failureReason") or ""]
+        details = "; ".join(filter(None, errors)) or f"see `velero restore logs {names.DRILL}`"
+        return f"the restore of {backup} finished in phase {phase}: {details}"
     if not hooks.get("hooksAttempted"):
         return f"{backup} contains no etcd snapshot"
     return None
 
 
-def _status(restored: Manifest) -> dict[str, Any]:
-    return restored.get("status") or {}
+def _status(restore: Manifest) -> dict[str, Any]:
+    return restore.get("status") or {}
 
 
-def _seconds(timestamp: str) -> float:
+def _parse_time(timestamp: str) -> float:
     return datetime.fromisoformat(timestamp).timestamp()

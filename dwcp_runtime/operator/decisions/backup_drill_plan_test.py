@@ -1,9 +1,9 @@
 import pytest
 
 from dwcp_runtime.operator.decisions import backup_drill_plan
-from dwcp_runtime.operator.decisions.backup_drill_plan import Source
+from dwcp_runtime.operator.decisions.backup_drill_plan import SourceBackup
 
-SOURCE = Source(name="novacron-hourly-backup-1", begun=0.0)
+SOURCE = SourceBackup(name="novacron-hourly-backup-1", started_at=0.0)
 
 
 def backup(name, minute, *, phase="Completed", location="novacron", schedule="novacron-hourly-backup"):
@@ -14,12 +14,15 @@ def backup(name, minute, *, phase="Completed", location="novacron", schedule="no
     }
 
 
-def restored(phase, **status):
-    return {**backup_drill_plan.restore(SOURCE, wait_seconds=60), "status": {"phase": phase, **status}}
+def finished_restore(phase, **status):
+    return {
+        **backup_drill_plan.restore_manifest(SOURCE, wait_seconds=60),
+        "status": {"phase": phase, **status},
+    }
 
 
-def test_the_newest_whole_backup_of_the_region_itself_is_taken():
-    found = backup_drill_plan.newest(
+def test_drill_picks_newest_completed_backup_of_its_own_region():
+    source = backup_drill_plan.newest_backup(
         [
             backup("old", 1),
             backup("newest", 3),
@@ -30,12 +33,12 @@ def test_the_newest_whole_backup_of_the_region_itself_is_taken():
             {"metadata": {"name": "new"}, "spec": {}},
         ]
     )
-    assert found == Source(name="newest", begun=180.0)
-    assert backup_drill_plan.newest([]) is None
+    assert source == SourceBackup(name="newest", started_at=180.0)
+    assert backup_drill_plan.newest_backup([]) is None
 
 
-def test_only_the_pod_with_the_snapshot_comes_back_and_only_into_the_drills_namespace():
-    spec = backup_drill_plan.restore(SOURCE, wait_seconds=60)["spec"]
+def test_drill_restores_only_the_snapshot_pod_into_the_drill_namespace():
+    spec = backup_drill_plan.restore_manifest(SOURCE, wait_seconds=60)["spec"]
     assert spec["includedResources"] == ["pods"]
     assert spec["labelSelector"] == {"matchLabels": {"app": "novacron-consensus-backup"}}
     assert spec["namespaceMapping"] == {"novacron": "novacron-drill"}
@@ -43,7 +46,7 @@ def test_only_the_pod_with_the_snapshot_comes_back_and_only_into_the_drills_name
 
 
 @pytest.mark.parametrize(
-    ("phase", "status", "said"),
+    ("phase", "status", "message"),
     [
         ("Completed", {}, "contains no etcd snapshot"),
         ("PartiallyFailed", {"hookStatus": {"hooksAttempted": 1, "hooksFailed": 1}}, "etcd could not start"),
@@ -52,5 +55,5 @@ def test_only_the_pod_with_the_snapshot_comes_back_and_only_into_the_drills_name
         ("PartiallyFailed", {"errors": 2}, "velero restore logs novacron-drill"),
     ],
 )
-def test_any_other_end_is_a_failure_with_its_reason(phase, status, said):
-    assert said in backup_drill_plan.problem(restored(phase, **status))
+def test_unsuccessful_restore_fails_the_drill_with_its_reason(phase, status, message):
+    assert message in backup_drill_plan.failure_reason(finished_restore(phase, **status))

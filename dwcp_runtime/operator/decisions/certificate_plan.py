@@ -23,56 +23,56 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from charts_py.contract.access.certificates import LIFETIME, RENEW_BEFORE
-from dwcp_runtime.process.certificate_names import names_of
+from dwcp_runtime.process.certificate_names import subject_alt_names
 from dwcp_runtime.process.tls_check import certificates
 
-AUTHORITY_LIFETIME: Final = 10 * LIFETIME
+CA_LIFETIME: Final = 10 * LIFETIME
 """Far longer than that of a certificate, which must not outlive its authority."""
 
-REPLACE_AUTHORITY_BEFORE: Final = 2 * LIFETIME
-SPREAD_SECONDS: Final = 600.0
+ROTATE_CA_BEFORE: Final = 2 * LIFETIME
+SECRET_PROPAGATION_SECONDS: Final = 600.0
 """How long a changed Secret may take until all pods have it: the kubelet looks about once a minute."""
 
-OVERLAP_SECONDS: Final = 86400.0
+CA_OVERLAP_SECONDS: Final = 86400.0
 """How long an old authority is still trusted after the last certificate of it was replaced."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Files:
+class TlsSecret:
     """What a Secret holds, all in PEM."""
 
     certificate: bytes
     key: bytes
-    authorities: bytes
+    ca_bundle: bytes
     """`ca.crt`: everybody whose certificates are taken."""
-    changed: float
+    changed_at: float
     """When the Secret was last written, in seconds since 1970."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Issue:
+class IssueCertificate:
     """A new certificate with a new key."""
 
-    authorities: bytes
-    why: str
+    ca_bundle: bytes
+    reason: str
 
 
 @dataclass(frozen=True, kw_only=True)
-class Trust:
+class UpdateCaBundle:
     """Other authorities; certificate and key stay."""
 
-    authorities: bytes
-    why: str
+    ca_bundle: bytes
+    reason: str
 
 
 @dataclass(frozen=True, kw_only=True)
-class Keep:
+class Wait:
     """Nothing to do until `until`, in seconds since 1970."""
 
     until: float
 
 
-def read(pem: bytes) -> x509.Certificate | None:
+def parse_certificate(pem: bytes) -> x509.Certificate | None:
     """The first certificate; None if there is none that can be read."""
     try:
         return x509.load_pem_x509_certificate(pem)
@@ -80,82 +80,84 @@ def read(pem: bytes) -> x509.Certificate | None:
         return None
 
 
-def end_of(certificate: x509.Certificate) -> float:
+def expiry_time(certificate: x509.Certificate) -> float:
     """In seconds since 1970."""
     return certificate.not_valid_after_utc.timestamp()
 
 
-def why_replace_authority(found: Files | None, now: float) -> str | None:
+def ca_rotation_reason(secret: TlsSecret | None, now: float) -> str | None:
     """Why a region needs a new authority; None if it has a good one."""
-    if found is None:
+    if secret is None:
         return "no certificate existed"
-    authority = read(found.certificate)
-    if authority is None or not _fits(authority, found.key):
+    ca = parse_certificate(secret.certificate)
+    if ca is None or not _key_matches(ca, secret.key):
         return "the Secret had no valid certificate and key pair"
-    end = end_of(authority)
-    if end - now <= REPLACE_AUTHORITY_BEFORE.total_seconds():
-        return f"the previous CA expires at {_day(end)}"
+    expires_at = expiry_time(ca)
+    if expires_at - now <= ROTATE_CA_BEFORE.total_seconds():
+        return f"the previous CA expires at {_format_date(expires_at)}"
     return None
 
 
 def next_step(
-    found: Files | None, *, authority: bytes, wanted: Collection[str], now: float, taken_up: bool
-) -> Issue | Trust | Keep:
+    secret: TlsSecret | None, *, ca: bytes, dns_names: Collection[str], now: float, ca_trusted: bool
+) -> IssueCertificate | UpdateCaBundle | Wait:
     """What is next for the Secret of one workload.
 
     authority: the region's, in PEM. wanted: the names that the certificate must have. taken_up: whether all
     who use the Secret are known to trust its `ca.crt`, or can't be asked.
     """
-    own = _certificates(authority)[0]
-    certificate = None if found is None else read(found.certificate)
-    if found is None or certificate is None or not _fits(certificate, found.key):
-        others = () if found is None else _good(found.authorities, now)
-        why = (
-            "no certificate existed" if found is None else "the Secret had no valid certificate and key pair"
+    current_ca = _split_bundle(ca)[0]
+    certificate = None if secret is None else parse_certificate(secret.certificate)
+    if secret is None or certificate is None or not _key_matches(certificate, secret.key):
+        other_cas = () if secret is None else _unexpired(secret.ca_bundle, now)
+        reason = (
+            "no certificate existed" if secret is None else "the Secret had no valid certificate and key pair"
         )
-        return Issue(authorities=_joined(own, *others), why=why)
-    end = end_of(certificate)
-    trusted = _certificates(found.authorities)
-    if own not in trusted:
-        return Trust(
-            authorities=_joined(own, *_good(found.authorities, now)),
-            why="added the region's new CA to ca.crt, because all workloads must trust it before it signs "
+        return IssueCertificate(ca_bundle=_join_bundle(current_ca, *other_cas), reason=reason)
+    expires_at = expiry_time(certificate)
+    trusted = _split_bundle(secret.ca_bundle)
+    if current_ca not in trusted:
+        return UpdateCaBundle(
+            ca_bundle=_join_bundle(current_ca, *_unexpired(secret.ca_bundle, now)),
+            reason="added the region's new CA to ca.crt, because all workloads must trust it before it signs "
             "certificates",
         )
-    due = _why_renew(certificate, own, wanted, now)
-    if due is not None:
-        spread = found.changed + SPREAD_SECONDS
+    renewal_reason = _renewal_reason(certificate, current_ca, dns_names, now)
+    if renewal_reason is not None:
+        propagated_at = secret.changed_at + SECRET_PROPAGATION_SECONDS
         # Where the old certificate is refused already, waiting would help nobody.
-        if len(trusted) == 1 or end <= now or (taken_up and spread <= now):
-            return Issue(authorities=found.authorities, why=due)
-        return Keep(until=max(spread, now + 10.0))
-    renew = end - RENEW_BEFORE.total_seconds()
+        if len(trusted) == 1 or expires_at <= now or (ca_trusted and propagated_at <= now):
+            return IssueCertificate(ca_bundle=secret.ca_bundle, reason=renewal_reason)
+        return Wait(until=max(propagated_at, now + 10.0))
+    renew_at = expires_at - RENEW_BEFORE.total_seconds()
     if len(trusted) > 1:
-        overlap = found.changed + OVERLAP_SECONDS
-        if overlap <= now:
-            return Trust(
-                authorities=_joined(own),
-                why="removed the previous CA from ca.crt, because no certificate signed by it is still in "
+        overlap_ends_at = secret.changed_at + CA_OVERLAP_SECONDS
+        if overlap_ends_at <= now:
+            return UpdateCaBundle(
+                ca_bundle=_join_bundle(current_ca),
+                reason="removed the previous CA from ca.crt, because no certificate signed by it is still in "
                 "use",
             )
-        return Keep(until=min(renew, overlap))
-    return Keep(until=renew)
+        return Wait(until=min(renew_at, overlap_ends_at))
+    return Wait(until=renew_at)
 
 
-def _why_renew(certificate: x509.Certificate, own: bytes, wanted: Collection[str], now: float) -> str | None:
-    end = end_of(certificate)
-    if end - now <= RENEW_BEFORE.total_seconds():
-        return f"the previous certificate expires at {_day(end)}"
-    missing = sorted({name.lower() for name in wanted} - names_of(certificate))
+def _renewal_reason(
+    certificate: x509.Certificate, current_ca: bytes, dns_names: Collection[str], now: float
+) -> str | None:
+    expires_at = expiry_time(certificate)
+    if expires_at - now <= RENEW_BEFORE.total_seconds():
+        return f"the previous certificate expires at {_format_date(expires_at)}"
+    missing = sorted({name.lower() for name in dns_names} - subject_alt_names(certificate))
     if missing:
         return f"the previous certificate lacked the name {missing[0]}"
-    issuer = read(own)
-    if issuer is None or not _signed_by(certificate, issuer):
+    issuer = parse_certificate(current_ca)
+    if issuer is None or not _is_signed_by(certificate, issuer):
         return "the previous certificate was signed by another CA"
     return None
 
 
-def _signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
+def _is_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     try:
         certificate.verify_directly_issued_by(issuer)
     except (ValueError, TypeError, InvalidSignature):
@@ -163,27 +165,29 @@ def _signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     return True
 
 
-def _fits(certificate: x509.Certificate, key: bytes) -> bool:
+def _key_matches(certificate: x509.Certificate, key: bytes) -> bool:
     try:
         return load_pem_private_key(key, None).public_key() == certificate.public_key()
     except (ValueError, TypeError):
         return False
 
 
-def _good(authorities: bytes, now: float) -> tuple[bytes, ...]:
+def _unexpired(ca_bundle: bytes, now: float) -> tuple[bytes, ...]:
     """Those that have not ended."""
     return tuple(
-        pem for pem in _certificates(authorities) if (found := read(pem)) is not None and end_of(found) > now
+        pem
+        for pem in _split_bundle(ca_bundle)
+        if (certificate := parse_certificate(pem)) is not None and expiry_time(certificate) > now
     )
 
 
-def _certificates(pem: bytes) -> tuple[bytes, ...]:
+def _split_bundle(pem: bytes) -> tuple[bytes, ...]:
     return tuple(each + b"\n" for each in certificates(pem))
 
 
-def _joined(*certificates: bytes) -> bytes:
+def _join_bundle(*certificates: bytes) -> bytes:
     return b"".join(dict.fromkeys(certificates))
 
 
-def _day(moment: float) -> str:
-    return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%d")
+def _format_date(timestamp: float) -> str:
+    return datetime.fromtimestamp(timestamp, UTC).strftime("%Y-%m-%d")

@@ -6,100 +6,102 @@ from cryptography import x509
 from charts_py.contract.access.certificates import LIFETIME, RENEW_BEFORE
 from dwcp_runtime.operator import certificate_issuer
 from dwcp_runtime.operator.decisions.certificate_plan import (
-    AUTHORITY_LIFETIME,
-    OVERLAP_SECONDS,
-    REPLACE_AUTHORITY_BEFORE,
-    SPREAD_SECONDS,
-    Files,
-    Issue,
-    Keep,
-    Trust,
+    CA_LIFETIME,
+    CA_OVERLAP_SECONDS,
+    ROTATE_CA_BEFORE,
+    SECRET_PROPAGATION_SECONDS,
+    IssueCertificate,
+    TlsSecret,
+    UpdateCaBundle,
+    Wait,
+    ca_rotation_reason,
     next_step,
-    why_replace_authority,
 )
 
 NOW = 1_800_000_000.0
 DAY = 86400.0
 NAMES = ("a.example", "b.example")
 
-OLD, NEW = (certificate_issuer.authority("lab", "lab-1", NOW) for _ in range(2))
-OLDS, NEWS = OLD.certificate, NEW.certificate
+OLD_CA, NEW_CA = (certificate_issuer.create_ca("lab", "lab-1", NOW) for _ in range(2))
+OLD_CA_PEM, NEW_CA_PEM = OLD_CA.certificate, NEW_CA.certificate
 
 
-def files(*, by=OLD, trusted=OLDS, issued=NOW):
-    pair = certificate_issuer.certificate(by, NAMES, issued)
-    return Files(certificate=pair.certificate, key=pair.key, authorities=trusted, changed=NOW)
+def tls_secret(*, signer=OLD_CA, trusted=OLD_CA_PEM, issued=NOW):
+    pair = certificate_issuer.issue_certificate(signer, NAMES, issued)
+    return TlsSecret(certificate=pair.certificate, key=pair.key, ca_bundle=trusted, changed_at=NOW)
 
 
-def step(found, *, authority=OLDS, now=NOW, taken_up=True, wanted=NAMES):
-    return next_step(found, authority=authority, wanted=wanted, now=now, taken_up=taken_up)
+def step(secret, *, ca=OLD_CA_PEM, now=NOW, ca_trusted=True, dns_names=NAMES):
+    return next_step(secret, ca=ca, dns_names=dns_names, now=now, ca_trusted=ca_trusted)
 
 
-def test_a_workload_without_a_certificate_gets_one_at_once():
-    assert step(None) == Issue(authorities=OLDS, why="no certificate existed")
+def test_missing_certificate_is_issued_immediately():
+    assert step(None) == IssueCertificate(ca_bundle=OLD_CA_PEM, reason="no certificate existed")
 
 
 @pytest.mark.parametrize("broken", ["certificate", "key"])
-def test_files_that_do_not_belong_together_are_made_anew(broken):
-    found = vars(files()) | {broken: b"nonsense"}
+def test_invalid_certificate_or_key_is_reissued(broken):
+    fields = vars(tls_secret()) | {broken: b"nonsense"}
 
-    assert isinstance(step(Files(**found)), Issue)
-
-
-def test_a_certificate_is_left_alone_until_thirty_days_before_its_end():
-    found, renew = files(), NOW + (LIFETIME - RENEW_BEFORE).total_seconds()
-
-    assert step(found) == Keep(until=renew)
-    assert isinstance(step(found, now=renew - 1), Keep)
-    assert "expires at" in step(found, now=renew).why
+    assert isinstance(step(TlsSecret(**fields)), IssueCertificate)
 
 
-def test_a_certificate_gets_a_name_that_it_lacks_and_keeps_one_that_it_no_longer_needs():
+def test_certificate_is_renewed_thirty_days_before_expiry():
+    secret, renew_at = tls_secret(), NOW + (LIFETIME - RENEW_BEFORE).total_seconds()
+
+    assert step(secret) == Wait(until=renew_at)
+    assert isinstance(step(secret, now=renew_at - 1), Wait)
+    assert "expires at" in step(secret, now=renew_at).reason
+
+
+def test_certificate_is_reissued_for_a_missing_name_but_not_for_an_extra_one():
     assert (
-        step(files(), wanted=(*NAMES, "c.example")).why
+        step(tls_secret(), dns_names=(*NAMES, "c.example")).reason
         == "the previous certificate lacked the name c.example"
     )
-    assert isinstance(step(files(), wanted=NAMES[:1]), Keep)
+    assert isinstance(step(tls_secret(), dns_names=NAMES[:1]), Wait)
 
 
-def test_an_authority_is_replaced_without_anybody_refusing_anybody():
-    first = step(files(), authority=NEWS)
-    assert isinstance(first, Trust)
-    assert first.authorities == NEWS + OLDS
+def test_ca_rotation_distributes_trust_before_reissuing_and_drops_the_old_ca_last():
+    first = step(tls_secret(), ca=NEW_CA_PEM)
+    assert isinstance(first, UpdateCaBundle)
+    assert first.ca_bundle == NEW_CA_PEM + OLD_CA_PEM
 
-    spreading = files(trusted=first.authorities)
-    assert isinstance(step(spreading, authority=NEWS, now=NOW + SPREAD_SECONDS - 1), Keep)
-    later = NOW + SPREAD_SECONDS
-    assert isinstance(step(spreading, authority=NEWS, now=later, taken_up=False), Keep)
-    second = step(spreading, authority=NEWS, now=later)
-    assert second == Issue(authorities=NEWS + OLDS, why="the previous certificate was signed by another CA")
+    propagating = tls_secret(trusted=first.ca_bundle)
+    assert isinstance(step(propagating, ca=NEW_CA_PEM, now=NOW + SECRET_PROPAGATION_SECONDS - 1), Wait)
+    later = NOW + SECRET_PROPAGATION_SECONDS
+    assert isinstance(step(propagating, ca=NEW_CA_PEM, now=later, ca_trusted=False), Wait)
+    second = step(propagating, ca=NEW_CA_PEM, now=later)
+    assert second == IssueCertificate(
+        ca_bundle=NEW_CA_PEM + OLD_CA_PEM, reason="the previous certificate was signed by another CA"
+    )
 
-    signed = files(by=NEW, trusted=second.authorities)
-    assert step(signed, authority=NEWS) == Keep(until=NOW + OVERLAP_SECONDS)
-    third = step(signed, authority=NEWS, now=NOW + OVERLAP_SECONDS)
-    assert isinstance(third, Trust)
-    assert third.authorities == NEWS
-    assert isinstance(step(files(by=NEW, trusted=NEWS), authority=NEWS), Keep)
-
-
-def test_a_certificate_that_everybody_refuses_already_waits_for_nothing():
-    found = files(trusted=NEWS + OLDS, issued=NOW - 100 * DAY)
-
-    assert isinstance(step(found, authority=NEWS, taken_up=False), Issue)
+    signed = tls_secret(signer=NEW_CA, trusted=second.ca_bundle)
+    assert step(signed, ca=NEW_CA_PEM) == Wait(until=NOW + CA_OVERLAP_SECONDS)
+    third = step(signed, ca=NEW_CA_PEM, now=NOW + CA_OVERLAP_SECONDS)
+    assert isinstance(third, UpdateCaBundle)
+    assert third.ca_bundle == NEW_CA_PEM
+    assert isinstance(step(tls_secret(signer=NEW_CA, trusted=NEW_CA_PEM), ca=NEW_CA_PEM), Wait)
 
 
-def test_an_authority_is_replaced_without_its_key_and_long_before_a_certificate_could_outlive_it():
-    kept = Files(certificate=OLD.certificate, key=OLD.key, authorities=OLDS, changed=NOW)
-    due = NOW + (AUTHORITY_LIFETIME - REPLACE_AUTHORITY_BEFORE).total_seconds()
+def test_expired_certificate_is_reissued_without_waiting_for_ca_rotation():
+    secret = tls_secret(trusted=NEW_CA_PEM + OLD_CA_PEM, issued=NOW - 100 * DAY)
 
-    assert why_replace_authority(None, NOW) == "no certificate existed"
-    assert why_replace_authority(replace(kept, key=NEW.key), NOW)
-    assert why_replace_authority(kept, due - 60) is None
-    assert "expires at" in why_replace_authority(kept, due)
-    assert REPLACE_AUTHORITY_BEFORE > LIFETIME
+    assert isinstance(step(secret, ca=NEW_CA_PEM, ca_trusted=False), IssueCertificate)
 
 
-def test_no_two_authorities_have_the_same_name_however_long_that_is():
-    made = [certificate_issuer.authority("e" * 63, "r" * 31, NOW) for _ in range(2)]
+def test_ca_is_rotated_if_its_key_is_wrong_or_a_certificate_could_outlive_it():
+    secret = TlsSecret(certificate=OLD_CA.certificate, key=OLD_CA.key, ca_bundle=OLD_CA_PEM, changed_at=NOW)
+    due = NOW + (CA_LIFETIME - ROTATE_CA_BEFORE).total_seconds()
 
-    assert len({x509.load_pem_x509_certificate(pair.certificate).subject for pair in made}) == 2
+    assert ca_rotation_reason(None, NOW) == "no certificate existed"
+    assert ca_rotation_reason(replace(secret, key=NEW_CA.key), NOW)
+    assert ca_rotation_reason(secret, due - 60) is None
+    assert "expires at" in ca_rotation_reason(secret, due)
+    assert ROTATE_CA_BEFORE > LIFETIME
+
+
+def test_ca_subjects_are_unique_even_with_maximum_length_names():
+    cas = [certificate_issuer.create_ca("e" * 63, "r" * 31, NOW) for _ in range(2)]
+
+    assert len({x509.load_pem_x509_certificate(pair.certificate).subject for pair in cas}) == 2

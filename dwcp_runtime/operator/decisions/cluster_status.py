@@ -11,13 +11,19 @@ from dataclasses import replace
 from typing import Any
 
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.operator.decisions.conditions import Part, State, condition, holds, judged
-from dwcp_runtime.operator.decisions.region_status import progressed
+from dwcp_runtime.operator.decisions.conditions import (
+    ComponentHealth,
+    Health,
+    build_conditions,
+    find_condition,
+    is_condition_true,
+)
+from dwcp_runtime.operator.decisions.region_status import last_progress_time
 
 GITOPS = "GitOps"
 
-NOT_MANAGED = Part(
-    State.BROKEN,
+NOT_MANAGED = ComponentHealth(
+    Health.DEGRADED,
     "NotManaged",
     "no controller in this cluster deploys regions. Run `novacron operator deployment | kubectl apply -f "
     "-` and apply a NovaCronCluster, or deploy from Git and set management: GitOps",
@@ -25,61 +31,65 @@ NOT_MANAGED = Part(
 """What is to be said of an object with `management: Operator`."""
 
 
-def status(cluster: Manifest, region: Manifest | None, now: float) -> dict[str, Any]:
+def build_status(cluster: Manifest, region: Manifest | None, now: float) -> dict[str, Any]:
     """The whole `status`. region: the NovaCronRegion of this cluster, with its newest status."""
-    spec, there = cluster["spec"], (region or {}).get("status") or {}
+    spec, region_status = cluster["spec"], (region or {}).get("status") or {}
     listed = [each["name"] for each in spec["regions"]]
-    here = region["metadata"]["name"] if region is not None else None
-    part = _here(region, listed)
-    part = replace(part, message=part.message + _scaled(spec, region))
-    found: dict[str, Any] = {
-        **judged(cluster, [part], now, progressed=progressed(there)),
+    local_name = region["metadata"]["name"] if region is not None else None
+    health = _local_region_health(region, listed)
+    health = replace(health, message=health.message + _ignored_scale_note(spec, region))
+    status: dict[str, Any] = {
+        **build_conditions(cluster, [health], now, last_progress=last_progress_time(region_status)),
         "regions": [
-            {"name": name, "ready": part.state is State.READY, "message": part.message}
-            if name == here
+            {"name": name, "ready": health.state is Health.READY, "message": health.message}
+            if name == local_name
             else {"name": name, "message": "runs in another cluster; see the NovaCronRegion there"}
             for name in listed
         ],
     }
-    members = there.get("consensus")
-    if members and here in listed:
-        found["consensus"] = members
-    return found
+    members = region_status.get("consensus")
+    if members and local_name in listed:
+        status["consensus"] = members
+    return status
 
 
-def _here(region: Manifest | None, listed: list[str]) -> Part:
+def _local_region_health(region: Manifest | None, listed: list[str]) -> ComponentHealth:
     if region is None or region["metadata"]["name"] not in listed:
-        return Part(
-            State.CHANGING,
+        return ComponentHealth(
+            Health.PROGRESSING,
             "RegionMissing",
             "this cluster does not have a NovaCronRegion for any listed region yet",
         )
-    found = region.get("status") or {}
-    name, ready = region["metadata"]["name"], condition(found, "Ready")
-    if not ready or found.get("observedGeneration") != region["metadata"]["generation"]:
-        return Part(State.CHANGING, "RegionNotObserved", f"{name}: not reconciled yet")
-    told = f"{name}: {ready['message']}"
-    if holds(found, "Ready"):
+    status = region.get("status") or {}
+    name, ready = region["metadata"]["name"], find_condition(status, "Ready")
+    if not ready or status.get("observedGeneration") != region["metadata"]["generation"]:
+        return ComponentHealth(Health.PROGRESSING, "RegionNotObserved", f"{name}: not reconciled yet")
+    message = f"{name}: {ready['message']}"
+    if is_condition_true(status, "Ready"):
         others = ", ".join(each for each in listed if each != name)
-        more = f"; regions in other clusters are not observed from here: {others}" if others else ""
-        return Part(State.READY, "RegionReady", told + more)
-    return Part(State.BROKEN if holds(found, "Degraded") else State.CHANGING, ready["reason"], told)
+        suffix = f"; regions in other clusters are not observed from here: {others}" if others else ""
+        return ComponentHealth(Health.READY, "RegionReady", message + suffix)
+    return ComponentHealth(
+        Health.DEGRADED if is_condition_true(status, "Degraded") else Health.PROGRESSING,
+        ready["reason"],
+        message,
+    )
 
 
-def _scaled(spec: Mapping[str, Any], region: Manifest | None) -> str:
+def _ignored_scale_note(spec: Mapping[str, Any], region: Manifest | None) -> str:
     """What to tell whoever has scaled the cluster: its number is the home region's, and only that one's own
     object is obeyed."""
-    here = _nodes(spec)
-    wanted = _nodes(region["spec"]) if region is not None else None
-    if region is None or here is None or wanted is None or here == wanted:
+    cluster_nodes = _acp_nodes(spec)
+    region_nodes = _acp_nodes(region["spec"]) if region is not None else None
+    if region is None or cluster_nodes is None or region_nodes is None or cluster_nodes == region_nodes:
         return ""
     return (
-        f"; dwcp.acp.nodes is {here} on this object but has no effect, because the region specifies "
-        f"{wanted} consensus members. Change the fleet file, or run `kubectl scale "
+        f"; dwcp.acp.nodes is {cluster_nodes} on this object but has no effect, because the region specifies "
+        f"{region_nodes} consensus members. Change the fleet file, or run `kubectl scale "
         f"novacronregion/{region['metadata']['name']}`"
     )
 
 
-def _nodes(spec: Mapping[str, Any]) -> int | None:
-    found: int | None = spec.get("dwcp", {}).get("acp", {}).get("nodes")
-    return found
+def _acp_nodes(spec: Mapping[str, Any]) -> int | None:
+    nodes: int | None = spec.get("dwcp", {}).get("acp", {}).get("nodes")
+    return nodes

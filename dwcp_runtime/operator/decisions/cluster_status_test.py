@@ -1,5 +1,11 @@
-from dwcp_runtime.operator.decisions.cluster_status import status
-from dwcp_runtime.operator.decisions.conditions import PATIENCE_SECONDS, Part, State, judged, stamp
+from dwcp_runtime.operator.decisions.cluster_status import build_status
+from dwcp_runtime.operator.decisions.conditions import (
+    PROGRESS_DEADLINE_SECONDS,
+    ComponentHealth,
+    Health,
+    build_conditions,
+    format_time,
+)
 
 NOW = 1_800_000_000.0
 
@@ -10,43 +16,43 @@ def cluster(*regions):
 
 
 def region(state, *, observed=2):
-    found = {"metadata": {"name": "lab-1", "generation": 2}, "spec": {}}
-    made = judged(found, [Part(state, "ApiRollsOut", "API: 1 of 2 pods")], NOW)
-    return {**found, "status": {**made, "observedGeneration": observed, "consensus": {"members": 3}}}
+    manifest = {"metadata": {"name": "lab-1", "generation": 2}, "spec": {}}
+    conditions = build_conditions(manifest, [ComponentHealth(state, "ApiRollsOut", "API: 1 of 2 pods")], NOW)
+    return {**manifest, "status": {**conditions, "observedGeneration": observed, "consensus": {"members": 3}}}
 
 
-def ready(found):
-    return found["conditions"][0]["status"], found["conditions"][0]["reason"]
+def ready(status):
+    return status["conditions"][0]["status"], status["conditions"][0]["reason"]
 
 
-def test_a_cluster_is_as_ready_as_its_region_here():
-    assert ready(status(cluster("lab-1"), region(State.READY), NOW)) == ("True", "AllReady")
-    assert ready(status(cluster("lab-1"), region(State.CHANGING), NOW)) == ("False", "ApiRollsOut")
-    assert ready(status(cluster("lab-1"), region(State.READY, observed=1), NOW))[0] == "False"
-    assert ready(status(cluster("lab-1"), None, NOW)) == ("False", "RegionMissing")
+def test_cluster_readiness_follows_its_local_region():
+    assert ready(build_status(cluster("lab-1"), region(Health.READY), NOW)) == ("True", "AllReady")
+    assert ready(build_status(cluster("lab-1"), region(Health.PROGRESSING), NOW)) == ("False", "ApiRollsOut")
+    assert ready(build_status(cluster("lab-1"), region(Health.READY, observed=1), NOW))[0] == "False"
+    assert ready(build_status(cluster("lab-1"), None, NOW)) == ("False", "RegionMissing")
 
 
-def test_of_regions_elsewhere_nothing_is_claimed():
-    found = status(cluster("lab-1", "lab-2"), region(State.READY), NOW)
+def test_remote_regions_are_reported_as_not_observed():
+    status = build_status(cluster("lab-1", "lab-2"), region(Health.READY), NOW)
 
-    assert [each.get("ready") for each in found["regions"]] == [True, None]
-    assert "not observed from here: lab-2" in found["conditions"][0]["message"]
-
-
-def test_a_cluster_is_as_patient_as_its_region_while_a_roll_out_goes_on():
-    rolls = region(State.CHANGING)
-    before = status(cluster("lab-1"), rolls, NOW)
-    late = NOW + PATIENCE_SECONDS
-    rolls["status"]["progress"] = {"left": 1, "at": stamp(late - 1)}
-    found = status({**cluster("lab-1"), "status": before}, rolls, late)
-
-    assert {each["type"]: each["status"] for each in found["conditions"]}["Degraded"] == "False"
+    assert [each.get("ready") for each in status["regions"]] == [True, None]
+    assert "not observed from here: lab-2" in status["conditions"][0]["message"]
 
 
-def test_whoever_scales_the_cluster_is_told_that_its_region_decides():
-    scaled, here = cluster("lab-1"), region(State.READY)
-    scaled["spec"]["dwcp"], here["spec"]["dwcp"] = {"acp": {"nodes": 3}}, {"acp": {"nodes": 1}}
-    found = status(scaled, here, NOW)
+def test_cluster_is_not_degraded_while_its_region_makes_progress():
+    rolling_region = region(Health.PROGRESSING)
+    before = build_status(cluster("lab-1"), rolling_region, NOW)
+    late = NOW + PROGRESS_DEADLINE_SECONDS
+    rolling_region["status"]["progress"] = {"left": 1, "at": format_time(late - 1)}
+    status = build_status({**cluster("lab-1"), "status": before}, rolling_region, late)
 
-    assert ready(found) == ("True", "AllReady")
-    assert "kubectl scale novacronregion/lab-1" in found["conditions"][0]["message"]
+    assert {each["type"]: each["status"] for each in status["conditions"]}["Degraded"] == "False"
+
+
+def test_scaling_the_cluster_object_points_the_user_to_the_region():
+    scaled, local_region = cluster("lab-1"), region(Health.READY)
+    scaled["spec"]["dwcp"], local_region["spec"]["dwcp"] = {"acp": {"nodes": 3}}, {"acp": {"nodes": 1}}
+    status = build_status(scaled, local_region, NOW)
+
+    assert ready(status) == ("True", "AllReady")
+    assert "kubectl scale novacronregion/lab-1" in status["conditions"][0]["message"]

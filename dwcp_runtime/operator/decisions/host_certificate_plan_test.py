@@ -5,66 +5,80 @@ from cryptography import x509
 
 from charts_py.contract import names
 from dwcp_runtime.operator import certificate_issuer
-from dwcp_runtime.operator.decisions.certificate_plan import Files, Issue, Keep, Trust, next_step
-from dwcp_runtime.operator.decisions.host_certificate_plan import all_trust, host_plan
+from dwcp_runtime.operator.decisions.certificate_plan import (
+    IssueCertificate,
+    TlsSecret,
+    UpdateCaBundle,
+    Wait,
+    next_step,
+)
+from dwcp_runtime.operator.decisions.host_certificate_plan import all_hosts_trust, plan_host_certificates
 
 NOW = 1_800_000_000.0
 HOUR = 3600.0
-OLD = certificate_issuer.authority("lab", "lab-1", NOW - 1000 * HOUR)
-ONE, TWO = "kvm-1.example", "kvm-2.example"
+OLD_CA = certificate_issuer.create_ca("lab", "lab-1", NOW - 1000 * HOUR)
+HOST_1, HOST_2 = "kvm-1.example", "kvm-2.example"
 
 
-def files(name, by=OLD, now=NOW):
-    pair = certificate_issuer.certificate(by, [name], now)
-    return Files(certificate=pair.certificate, key=pair.key, authorities=by.certificate, changed=now)
+def tls_secret(name, signer=OLD_CA, now=NOW):
+    pair = certificate_issuer.issue_certificate(signer, [name], now)
+    return TlsSecret(certificate=pair.certificate, key=pair.key, ca_bundle=signer.certificate, changed_at=now)
 
 
-def stored(host, found):
-    contents = (found.certificate, found.key, found.authorities)
+def host_entries(host, secret):
+    contents = (secret.certificate, secret.key, secret.ca_bundle)
     return {names.host_file(host, file): each for file, each in zip(names.TLS_FILES, contents, strict=True)}
 
 
-def signed(certificate, authorities):
+def is_trusted(certificate, ca_bundle):
     """Whether who trusts these takes the certificate."""
-    found = x509.load_pem_x509_certificate(certificate)
-    return found.issuer in [each.subject for each in x509.load_pem_x509_certificates(authorities)]
+    parsed = x509.load_pem_x509_certificate(certificate)
+    return parsed.issuer in [each.subject for each in x509.load_pem_x509_certificates(ca_bundle)]
 
 
-def test_each_host_gets_what_is_due_for_it_alone_and_only_what_is_nobodys_goes():
-    data = stored(ONE, files(ONE)) | {"kvm-3.example.tls.key": b""}
-    plan = host_plan(
-        data, {ONE: [ONE], TWO: [TWO]}, agents=files("agents"), authority=OLD.certificate, now=NOW
+def test_plan_issues_only_missing_host_certificates_and_drops_keys_of_removed_hosts():
+    data = host_entries(HOST_1, tls_secret(HOST_1)) | {"kvm-3.example.tls.key": b""}
+    plan = plan_host_certificates(
+        data,
+        {HOST_1: [HOST_1], HOST_2: [HOST_2]},
+        agent_secret=tls_secret("agents"),
+        ca=OLD_CA.certificate,
+        now=NOW,
     )
-    assert {host: type(step) for host, step in plan.steps.items()} == {TWO: Issue}
-    assert plan.gone == ("kvm-3.example.tls.key",)
+    assert {host: type(step) for host, step in plan.steps.items()} == {HOST_2: IssueCertificate}
+    assert plan.stale_keys == ("kvm-3.example.tls.key",)
 
 
 @pytest.mark.slow
-def test_while_an_authority_is_replaced_hosts_that_look_once_an_hour_and_the_store_never_refuse_each_other():
-    new = certificate_issuer.authority("lab", "lab-1", NOW)
-    agents, data, taken = files("agents"), stored(ONE, files(ONE)), stored(ONE, files(ONE))
-    wanted = {ONE: [ONE]}
+def test_hourly_polling_hosts_and_agents_trust_each_other_throughout_ca_rotation():
+    new_ca = certificate_issuer.create_ca("lab", "lab-1", NOW)
+    agents, data, fetched = (
+        tls_secret("agents"),
+        host_entries(HOST_1, tls_secret(HOST_1)),
+        host_entries(HOST_1, tls_secret(HOST_1)),
+    )
+    hosts = {HOST_1: [HOST_1]}
     for minute in range(0, 5 * 24 * 60, 10):
         now = NOW + 60.0 * minute
         if minute == 12 * 60:
             # One more host in the middle of it: what it gets at once is good, too.
-            wanted[TWO] = [TWO]
-        may_sign = all_trust(new.certificate, data, wanted, now)
-        step = next_step(agents, authority=new.certificate, wanted=["agents"], now=now, taken_up=may_sign)
-        if isinstance(step, Issue):
-            agents = replace(files("agents", new, now), authorities=step.authorities)
-        elif isinstance(step, Trust):
-            agents = replace(agents, authorities=step.authorities, changed=now)
-        plan = host_plan(data, wanted, agents=agents, authority=new.certificate, now=now)
-        for host, due in plan.steps.items():
-            found = files(host, new, now) if isinstance(due, Issue) else None
-            data |= stored(host, replace(found, authorities=due.authorities)) if found else {}
-            data[names.host_file(host, "ca.crt")] = due.authorities
-        if minute % 60 == 50 or (TWO in wanted and names.host_file(TWO, "ca.crt") not in taken):
-            taken = dict(data)
-        for host in wanted:
-            assert signed(agents.certificate, taken[names.host_file(host, "ca.crt")]), minute
-            assert signed(taken[names.host_file(host, "tls.crt")], agents.authorities), minute
-    assert agents.authorities == data[names.host_file(ONE, "ca.crt")] == new.certificate
-    assert isinstance(step, Keep)
+            hosts[HOST_2] = [HOST_2]
+        may_sign = all_hosts_trust(new_ca.certificate, data, hosts, now)
+        step = next_step(agents, ca=new_ca.certificate, dns_names=["agents"], now=now, ca_trusted=may_sign)
+        if isinstance(step, IssueCertificate):
+            agents = replace(tls_secret("agents", new_ca, now), ca_bundle=step.ca_bundle)
+        elif isinstance(step, UpdateCaBundle):
+            agents = replace(agents, ca_bundle=step.ca_bundle, changed_at=now)
+        plan = plan_host_certificates(data, hosts, agent_secret=agents, ca=new_ca.certificate, now=now)
+        for host, host_step in plan.steps.items():
+            secret = tls_secret(host, new_ca, now) if isinstance(host_step, IssueCertificate) else None
+            data |= host_entries(host, replace(secret, ca_bundle=host_step.ca_bundle)) if secret else {}
+            data[names.host_file(host, "ca.crt")] = host_step.ca_bundle
+        if minute % 60 == 50 or (HOST_2 in hosts and names.host_file(HOST_2, "ca.crt") not in fetched):
+            fetched = dict(data)
+        for host in hosts:
+            assert is_trusted(agents.certificate, fetched[names.host_file(host, "ca.crt")]), minute
+            assert is_trusted(fetched[names.host_file(host, "tls.crt")], agents.ca_bundle), minute
+    assert agents.ca_bundle == data[names.host_file(HOST_1, "ca.crt")] == new_ca.certificate
+    assert isinstance(step, Wait)
     assert not plan.steps

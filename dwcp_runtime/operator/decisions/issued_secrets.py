@@ -9,54 +9,54 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.operator.decisions.conditions import moment
+from dwcp_runtime.operator.decisions.conditions import parse_time
 from dwcp_runtime.operator.kube.kind import SECRETS, Kind
 
-_CERTIFICATE: Final = "cert-manager.io/certificate-name"
+_CERT_MANAGER_ANNOTATION: Final = "cert-manager.io/certificate-name"
 
 
-def secret(
-    name: str, data: Mapping[str, bytes | None], *, app: str, component: str, of: Kind = SECRETS
+def secret_manifest(
+    name: str, data: Mapping[str, bytes | None], *, app: str, component: str, kind: Kind = SECRETS
 ) -> Manifest:
     """One that the operator makes anew where there is none: no backup needs it. None takes a key away."""
-    marks = {labels.MANAGED_BY_KEY: names.OPERATOR, labels.NO_BACKUP: "true"}
-    return of.made(
+    extra_labels = {labels.MANAGED_BY_KEY: names.OPERATOR, labels.NO_BACKUP: "true"}
+    return kind.manifest(
         name,
-        {**labels.standard(app, component=component), **marks},
+        {**labels.standard(app, component=component), **extra_labels},
         data={key: value and base64.b64encode(value).decode() for key, value in data.items()},
     )
 
 
-def by_operator(metadata: Mapping[str, Any]) -> bool:
+def is_managed_by_operator(metadata: Mapping[str, Any]) -> bool:
     """Whether a region's operator has made an object, in whatever version. Others may have been first, and a
     name isn't proof."""
     return bool((metadata.get("labels") or {}).get(labels.MANAGED_BY_KEY) == names.OPERATOR)
 
 
-def for_region(metadata: Mapping[str, Any]) -> bool:
+def is_issued_for_region(metadata: Mapping[str, Any]) -> bool:
     """Whether it is a Secret of the operator's, or one that cert-manager has made in its place."""
-    return by_operator(metadata) or _CERTIFICATE in (metadata.get("annotations") or {})
+    return is_managed_by_operator(metadata) or _CERT_MANAGER_ANNOTATION in (metadata.get("annotations") or {})
 
 
-def is_foreign(found: Manifest | None) -> bool:
-    return found is not None and not for_region(found["metadata"])
+def is_foreign(secret: Manifest | None) -> bool:
+    return secret is not None and not is_issued_for_region(secret["metadata"])
 
 
-def content(found: Manifest | None) -> dict[str, bytes]:
+def decode_data(secret: Manifest | None) -> dict[str, bytes]:
     """What can't be read is empty."""
-    return {key: _decoded(value) for key, value in ((found or {}).get("data") or {}).items()}
+    return {key: _decode(value) for key, value in ((secret or {}).get("data") or {}).items()}
 
 
-def changed(found: Manifest) -> float:
+def last_changed(secret: Manifest) -> float:
     """When the operator last wrote it, in seconds since 1970."""
-    metadata = found["metadata"]
+    metadata = secret["metadata"]
     try:
-        return moment((metadata.get("annotations") or {})[labels.CHANGED])
+        return parse_time((metadata.get("annotations") or {})[labels.CHANGED])
     except (KeyError, ValueError):
-        return moment(metadata["creationTimestamp"])
+        return parse_time(metadata["creationTimestamp"])
 
 
-def _decoded(value: str | None) -> bytes:
+def _decode(value: str | None) -> bytes:
     try:
         return base64.b64decode(value or "", validate=True)
     except binascii.Error:

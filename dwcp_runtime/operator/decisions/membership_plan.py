@@ -16,24 +16,24 @@ from dataclasses import asdict, dataclass
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
-from dwcp_runtime.consensus_client.status import GroupStatus
+from dwcp_runtime.consensus_client.status import ClusterStatus
 
 
-def leading(reports: Iterable[GroupStatus]) -> GroupStatus | None:
+def leader_report(reports: Iterable[ClusterStatus]) -> ClusterStatus | None:
     """What the leader of a group with a quorum says; it knows best. None without one."""
-    return next((report for report in reports if report.leads), None)
+    return next((report for report in reports if report.is_leader), None)
 
 
-def places(reports: Collection[GroupStatus]) -> int:
+def required_pods(reports: Collection[ClusterStatus]) -> int:
     """How many pods there must be for each member that is known to have its own."""
-    leader = leading(reports)
-    known = leader.members if leader else [member for report in reports for member in report.members]
-    ordinals = [member.name.rpartition("-")[2] for member in known]
+    leader = leader_report(reports)
+    members = leader.members if leader else [member for report in reports for member in report.members]
+    ordinals = [member.name.rpartition("-")[2] for member in members]
     return max((int(ordinal) + 1 for ordinal in ordinals if ordinal.isdecimal()), default=0)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Wanted:
+class DesiredVoters:
     """What holds, and on what it was decided."""
 
     voters: int
@@ -42,69 +42,73 @@ class Wanted:
     pods: int
     """`spec.replicas` of the StatefulSet."""
 
-    def document(self) -> dict[str, int]:
+    def to_status(self) -> dict[str, int]:
         """As the region's status keeps it."""
         return asdict(self)
 
 
-def recorded(region: Manifest) -> Wanted | None:
+def recorded_voters(region: Manifest) -> DesiredVoters | None:
     """What the region's status keeps."""
-    found = ((region.get("status") or {}).get("consensus") or {}).get("wanted")
-    return Wanted(**found) if found else None
+    recorded = ((region.get("status") or {}).get("consensus") or {}).get("wanted")
+    return DesiredVoters(**recorded) if recorded else None
 
 
-def wanted_voters(
-    before: Wanted | None, *, nodes: int, pods: int, reports: Collection[GroupStatus]
-) -> Wanted:
+def desired_voters(
+    previous: DesiredVoters | None, *, nodes: int, pods: int, reports: Collection[ClusterStatus]
+) -> DesiredVoters:
     """What holds from now on. reports: of every agent that answers."""
 
-    def made(voters: int) -> Wanted:
-        return Wanted(voters=voters, nodes=nodes, pods=pods)
+    def with_voters(voters: int) -> DesiredVoters:
+        return DesiredVoters(voters=voters, nodes=nodes, pods=pods)
 
-    if before is None:
+    if previous is None:
         # Somebody may have scaled the group before there was an operator.
-        return made(pods if pods > nodes and pods in CONSENSUS_SIZES else nodes)
-    if nodes != before.nodes:
-        return made(nodes)
+        return with_voters(pods if pods > nodes and pods in CONSENSUS_SIZES else nodes)
+    if nodes != previous.nodes:
+        return with_voters(nodes)
     if not reports:
-        return before
-    by_hand = pods > max(before.pods, before.voters, places(reports))
-    return made(pods if by_hand and pods in CONSENSUS_SIZES else before.voters)
+        return previous
+    scaled_manually = pods > max(previous.pods, previous.voters, required_pods(reports))
+    return with_voters(pods if scaled_manually and pods in CONSENSUS_SIZES else previous.voters)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Scale:
+class ScaleStatefulSet:
     pods: int
-    why: str
+    reason: str
 
 
 @dataclass(frozen=True, kw_only=True)
-class WantVoters:
+class SetDesiredVoters:
     """Tell the group how many voters it is to have, by the agent of the member `through`."""
 
     voters: int
-    through: str
+    member: str
 
 
-def next_step(*, wanted: int, pods: int, reports: Collection[GroupStatus]) -> Scale | WantVoters | None:
+def next_step(
+    *, desired: int, pods: int, reports: Collection[ClusterStatus]
+) -> ScaleStatefulSet | SetDesiredVoters | None:
     """One step that is safe now; None if there is nothing to do but wait, or nothing at all.
 
     wanted: voters that there are to be. pods: `spec.replicas` of the StatefulSet. reports: of every agent
     that answers.
     """
-    leader = leading(reports)
-    needed = max(wanted, places(reports))
+    leader = leader_report(reports)
+    needed = max(desired, required_pods(reports))
     if pods < needed:
         # Always safe. A new pod joins as a learner. And a group whose StatefulSet was made anew, with one
         # pod, gets its quorum back only by this.
-        return Scale(
-            pods=needed, why=f"the desired number of voters is {wanted}, and each member needs a pod"
+        return ScaleStatefulSet(
+            pods=needed, reason=f"the desired number of voters is {desired}, and each member needs a pod"
         )
     if leader is None:
         return None
-    if leader.wanted_voters != wanted:
-        return WantVoters(voters=wanted, through=leader.name)
+    if leader.wanted_voters != desired:
+        return SetDesiredVoters(voters=desired, member=leader.name)
     if pods > needed:
         # The group knows how many are wanted, so no pod above that number can join any more.
-        return Scale(pods=needed, why=f"the pods beyond the first {needed} are no longer members")
+        return ScaleStatefulSet(
+            pods=needed, reason=f"the pods beyond the first {needed} are no longer members"
+        )
     return None

@@ -10,18 +10,25 @@ from charts_py.contract import labels, names
 from charts_py.contract.access import ports
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.dwcp import quorum
-from charts_py.contract.settings.workloads import is_judged
-from dwcp_runtime.consensus_client.status import GroupStatus
+from charts_py.contract.settings.workloads import uses_rollout_analysis
+from dwcp_runtime.consensus_client.status import ClusterStatus
 from dwcp_runtime.operator.decisions import workload_status
-from dwcp_runtime.operator.decisions.conditions import Part, State, judged, moment, past, stamp
-from dwcp_runtime.operator.decisions.membership_plan import Wanted, leading
-from dwcp_runtime.operator.decisions.stuck_pods import Stuck, summary
+from dwcp_runtime.operator.decisions.conditions import (
+    ComponentHealth,
+    Health,
+    build_conditions,
+    clamp_to_now,
+    format_time,
+    parse_time,
+)
+from dwcp_runtime.operator.decisions.membership_plan import DesiredVoters, leader_report
+from dwcp_runtime.operator.decisions.stuck_pods import StuckPod, summarize_stuck_pods
 
 CERTIFICATE_WARNING_SECONDS: Final = 14 * 86400.0
 
 
 @dataclass(frozen=True, kw_only=True)
-class Observed:
+class RegionObservations:
     """What there is of a region. None: it is not there."""
 
     stateful_set: Manifest | None
@@ -30,25 +37,25 @@ class Observed:
     rollout: Manifest | None = None
     """What runs the API's pods where new versions are judged. The Deployment has none there."""
     store: Manifest | None = None
-    reports: tuple[GroupStatus, ...] = ()
-    wanted: Wanted | None = None
+    reports: tuple[ClusterStatus, ...] = ()
+    desired: DesiredVoters | None = None
     """How many voters there are to be; None before that was decided."""
     certificates: Mapping[str, float | None] = field(default_factory=dict)
     """When each ends, by its Secret, in seconds since 1970; None while there is none."""
-    foreign: tuple[str, ...] = ()
+    foreign_secrets: tuple[str, ...] = ()
     """Secrets that somebody else has put where new ones are due."""
     volume_problem: str | None = None
     volumes_growing: str | None = None
-    blind: tuple[str, ...] = ()
+    watch_errors: tuple[str, ...] = ()
     """Why something can't be observed."""
-    stuck: tuple[Stuck, ...] = ()
-    lost: Mapping[str, str] = field(default_factory=dict)
+    stuck_pods: tuple[StuckPod, ...] = ()
+    lost_volumes: Mapping[str, str] = field(default_factory=dict)
     """Volumes that are gone, by the claim that was bound to them."""
     links: Sequence[Mapping[str, Any]] | None = None
     """Of the store to other regions, as the status has them; None before the store was asked."""
-    remark: Part | None = None
+    notice: ComponentHealth | None = None
     """What else people must hear of."""
-    wrong_clocks: Sequence[str] = ()
+    clock_warnings: Sequence[str] = ()
     """In words."""
 
 
@@ -59,230 +66,267 @@ def has_store(spec: Mapping[str, Any]) -> bool:
 
 
 def has_rollout(region: Manifest) -> bool:
-    return is_judged(region["spec"].get("api", {}).get("strategy"))
+    return uses_rollout_analysis(region["spec"].get("api", {}).get("strategy"))
 
 
-_CALLED: Final = {
+_DISPLAY_NAMES: Final = {
     names.CONSENSUS: "consensus",
     names.API: "API",
     names.DWCP: "agents",
     names.DWCP_STORE: "store",
 }
 
-_SAYS_MORE: Final = frozenset({"QuorumLost", "NotObserved", "VolumeLost", "ApiTakenBack"})
+_OVERRIDING_REASONS: Final = frozenset({"QuorumLost", "NotObserved", "VolumeLost", "ApiTakenBack"})
 """Reasons that stay when a pod is stuck, too."""
 
 
-def status(region: Manifest, seen: Observed, now: float) -> dict[str, Any]:
+def build_status(region: Manifest, observed: RegionObservations, now: float) -> dict[str, Any]:
     """The whole `status` of a NovaCronRegion. The same as before if nothing has changed."""
-    spec, before = region["spec"], region.get("status") or {}
-    kept = {"wanted": seen.wanted.document()} if seen.wanted else {}
-    if seen.blind:
+    spec, previous = region["spec"], region.get("status") or {}
+    desired_entry = {"wanted": observed.desired.to_status()} if observed.desired else {}
+    if observed.watch_errors:
         # Of the rest the last observation stays.
-        blind = [
-            Part(State.BROKEN, "NotObserved", f"the operator cannot observe the region: {why}")
-            for why in seen.blind
+        errors = [
+            ComponentHealth(
+                Health.DEGRADED, "NotObserved", f"the operator cannot observe the region: {error}"
+            )
+            for error in observed.watch_errors
         ]
-        members = {**(before.get("consensus") or {}), **kept}
-        return {**before, **judged(region, blind, now), "consensus": members}
+        members = {**(previous.get("consensus") or {}), **desired_entry}
+        return {**previous, **build_conditions(region, errors, now), "consensus": members}
     nodes: int = spec["dwcp"]["acp"]["nodes"]
-    voters = _voters(seen.wanted, nodes)
+    voters = _effective_voters(observed.desired, nodes)
     with_agents: bool = spec["dwcp"].get("enabled", True)
-    fewest: int = spec.get("api", {}).get("minReplicas", 1)
-    api, judges = (
-        (seen.rollout, workload_status.rollout)
+    min_replicas: int = spec.get("api", {}).get("minReplicas", 1)
+    api, api_health = (
+        (observed.rollout, workload_status.rollout_health)
         if has_rollout(region)
-        else (seen.deployment, workload_status.deployment)
+        else (observed.deployment, workload_status.deployment_health)
     )
     apps = {
-        names.CONSENSUS: _consensus(voters, nodes, seen, before),
-        names.API: judges(api, before, fewest),
-        **({names.DWCP: workload_status.daemon_set(seen.daemon_set)} if with_agents else {}),
-        **({names.DWCP_STORE: workload_status.store(seen.store, seen.lost)} if has_store(spec) else {}),
+        names.CONSENSUS: _consensus_health(voters, nodes, observed, previous),
+        names.API: api_health(api, previous, min_replicas),
+        **({names.DWCP: workload_status.daemon_set_health(observed.daemon_set)} if with_agents else {}),
+        **(
+            {names.DWCP_STORE: workload_status.store_health(observed.store, observed.lost_volumes)}
+            if has_store(spec)
+            else {}
+        ),
     }
-    parts = [
-        *(_explained(part, app, seen) for app, part in apps.items()),
-        *_certificates(seen.certificates, now),
-        *map(_foreign, seen.foreign),
-        *_volumes(seen),
-        *_versions(spec["version"], seen),
-        *([seen.remark] if seen.remark else []),
-        *(Part(State.READY, "ClocksDiffer", each, notable=True) for each in seen.wrong_clocks),
+    components = [
+        *(_with_workload_details(health, app, observed) for app, health in apps.items()),
+        *_certificate_health(observed.certificates, now),
+        *map(_foreign_secret_health, observed.foreign_secrets),
+        *_volume_health(observed),
+        *_version_health(spec["version"], observed),
+        *([observed.notice] if observed.notice else []),
+        *(
+            ComponentHealth(Health.READY, "ClocksDiffer", each, notable=True)
+            for each in observed.clock_warnings
+        ),
     ]
-    ready = all(part.state is State.READY for part in parts)
-    members = {**_members(seen, before), **kept}
+    ready = all(health.state is Health.READY for health in components)
+    members = {**_consensus_status(observed, previous), **desired_entry}
     missing = abs(voters - members.get("members", 0))
-    progress = {} if ready else _progress(_old_pods(seen) + missing, before, now)
-    found: dict[str, Any] = {
-        **judged(region, parts, now, progressed=progressed({"progress": progress})),
+    progress = {} if ready else _progress(_count_outdated_pods(observed) + missing, previous, now)
+    status: dict[str, Any] = {
+        **build_conditions(region, components, now, last_progress=last_progress_time({"progress": progress})),
         "progress": progress,
         "consensus": members,
-        "api": _counts(api, "replicas", "availableReplicas"),
-        "agents": _counts(seen.daemon_set, "desiredNumberScheduled", "numberAvailable")
+        "api": _replica_counts(api, "replicas", "availableReplicas"),
+        "agents": _replica_counts(observed.daemon_set, "desiredNumberScheduled", "numberAvailable")
         if with_agents
         else {},
-        "links": before.get("links") if seen.links is None else list(seen.links),
+        "links": previous.get("links") if observed.links is None else list(observed.links),
         "certificates": [
-            {"name": secret, "end": stamp(end)}
-            for secret, end in seen.certificates.items()
+            {"name": secret, "end": format_time(end)}
+            for secret, end in observed.certificates.items()
             if end is not None
         ],
-        "version": spec["version"] if ready else before.get("version"),
+        "version": spec["version"] if ready else previous.get("version"),
     }
-    return {key: value for key, value in found.items() if value not in (None, {}, [])}
+    return {key: value for key, value in status.items() if value not in (None, {}, [])}
 
 
-def progressed(status: Mapping[str, Any]) -> float:
+def last_progress_time(status: Mapping[str, Any]) -> float:
     """When a region that is not ready last got further, in seconds since 1970; 0 if it has not."""
     at = (status.get("progress") or {}).get("at")
-    return 0.0 if at is None else moment(at)
+    return 0.0 if at is None else parse_time(at)
 
 
-def _progress(left: int, before: Mapping[str, Any], now: float) -> dict[str, Any]:
+def _progress(remaining: int, previous: Mapping[str, Any], now: float) -> dict[str, Any]:
     """What the status keeps of it. left: pods that are to be replaced, and voters that are to come or go."""
-    known: Mapping[str, Any] = before.get("progress") or {}
-    at = stamp(now) if left < known.get("left", left) else known.get("at")
-    return {"left": left} if at is None else {"left": left, "at": past(at, now)}
+    last_known: Mapping[str, Any] = previous.get("progress") or {}
+    at = format_time(now) if remaining < last_known.get("left", remaining) else last_known.get("at")
+    return {"left": remaining} if at is None else {"left": remaining, "at": clamp_to_now(at, now)}
 
 
-def _old_pods(seen: Observed) -> int:
+def _count_outdated_pods(observed: RegionObservations) -> int:
     """How many pods are yet to be replaced. Those that a new node or an autoscaler adds don't change it."""
-    found: int = 0
-    for workload in (seen.stateful_set, seen.store, seen.deployment, seen.rollout):
+    count: int = 0
+    for workload in (observed.stateful_set, observed.store, observed.deployment, observed.rollout):
         status = workload_status.status_of(workload)
-        found += max(0, status.get("replicas", 0) - status.get("updatedReplicas", 0))
-    agents = workload_status.status_of(seen.daemon_set)
-    found += max(0, agents.get("currentNumberScheduled", 0) - agents.get("updatedNumberScheduled", 0))
-    return found
+        count += max(0, status.get("replicas", 0) - status.get("updatedReplicas", 0))
+    agents = workload_status.status_of(observed.daemon_set)
+    count += max(0, agents.get("currentNumberScheduled", 0) - agents.get("updatedNumberScheduled", 0))
+    return count
 
 
-def _voters(wanted: Wanted | None, nodes: int) -> int:
+def _effective_voters(desired: DesiredVoters | None, nodes: int) -> int:
     """How many there are to be. What was decided on another number of the fleet is out of date."""
-    return wanted.voters if wanted is not None and wanted.nodes == nodes else nodes
+    return desired.voters if desired is not None and desired.nodes == nodes else nodes
 
 
-def _explained(part: Part, app: str, seen: Observed) -> Part:
+def _with_workload_details(
+    health: ComponentHealth, app: str, observed: RegionObservations
+) -> ComponentHealth:
     """The same with the workload's name, and with what keeps its pods from running. One that is ready needs
     none of them."""
-    reason, message = part.reason, f"{_CALLED[app]}: {part.message}"
-    stuck = summary(seen.stuck, app)
-    if stuck is not None and part.state is not State.READY and reason != "VolumeLost":
-        reason, message = reason if reason in _SAYS_MORE else stuck[0], f"{message}; {stuck[1]}"
-    return Part(part.state, reason, message)
+    reason, message = health.reason, f"{_DISPLAY_NAMES[app]}: {health.message}"
+    stuck = summarize_stuck_pods(observed.stuck_pods, app)
+    if stuck is not None and health.state is not Health.READY and reason != "VolumeLost":
+        reason, message = reason if reason in _OVERRIDING_REASONS else stuck[0], f"{message}; {stuck[1]}"
+    return ComponentHealth(health.state, reason, message)
 
 
-def _consensus(wanted: int, nodes: int, seen: Observed, before: Mapping[str, Any]) -> Part:
-    if seen.stateful_set is None:
-        return Part(State.CHANGING, "ConsensusMissing", "the StatefulSet does not exist yet")
-    leader = leading(seen.reports)
-    if _is_out_of_reach(seen, before):
-        return Part(
-            State.BROKEN,
+def _consensus_health(
+    desired: int, nodes: int, observed: RegionObservations, previous: Mapping[str, Any]
+) -> ComponentHealth:
+    if observed.stateful_set is None:
+        return ComponentHealth(Health.PROGRESSING, "ConsensusMissing", "the StatefulSet does not exist yet")
+    leader = leader_report(observed.reports)
+    if _is_running_but_unreachable(observed, previous):
+        return ComponentHealth(
+            Health.DEGRADED,
             "NotObserved",
             "the operator cannot reach any member, although Kubernetes reports the pods as ready. Check "
             f"whether a network policy or a service mesh blocks port {ports.CONSENSUS_HTTP.number}",
         )
     if leader is None:
-        return _without_leader(seen, founded=bool((before.get("consensus") or {}).get("members")))
+        return _leaderless_health(
+            observed, bootstrapped=bool((previous.get("consensus") or {}).get("members"))
+        )
     voters, learners = leader.voters, len(leader.members) - len(leader.voters)
     # A learner that doesn't answer yet is on its way.
-    away = [member.name for member in voters if not member.reachable]
-    missing = f"{', '.join(away)} cannot be reached" if away else "not all pods are updated and ready"
-    counted = f"{len(voters)} of {wanted} voters"
-    if len(voters) > wanted:
-        counted = f"{len(voters)} voters ({wanted} desired)"
-    if wanted != nodes:
-        counted += f" (the StatefulSet was scaled; the fleet file specifies {nodes})"
-    if lost := [name for name in away if names.consensus_claim(name) in seen.lost]:
-        return Part(State.BROKEN, "VolumeLost", f"{counted}. {_replacement(lost[0], seen)}")
-    if away and workload_status.has_one_revision(seen.stateful_set):
-        return Part(State.BROKEN, "MembersAway", f"{counted}, and {missing}")
-    if len(voters) != wanted or learners:
+    unreachable = [member.name for member in voters if not member.reachable]
+    problem = (
+        f"{', '.join(unreachable)} cannot be reached" if unreachable else "not all pods are updated and ready"
+    )
+    voter_count = f"{len(voters)} of {desired} voters"
+    if len(voters) > desired:
+        voter_count = f"{len(voters)} voters ({desired} desired)"
+    if desired != nodes:
+        voter_count += f" (the StatefulSet was scaled; the fleet file specifies {nodes})"
+    if lost := [name for name in unreachable if names.consensus_claim(name) in observed.lost_volumes]:
+        return ComponentHealth(
+            Health.DEGRADED, "VolumeLost", f"{voter_count}. {_volume_replacement_hint(lost[0], observed)}"
+        )
+    if unreachable and workload_status.has_one_revision(observed.stateful_set):
+        return ComponentHealth(Health.DEGRADED, "MembersAway", f"{voter_count}, and {problem}")
+    if len(voters) != desired or learners:
         waits = f": {'; '.join(leader.waiting_for)}" if leader.waiting_for else ""
         joining = f", {learners} joining" if learners else ""
-        return Part(State.CHANGING, "MembersChange", f"{counted}{joining}{waits}")
+        return ComponentHealth(Health.PROGRESSING, "MembersChange", f"{voter_count}{joining}{waits}")
     if (
-        not workload_status.is_complete(seen.stateful_set)
-        or workload_status.replicas(seen.stateful_set) != wanted
+        not workload_status.is_rolled_out(observed.stateful_set)
+        or workload_status.desired_replicas(observed.stateful_set) != desired
     ):
-        return Part(State.CHANGING, "ConsensusRollsOut", f"{counted}, and {missing}")
-    return Part(State.READY, "ConsensusReady", counted)
+        return ComponentHealth(Health.PROGRESSING, "ConsensusRollsOut", f"{voter_count}, and {problem}")
+    return ComponentHealth(Health.READY, "ConsensusReady", voter_count)
 
 
-def _replacement(member: str, seen: Observed) -> str:
+def _volume_replacement_hint(member: str, observed: RegionObservations) -> str:
     """How a member gets a new disk. Only for a group that has its quorum without it."""
-    claim = names.consensus_claim(member)
+    pvc = names.consensus_claim(member)
     return (
-        f"The volume {seen.lost[claim]} of {member} was lost, but the other members have the data. To "
-        f"replace it, run `kubectl delete pvc {claim} -n {names.NAMESPACE} --wait=false`, then `kubectl "
+        f"The volume {observed.lost_volumes[pvc]} of {member} was lost, but the other members have the data. To "
+        f"replace it, run `kubectl delete pvc {pvc} -n {names.NAMESPACE} --wait=false`, then `kubectl "
         f"delete pod {member} -n {names.NAMESPACE}`"
     )
 
 
-def _is_out_of_reach(seen: Observed, before: Mapping[str, Any]) -> bool:
+def _is_running_but_unreachable(observed: RegionObservations, previous: Mapping[str, Any]) -> bool:
     """Whether a group works that the operator can't ask: a member is ready only while it takes writes."""
-    founded = (before.get("consensus") or {}).get("members")
+    bootstrapped = (previous.get("consensus") or {}).get("members")
     return bool(
-        founded and workload_status.status_of(seen.stateful_set).get("readyReplicas", 0) and not seen.reports
+        bootstrapped
+        and workload_status.status_of(observed.stateful_set).get("readyReplicas", 0)
+        and not observed.reports
     )
 
 
-def _without_leader(seen: Observed, *, founded: bool) -> Part:
-    waits = dict.fromkeys(f"{report.name}: {why}" for report in seen.reports for why in report.waiting_for)
-    why = f": {'; '.join(waits)}" if waits else ""
-    members = {member.name: member.reachable for report in seen.reports for member in report.members}
+def _leaderless_health(observed: RegionObservations, *, bootstrapped: bool) -> ComponentHealth:
+    waits = dict.fromkeys(
+        f"{report.name}: {detail}" for report in observed.reports for detail in report.waiting_for
+    )
+    detail = f": {'; '.join(waits)}" if waits else ""
+    members = {member.name: member.reachable for report in observed.reports for member in report.members}
     if members and sum(members.values()) >= quorum(len(members)):
-        return Part(State.CHANGING, "ConsensusElects", f"no leader is known yet{why}")
-    if members or founded:
-        return Part(
-            State.BROKEN,
+        return ComponentHealth(Health.PROGRESSING, "ConsensusElects", f"no leader is known yet{detail}")
+    if members or bootstrapped:
+        return ComponentHealth(
+            Health.DEGRADED,
             "QuorumLost",
-            f"the etcd cluster has lost its quorum and rejects all writes{why}. Do not delete volumes; see "
+            f"the etcd cluster has lost its quorum and rejects all writes{detail}. Do not delete volumes; see "
             "docs/runbooks/novacron-consensus-quorum-lost.md",
         )
-    return Part(State.CHANGING, "ConsensusStarts", f"no member is responding yet{why}")
+    return ComponentHealth(Health.PROGRESSING, "ConsensusStarts", f"no member is responding yet{detail}")
 
 
-def _certificates(ends: Mapping[str, float | None], now: float) -> Iterator[Part]:
-    for secret, end in ends.items():
-        if end is None:
-            yield Part(State.CHANGING, "CertificateMissing", f"certificate {secret}: not issued yet")
-        elif end - now < CERTIFICATE_WARNING_SECONDS:
-            yield Part(State.BROKEN, "CertificateEnds", f"certificate {secret}: expires at {stamp(end)}")
+def _certificate_health(expiries: Mapping[str, float | None], now: float) -> Iterator[ComponentHealth]:
+    for secret, expires_at in expiries.items():
+        if expires_at is None:
+            yield ComponentHealth(
+                Health.PROGRESSING, "CertificateMissing", f"certificate {secret}: not issued yet"
+            )
+        elif expires_at - now < CERTIFICATE_WARNING_SECONDS:
+            yield ComponentHealth(
+                Health.DEGRADED,
+                "CertificateEnds",
+                f"certificate {secret}: expires at {format_time(expires_at)}",
+            )
 
 
-def _foreign(secret: str) -> Part:
-    told = (
+def _foreign_secret_health(secret: str) -> ComponentHealth:
+    message = (
         f"certificate {secret}: a new certificate is due, but the operator does not own the Secret. Delete "
         f"the Secret, or label it {labels.MANAGED_BY_KEY}={names.OPERATOR}"
     )
-    return Part(State.BROKEN, "SecretOfOthers", told)
+    return ComponentHealth(Health.DEGRADED, "SecretOfOthers", message)
 
 
-def _volumes(seen: Observed) -> Iterator[Part]:
-    if seen.volume_problem is not None:
-        yield Part(State.BROKEN, "VolumesCannotGrow", f"volumes: {seen.volume_problem}")
-    if seen.volumes_growing is not None:
-        yield Part(State.CHANGING, "VolumesGrow", f"volumes: {seen.volumes_growing}")
+def _volume_health(observed: RegionObservations) -> Iterator[ComponentHealth]:
+    if observed.volume_problem is not None:
+        yield ComponentHealth(Health.DEGRADED, "VolumesCannotGrow", f"volumes: {observed.volume_problem}")
+    if observed.volumes_growing is not None:
+        yield ComponentHealth(Health.PROGRESSING, "VolumesGrow", f"volumes: {observed.volumes_growing}")
 
 
-def _versions(wanted: str, seen: Observed) -> Iterator[Part]:
-    there = (seen.stateful_set, seen.store, seen.daemon_set, seen.deployment, seen.rollout)
-    found = {each["metadata"].get("labels", {}).get(labels.VERSION) for each in there if each is not None}
-    if others := sorted(found - {wanted, None}):
-        told = f"version: {wanted} is desired, but {', '.join(others)} is running"
-        yield Part(State.CHANGING, "VersionChanges", told)
+def _version_health(desired: str, observed: RegionObservations) -> Iterator[ComponentHealth]:
+    existing = (
+        observed.stateful_set,
+        observed.store,
+        observed.daemon_set,
+        observed.deployment,
+        observed.rollout,
+    )
+    versions = {
+        each["metadata"].get("labels", {}).get(labels.VERSION) for each in existing if each is not None
+    }
+    if others := sorted(versions - {desired, None}):
+        message = f"version: {desired} is desired, but {', '.join(others)} is running"
+        yield ComponentHealth(Health.PROGRESSING, "VersionChanges", message)
 
 
-def _members(seen: Observed, before: Mapping[str, Any]) -> dict[str, Any]:
+def _consensus_status(observed: RegionObservations, previous: Mapping[str, Any]) -> dict[str, Any]:
     """Without a leader the members stay as they were last known."""
-    leader = leading(seen.reports)
+    leader = leader_report(observed.reports)
     selector = f"{labels.APP}={names.CONSENSUS}"
-    known: Mapping[str, Any] = before.get("consensus") or {}
-    if _is_out_of_reach(seen, before):
-        return dict(known)
+    last_known: Mapping[str, Any] = previous.get("consensus") or {}
+    if _is_running_but_unreachable(observed, previous):
+        return dict(last_known)
     if leader is None:
-        last = {key: known[key] for key in ("members", "quorum") if key in known}
+        last = {key: last_known[key] for key in ("members", "quorum") if key in last_known}
         return {**last, "healthy": 0, "selector": selector}
     voters = leader.voters
     return {
@@ -294,6 +338,8 @@ def _members(seen: Observed, before: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def _counts(found: Manifest | None, desired: str, ready: str) -> dict[str, int]:
-    status = workload_status.status_of(found)
-    return {} if found is None else {"desired": status.get(desired, 0), "ready": status.get(ready, 0)}
+def _replica_counts(workload: Manifest | None, desired_key: str, ready_key: str) -> dict[str, int]:
+    status = workload_status.status_of(workload)
+    return (
+        {} if workload is None else {"desired": status.get(desired_key, 0), "ready": status.get(ready_key, 0)}
+    )

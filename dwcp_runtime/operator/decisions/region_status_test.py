@@ -4,11 +4,17 @@ from dataclasses import replace
 import pytest
 
 from charts_py.contract import names
-from dwcp_runtime.operator.decisions.conditions import PATIENCE_SECONDS, Part, State, patience_ends, stamp
-from dwcp_runtime.operator.decisions.membership_plan import Wanted
-from dwcp_runtime.operator.decisions.region_status import Observed, progressed, status
-from dwcp_runtime.operator.decisions.stuck_pods import Stuck
-from tests.fakes.consensus_statuses import told
+from dwcp_runtime.operator.decisions.conditions import (
+    PROGRESS_DEADLINE_SECONDS,
+    ComponentHealth,
+    Health,
+    format_time,
+    seconds_until_degraded,
+)
+from dwcp_runtime.operator.decisions.membership_plan import DesiredVoters
+from dwcp_runtime.operator.decisions.region_status import RegionObservations, build_status, last_progress_time
+from dwcp_runtime.operator.decisions.stuck_pods import StuckPod
+from tests.fakes.consensus_statuses import cluster_status
 
 NOW = 1_800_000_000.0
 REGION = {
@@ -25,17 +31,19 @@ def workload(**state):
     return {"metadata": {"generation": 2, "labels": labels}, "spec": spec, "status": status}
 
 
-def report(*, away=(), learners=(), held=True, voters=3):
-    found = told(*(each for each in range(voters) if each not in learners), learners=learners, held=held)
-    members = (replace(each, reachable=int(each.name[-1]) not in away) for each in found.members)
-    return replace(found, members=tuple(members), wanted_voters=3)
+def report(*, unreachable=(), learners=(), held=True, voters=3):
+    base = cluster_status(
+        *(each for each in range(voters) if each not in learners), learners=learners, held=held
+    )
+    members = (replace(each, reachable=int(each.name[-1]) not in unreachable) for each in base.members)
+    return replace(base, members=tuple(members), wanted_voters=3)
 
 
 MEMBERS = workload(replicas=3, readyReplicas=3, updateRevision="a", currentRevision="a")
 API = workload(replicas=2, updatedReplicas=2, availableReplicas=2)
 STORE = workload(replicas=1, readyReplicas=1, updateRevision="a", currentRevision="a")
 AGENTS = workload(desiredNumberScheduled=4, updatedNumberScheduled=4, numberAvailable=4)
-WELL = Observed(
+HEALTHY = RegionObservations(
     stateful_set=MEMBERS,
     deployment=API,
     daemon_set=AGENTS,
@@ -45,87 +53,100 @@ WELL = Observed(
 )
 
 
-def judged(seen, before=None, now=NOW):
+def conditions(observed, before=None, now=NOW):
     """Status and reason of the three conditions."""
-    found = status({**REGION, "status": before or {}}, seen, now)
-    return {each["type"]: (each["status"], each["reason"]) for each in found["conditions"]}
+    status = build_status({**REGION, "status": before or {}}, observed, now)
+    return {each["type"]: (each["status"], each["reason"]) for each in status["conditions"]}
 
 
-def test_a_region_that_has_all_it_needs_is_ready_and_says_what_it_has():
-    found = status(REGION, WELL, NOW)
+def test_healthy_region_is_ready_and_reports_its_components():
+    status = build_status(REGION, HEALTHY, NOW)
 
-    ready = found["conditions"][0]
+    ready = status["conditions"][0]
     assert (ready["type"], ready["status"], ready["observedGeneration"]) == ("Ready", "True", 4)
     assert (
         ready["message"]
         == "consensus: 3 of 3 voters; API: 2 of 2 pods; agents: 4 of 4 nodes; store: the pod is ready"
     )
-    assert found["consensus"] == {
+    assert status["consensus"] == {
         "members": 3,
         "quorum": 2,
         "healthy": 3,
         "leader": "novacron-consensus-0",
         "selector": "app=novacron-consensus",
     }
-    assert (found["version"], found["api"], found["agents"]) == (
+    assert (status["version"], status["api"], status["agents"]) == (
         "3.0.0",
         {"desired": 2, "ready": 2},
         {"desired": 4, "ready": 4},
     )
 
 
-def changed(found, **state):
-    made = deepcopy(found)
-    made["status"] |= state
-    return made
+def with_status(original, **state):
+    manifest = deepcopy(original)
+    manifest["status"] |= state
+    return manifest
 
 
-NO_IMAGE = Stuck(app=names.API, pod="api-1", reason="ImagePullBackOff", why="api-1 can't get its image")
-NO_NODE = Stuck(app=names.CONSENSUS, pod="c-1", reason="Unschedulable", why="c-1 fits on no node")
-FAILS, RESTARTS = (changed(MEMBERS, readyReplicas=2), changed(MEMBERS, readyReplicas=2, currentRevision="b"))
+NO_IMAGE = StuckPod(
+    app=names.API, pod="api-1", reason="ImagePullBackOff", message="api-1 can't get its image"
+)
+NO_NODE = StuckPod(app=names.CONSENSUS, pod="c-1", reason="Unschedulable", message="c-1 fits on no node")
+POD_FAILING, POD_RESTARTING = (
+    with_status(MEMBERS, readyReplicas=2),
+    with_status(MEMBERS, readyReplicas=2, currentRevision="b"),
+)
 
 
-def refuses_pods():
+def api_over_quota():
     quota = {"type": "ReplicaFailure", "status": "True", "message": "exceeded quota"}
-    return changed(API, replicas=1, conditions=[quota])
+    return with_status(API, replicas=1, conditions=[quota])
 
 
 @pytest.mark.parametrize(
-    ("what", "reason", "degraded"),
+    ("overrides", "reason", "degraded"),
     [
         ({"stateful_set": None}, "ConsensusMissing", False),
         ({"deployment": None}, "ApiMissing", False),
         ({"daemon_set": None}, "AgentsMissing", False),
         ({"store": None}, "StoreMissing", False),
-        ({"store": changed(STORE, readyReplicas=0)}, "StoreRollsOut", False),
+        ({"store": with_status(STORE, readyReplicas=0)}, "StoreRollsOut", False),
         ({"store": workload(replicas=0)}, "StoreStopped", False),
         ({"deployment": workload(replicas=0)}, "ApiStopped", True),
-        ({"deployment": refuses_pods()}, "FailedCreate", False),
-        ({"deployment": changed(API, updatedReplicas=1), "stuck": (NO_IMAGE,)}, "ImagePullBackOff", False),
+        ({"deployment": api_over_quota()}, "FailedCreate", False),
         (
-            {"reports": (report(away=(2,)),), "lost": {"data-novacron-consensus-2": "pvc-2"}},
+            {"deployment": with_status(API, updatedReplicas=1), "stuck": (NO_IMAGE,)},
+            "ImagePullBackOff",
+            False,
+        ),
+        (
+            {"reports": (report(unreachable=(2,)),), "lost": {"data-novacron-consensus-2": "pvc-2"}},
             "VolumeLost",
             True,
         ),
         (
-            {"store": changed(STORE, readyReplicas=0), "lost": {"data-novacron-dwcp-store-0": "pvc-9"}},
+            {"store": with_status(STORE, readyReplicas=0), "lost": {"data-novacron-dwcp-store-0": "pvc-9"}},
             "VolumeLost",
             True,
         ),
         ({"reports": ()}, "ConsensusStarts", False),
-        ({"reports": (report(away=(2,)),)}, "MembersAway", True),
+        ({"reports": (report(unreachable=(2,)),)}, "MembersAway", True),
         # A pod that fails is no roll-out, and a member that is away for its own restart is no failure.
-        ({"reports": (report(away=(2,)),), "stateful_set": FAILS}, "MembersAway", True),
-        ({"reports": (report(away=(2,)),), "stateful_set": RESTARTS}, "ConsensusRollsOut", False),
-        ({"reports": (report(away=(1, 2), held=False),), "stuck": (NO_NODE,)}, "QuorumLost", True),
+        ({"reports": (report(unreachable=(2,)),), "stateful_set": POD_FAILING}, "MembersAway", True),
+        (
+            {"reports": (report(unreachable=(2,)),), "stateful_set": POD_RESTARTING},
+            "ConsensusRollsOut",
+            False,
+        ),
+        ({"reports": (report(unreachable=(1, 2), held=False),), "stuck": (NO_NODE,)}, "QuorumLost", True),
         ({"reports": (report(held=False),)}, "ConsensusElects", False),
         ({"reports": (report(learners=(2,)),)}, "MembersChange", False),
         ({"reports": (report(voters=1),)}, "MembersChange", False),
-        ({"stateful_set": changed(MEMBERS, currentRevision="b")}, "ConsensusRollsOut", False),
-        ({"stateful_set": changed(MEMBERS, observedGeneration=1)}, "ConsensusRollsOut", False),
-        ({"deployment": changed(API, availableReplicas=1)}, "ApiRollsOut", False),
-        ({"deployment": changed(API, updatedReplicas=1)}, "ApiRollsOut", False),
-        ({"daemon_set": changed(AGENTS, numberAvailable=3)}, "AgentsRollOut", False),
+        ({"stateful_set": with_status(MEMBERS, currentRevision="b")}, "ConsensusRollsOut", False),
+        ({"stateful_set": with_status(MEMBERS, observedGeneration=1)}, "ConsensusRollsOut", False),
+        ({"deployment": with_status(API, availableReplicas=1)}, "ApiRollsOut", False),
+        ({"deployment": with_status(API, updatedReplicas=1)}, "ApiRollsOut", False),
+        ({"daemon_set": with_status(AGENTS, numberAvailable=3)}, "AgentsRollOut", False),
         ({"certificates": {"tls": None}}, "CertificateMissing", False),
         ({"certificates": {"tls": NOW + 86400}}, "CertificateEnds", True),
         ({"volume_problem": "no"}, "VolumesCannotGrow", True),
@@ -133,25 +154,25 @@ def refuses_pods():
         ({"blind": ("403",)}, "NotObserved", True),
     ],
 )
-def test_whatever_is_missing_makes_the_region_not_ready_and_has_its_own_reason(what, reason, degraded):
-    found = judged(replace(WELL, **what))
+def test_each_problem_makes_the_region_not_ready_with_its_own_reason(overrides, reason, degraded):
+    by_type = conditions(replace(HEALTHY, **overrides))
 
-    assert found["Ready"] == ("False", reason)
-    assert found["Degraded"][0] == str(degraded)
-    assert found["Progressing"][0] == str(not degraded)
+    assert by_type["Ready"] == ("False", reason)
+    assert by_type["Degraded"][0] == str(degraded)
+    assert by_type["Progressing"][0] == str(not degraded)
 
 
-JUDGED = {**REGION, "spec": {**REGION["spec"], "api": {"strategy": "canary"}}}
+CANARY_REGION = {**REGION, "spec": {**REGION["spec"], "api": {"strategy": "canary"}}}
 
 
 def rollout(phase, **state):
-    made = workload(replicas=3, availableReplicas=3, phase=phase, **state)
-    made["status"]["observedGeneration"] = state.get("observedGeneration", "2")
-    return made
+    manifest = workload(replicas=3, availableReplicas=3, phase=phase, **state)
+    manifest["status"]["observedGeneration"] = state.get("observedGeneration", "2")
+    return manifest
 
 
 @pytest.mark.parametrize(
-    ("found", "reason"),
+    ("api_rollout", "reason"),
     [
         (rollout("Healthy"), "AllReady"),
         (rollout("Healthy", observedGeneration="1"), "ApiRollsOut"),
@@ -160,188 +181,206 @@ def rollout(phase, **state):
         (None, "ApiMissing"),
     ],
 )
-def test_where_new_versions_are_judged_the_region_is_as_well_as_its_rollout(found, reason):
-    seen = replace(WELL, deployment=workload(replicas=0), rollout=found)
-    told = status(JUDGED, seen, NOW)
+def test_canary_region_readiness_follows_its_rollout(api_rollout, reason):
+    observed = replace(HEALTHY, deployment=workload(replicas=0), rollout=api_rollout)
+    status = build_status(CANARY_REGION, observed, NOW)
 
-    assert told["conditions"][0]["reason"] == reason
-    assert told.get("api") == (None if found is None else {"desired": 3, "ready": 3})
+    assert status["conditions"][0]["reason"] == reason
+    assert status.get("api") == (None if api_rollout is None else {"desired": 3, "ready": 3})
 
 
-def test_a_region_is_ready_by_the_number_that_was_decided_on_what_the_fleet_asks_for_now():
-    scaled = Wanted(voters=3, nodes=5, pods=3)
+def test_desired_voters_decided_for_an_older_fleet_file_are_ignored():
+    scaled = DesiredVoters(voters=3, nodes=5, pods=3)
     region = {**REGION, "spec": {**REGION["spec"], "dwcp": {"acp": {"nodes": 5}}}}
-    found = [
-        status(region, replace(WELL, wanted=wanted), NOW) for wanted in (scaled, replace(scaled, nodes=1))
+    statuses = [
+        build_status(region, replace(HEALTHY, desired=desired), NOW)
+        for desired in (scaled, replace(scaled, nodes=1))
     ]
 
-    assert [each["conditions"][0]["reason"] for each in found] == ["AllReady", "MembersChange"]
+    assert [each["conditions"][0]["reason"] for each in statuses] == ["AllReady", "MembersChange"]
 
 
-def test_a_version_that_does_not_run_everywhere_is_not_told():
+def test_status_version_changes_only_when_all_workloads_run_it():
     older = deepcopy(API)
     older["metadata"]["labels"]["app.kubernetes.io/version"] = "2.9.0"
-    found = status({**REGION, "status": {"version": "2.9.0"}}, replace(WELL, deployment=older), NOW)
+    status = build_status({**REGION, "status": {"version": "2.9.0"}}, replace(HEALTHY, deployment=older), NOW)
 
-    assert found["conditions"][0]["reason"] == "VersionChanges"
-    assert found["version"] == "2.9.0"
-
-
-def test_a_group_that_was_there_and_answers_no_more_is_lost_and_one_that_never_was_is_starting():
-    before = status(REGION, WELL, NOW)
-    lost = replace(WELL, stateful_set=changed(MEMBERS, readyReplicas=0), reports=())
-
-    assert judged(lost, before)["Ready"] == ("False", "QuorumLost")
-    assert judged(lost)["Ready"] == ("False", "ConsensusStarts")
+    assert status["conditions"][0]["reason"] == "VersionChanges"
+    assert status["version"] == "2.9.0"
 
 
-def test_a_group_whose_pods_are_ready_is_not_called_lost_by_an_operator_that_can_not_reach_it():
-    before = status(REGION, WELL, NOW)
-    found = status({**REGION, "status": before}, replace(WELL, reports=()), NOW)
+def test_unresponsive_etcd_is_quorum_lost_only_if_it_had_members_before():
+    before = build_status(REGION, HEALTHY, NOW)
+    lost = replace(HEALTHY, stateful_set=with_status(MEMBERS, readyReplicas=0), reports=())
 
-    assert [each["reason"] for each in found["conditions"]] == [
+    assert conditions(lost, before)["Ready"] == ("False", "QuorumLost")
+    assert conditions(lost)["Ready"] == ("False", "ConsensusStarts")
+
+
+def test_unreachable_etcd_with_ready_pods_is_not_observed_instead_of_quorum_lost():
+    before = build_status(REGION, HEALTHY, NOW)
+    status = build_status({**REGION, "status": before}, replace(HEALTHY, reports=()), NOW)
+
+    assert [each["reason"] for each in status["conditions"]] == [
         "NotObserved",
         "NothingChanges",
         "NotObserved",
     ]
-    assert "Kubernetes reports the pods as ready" in found["conditions"][0]["message"]
-    assert found["consensus"] == before["consensus"]
+    assert "Kubernetes reports the pods as ready" in status["conditions"][0]["message"]
+    assert status["consensus"] == before["consensus"]
 
 
-def test_what_changes_for_too_long_is_degraded():
-    waits = replace(WELL, deployment=changed(API, availableReplicas=1))
-    before = status(REGION, waits, NOW)
+def test_region_is_degraded_after_the_progress_deadline():
+    waiting = replace(HEALTHY, deployment=with_status(API, availableReplicas=1))
+    before = build_status(REGION, waiting, NOW)
 
-    assert judged(waits, before, NOW + PATIENCE_SECONDS - 1)["Degraded"][0] == "False"
-    late = status({**REGION, "status": before}, waits, NOW + PATIENCE_SECONDS)
+    assert conditions(waiting, before, NOW + PROGRESS_DEADLINE_SECONDS - 1)["Degraded"][0] == "False"
+    late = build_status({**REGION, "status": before}, waiting, NOW + PROGRESS_DEADLINE_SECONDS)
     degraded = late["conditions"][2]
     assert (degraded["type"], degraded["status"]) == ("Degraded", "True")
-    assert degraded["message"].startswith(f"not ready since {stamp(NOW)}")
+    assert degraded["message"].startswith(f"not ready since {format_time(NOW)}")
 
 
-def test_a_region_without_agents_needs_none():
+def test_region_with_agents_disabled_is_ready_without_a_daemon_set():
     region = {**REGION, "spec": {**REGION["spec"], "dwcp": {"enabled": False, "acp": {"nodes": 3}}}}
 
-    assert status(region, replace(WELL, daemon_set=None), NOW)["conditions"][0]["status"] == "True"
+    assert build_status(region, replace(HEALTHY, daemon_set=None), NOW)["conditions"][0]["status"] == "True"
 
 
-def test_whoever_can_not_look_claims_nothing_and_forgets_nothing():
-    before = status(REGION, WELL, NOW)
-    found = status({**REGION, "status": before}, replace(WELL, reports=(), blind=("GET pods: 403",)), NOW)
+def test_watch_error_reports_not_observed_and_keeps_the_last_status():
+    before = build_status(REGION, HEALTHY, NOW)
+    status = build_status(
+        {**REGION, "status": before}, replace(HEALTHY, reports=(), watch_errors=("GET pods: 403",)), NOW
+    )
 
-    assert found["conditions"][0]["message"] == "the operator cannot observe the region: GET pods: 403"
-    assert found["consensus"] == before["consensus"]
+    assert status["conditions"][0]["message"] == "the operator cannot observe the region: GET pods: 403"
+    assert status["consensus"] == before["consensus"]
 
 
-def test_a_region_stays_ready_while_its_autoscaler_adds_pods_to_the_api_and_takes_them_away():
-    before = status(REGION, WELL, NOW)
+def test_region_stays_ready_while_the_autoscaler_scales_the_api():
+    before = build_status(REGION, HEALTHY, NOW)
 
-    def scaled(wanted, **state):
-        found = changed(API, **state)
-        found["spec"]["replicas"] = wanted
-        return replace(WELL, deployment=found)
+    def scaled(replicas, **state):
+        deployment = with_status(API, **state)
+        deployment["spec"]["replicas"] = replicas
+        return replace(HEALTHY, deployment=deployment)
 
-    asked = scaled(5)
-    asked.deployment["metadata"]["generation"] = 3
-    for seen in (
-        asked,
+    requested = scaled(5)
+    requested.deployment["metadata"]["generation"] = 3
+    for observed in (
+        requested,
         scaled(5, replicas=5, updatedReplicas=5),
         scaled(5, replicas=5, updatedReplicas=5, availableReplicas=4),
         scaled(2, replicas=5, updatedReplicas=5, availableReplicas=5),
         scaled(2),
     ):
-        before = status({**REGION, "status": before}, seen, NOW)
+        before = build_status({**REGION, "status": before}, observed, NOW)
         assert before["conditions"][0]["reason"] == "AllReady"
-    assert judged(scaled(2, availableReplicas=1), before)["Ready"] == ("False", "ApiRollsOut")
+    assert conditions(scaled(2, availableReplicas=1), before)["Ready"] == ("False", "ApiRollsOut")
 
 
-def test_a_new_version_of_the_api_is_no_scaling():
-    before = status(REGION, WELL, NOW)
-    not_seen = deepcopy(API)
-    not_seen["metadata"]["generation"] = 3
-    begun = changed(API, replicas=3, updatedReplicas=1)
+def test_api_upgrade_is_not_mistaken_for_scaling():
+    before = build_status(REGION, HEALTHY, NOW)
+    unobserved = deepcopy(API)
+    unobserved["metadata"]["generation"] = 3
+    started = with_status(API, replicas=3, updatedReplicas=1)
 
-    for found in (not_seen, begun):
-        assert judged(replace(WELL, deployment=found), before)["Ready"] == ("False", "ApiRollsOut")
-
-
-def test_an_api_that_lost_a_pod_is_not_ready_again_before_it_has_all():
-    lost = replace(WELL, deployment=changed(API, availableReplicas=1))
-    before = status({**REGION, "status": status(REGION, WELL, NOW)}, lost, NOW)
-
-    assert judged(lost, before)["Ready"] == ("False", "ApiRollsOut")
+    for deployment in (unobserved, started):
+        assert conditions(replace(HEALTHY, deployment=deployment), before)["Ready"] == (
+            "False",
+            "ApiRollsOut",
+        )
 
 
-def test_a_rollout_that_only_gets_more_pods_leaves_the_region_ready():
-    well = replace(WELL, rollout=rollout("Healthy", updatedReplicas=3))
-    before = status(JUDGED, well, NOW)
-    more = rollout("Progressing", updatedReplicas=5)
-    more["status"]["replicas"] = more["spec"]["replicas"] = 5
-    judges = deepcopy(more)
-    judges["status"]["updatedReplicas"] = 1
+def test_api_that_lost_a_pod_stays_not_ready_until_all_pods_are_back():
+    lost = replace(HEALTHY, deployment=with_status(API, availableReplicas=1))
+    before = build_status({**REGION, "status": build_status(REGION, HEALTHY, NOW)}, lost, NOW)
 
-    for found, reason in ((more, "AllReady"), (judges, "ApiRollsOut")):
-        told = status({**JUDGED, "status": before}, replace(well, rollout=found), NOW)
-        assert told["conditions"][0]["reason"] == reason
+    assert conditions(lost, before)["Ready"] == ("False", "ApiRollsOut")
 
 
-def test_a_roll_out_that_goes_on_is_not_degraded_however_long_it_takes():
-    def rolls(new):
-        state = {"currentNumberScheduled": 4, "updatedNumberScheduled": new, "numberAvailable": 3}
-        return replace(WELL, daemon_set=changed(AGENTS, **state))
+def test_region_stays_ready_while_a_rollout_only_scales_up():
+    healthy = replace(HEALTHY, rollout=rollout("Healthy", updatedReplicas=3))
+    before = build_status(CANARY_REGION, healthy, NOW)
+    scaled_up = rollout("Progressing", updatedReplicas=5)
+    scaled_up["status"]["replicas"] = scaled_up["spec"]["replicas"] = 5
+    analyzing = deepcopy(scaled_up)
+    analyzing["status"]["updatedReplicas"] = 1
 
-    before = status(REGION, WELL, NOW - 1)
-    for new in range(4):
-        now = NOW + new * (PATIENCE_SECONDS - 60)
-        before = status({**REGION, "status": before}, rolls(new), now)
+    for api_rollout, reason in ((scaled_up, "AllReady"), (analyzing, "ApiRollsOut")):
+        status = build_status({**CANARY_REGION, "status": before}, replace(healthy, rollout=api_rollout), NOW)
+        assert status["conditions"][0]["reason"] == reason
+
+
+def test_slow_rollout_is_not_degraded_while_it_makes_progress():
+    def rolling_out(updated):
+        state = {"currentNumberScheduled": 4, "updatedNumberScheduled": updated, "numberAvailable": 3}
+        return replace(HEALTHY, daemon_set=with_status(AGENTS, **state))
+
+    before = build_status(REGION, HEALTHY, NOW - 1)
+    for updated in range(4):
+        now = NOW + updated * (PROGRESS_DEADLINE_SECONDS - 60)
+        before = build_status({**REGION, "status": before}, rolling_out(updated), now)
         assert before["conditions"][2]["status"] == "False"
-    assert patience_ends(before, now, progressed=progressed(before)) == PATIENCE_SECONDS
-    assert judged(rolls(3), before, now + PATIENCE_SECONDS)["Degraded"] == ("True", "AgentsRollOut")
-    assert "progress" not in status({**REGION, "status": before}, WELL, now)
+    assert (
+        seconds_until_degraded(before, now, last_progress=last_progress_time(before))
+        == PROGRESS_DEADLINE_SECONDS
+    )
+    assert conditions(rolling_out(3), before, now + PROGRESS_DEADLINE_SECONDS)["Degraded"] == (
+        "True",
+        "AgentsRollOut",
+    )
+    assert "progress" not in build_status({**REGION, "status": before}, HEALTHY, now)
 
 
-def test_nodes_that_join_are_no_progress_of_a_roll_out_that_stands_still():
-    before = status(REGION, WELL, NOW - 1)
+def test_new_nodes_do_not_count_as_progress_of_a_stalled_rollout():
+    before = build_status(REGION, HEALTHY, NOW - 1)
     for nodes in (4, 5, 6):
         state = {"currentNumberScheduled": nodes, "updatedNumberScheduled": nodes - 3, "numberAvailable": 3}
-        stands = replace(WELL, daemon_set=changed(AGENTS, desiredNumberScheduled=nodes, **state))
-        before = status({**REGION, "status": before}, stands, NOW + (nodes - 4) * PATIENCE_SECONDS / 2)
+        stalled = replace(HEALTHY, daemon_set=with_status(AGENTS, desiredNumberScheduled=nodes, **state))
+        before = build_status(
+            {**REGION, "status": before}, stalled, NOW + (nodes - 4) * PROGRESS_DEADLINE_SECONDS / 2
+        )
     assert before["conditions"][2]["status"] == "True"
 
 
-def message(seen):
-    return status(REGION, seen, NOW)["conditions"][0]["message"]
+def message(observed):
+    return build_status(REGION, observed, NOW)["conditions"][0]["message"]
 
 
-def test_a_region_with_an_image_that_can_not_be_pulled_says_so_beside_its_pods():
-    waits = replace(WELL, deployment=changed(API, updatedReplicas=1), stuck=(NO_IMAGE,))
+def test_stuck_pod_is_reported_only_if_its_workload_is_not_ready():
+    waiting = replace(HEALTHY, deployment=with_status(API, updatedReplicas=1), stuck_pods=(NO_IMAGE,))
 
-    assert message(waits) == "API: 2 of 2 pods; api-1 can't get its image"
-    assert message(replace(WELL, stuck=(NO_IMAGE,))) == message(WELL)
+    assert message(waiting) == "API: 2 of 2 pods; api-1 can't get its image"
+    assert message(replace(HEALTHY, stuck_pods=(NO_IMAGE,))) == message(HEALTHY)
 
 
-def test_a_lost_volume_has_the_commands_that_mend_it_only_while_the_others_hold_the_quorum():
+def test_lost_volume_message_has_repair_commands_only_while_quorum_holds():
     lost = {"data-novacron-consensus-2": "pvc-2"}
-    said = message(replace(WELL, reports=(report(away=(2,)),), lost=lost))
+    text = message(replace(HEALTHY, reports=(report(unreachable=(2,)),), lost_volumes=lost))
 
-    assert "kubectl delete pvc data-novacron-consensus-2 -n novacron --wait=false" in said
-    assert "kubectl delete pod novacron-consensus-2 -n novacron" in said
-    assert "kubectl" not in message(replace(WELL, reports=(report(away=(1, 2), held=False),), lost=lost))
+    assert "kubectl delete pvc data-novacron-consensus-2 -n novacron --wait=false" in text
+    assert "kubectl delete pod novacron-consensus-2 -n novacron" in text
+    assert "kubectl" not in message(
+        replace(HEALTHY, reports=(report(unreachable=(1, 2), held=False),), lost_volumes=lost)
+    )
 
 
-def test_an_api_that_was_stopped_is_started_by_the_command_in_the_status():
-    said = message(replace(WELL, deployment=workload(replicas=0)))
+def test_stopped_api_message_has_the_scale_command():
+    text = message(replace(HEALTHY, deployment=workload(replicas=0)))
 
-    assert "kubectl scale deployment/novacron-api -n novacron --replicas=1" in said
+    assert "kubectl scale deployment/novacron-api -n novacron --replicas=1" in text
     stopped = workload(replicas=0, phase="Healthy")
-    judged_too = status(JUDGED, replace(WELL, deployment=stopped, rollout=stopped), NOW)["conditions"][0]
-    assert judged_too["reason"] == "ApiStopped"
-    assert "kubectl scale rollouts.argoproj.io/novacron-api" in judged_too["message"]
+    ready = build_status(CANARY_REGION, replace(HEALTHY, deployment=stopped, rollout=stopped), NOW)[
+        "conditions"
+    ][0]
+    assert ready["reason"] == "ApiStopped"
+    assert "kubectl scale rollouts.argoproj.io/novacron-api" in ready["message"]
 
 
-def test_a_ready_region_has_the_reason_of_what_people_must_hear_of():
-    anew = Part(State.READY, "FoundedAnew", "no keys", notable=True)
+def test_notable_component_sets_the_reason_of_a_ready_region():
+    reinitialized = ComponentHealth(Health.READY, "FoundedAnew", "no keys", notable=True)
 
-    assert judged(replace(WELL, remark=anew))["Ready"] == ("True", "FoundedAnew")
-    assert message(replace(WELL, remark=anew)).startswith("no keys; consensus: 3 of 3")
-    assert message(replace(WELL, remark=anew, store=None)).endswith("does not exist yet; no keys")
+    assert conditions(replace(HEALTHY, notice=reinitialized))["Ready"] == ("True", "FoundedAnew")
+    assert message(replace(HEALTHY, notice=reinitialized)).startswith("no keys; consensus: 3 of 3")
+    assert message(replace(HEALTHY, notice=reinitialized, store=None)).endswith("does not exist yet; no keys")

@@ -13,15 +13,15 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.operator.decisions.conditions import condition, holds, moment
+from dwcp_runtime.operator.decisions.conditions import find_condition, is_condition_true, parse_time
 
-PREPARE_SECONDS: Final = 30.0
+CREATING_GRACE_SECONDS: Final = 30.0
 """After so long without its volumes and its network, a pod's events are asked for the reason."""
 
-LONG_RUN_SECONDS: Final = 600.0
+BACKOFF_RESET_SECONDS: Final = 600.0
 """After so long a run the kubelet starts a container again without a pause."""
 
-_NO_IMAGE: Final = frozenset(
+_IMAGE_PULL_REASONS: Final = frozenset(
     {
         "ErrImagePull",
         "ImagePullBackOff",
@@ -32,8 +32,8 @@ _NO_IMAGE: Final = frozenset(
         "SignatureValidationFailed",
     }
 )
-_PREPARES: Final = frozenset({"ContainerCreating", "PodInitializing"})
-_REVERT: Final = "`git revert` the commit that references it"
+_CREATING_REASONS: Final = frozenset({"ContainerCreating", "PodInitializing"})
+_REVERT_HINT: Final = "`git revert` the commit that references it"
 
 _IMAGE_CAUSES: Final = (
     (
@@ -48,156 +48,184 @@ _IMAGE_CAUSES: Final = (
     (re.compile(r"no such host|timeout|refused|unreachable", re.IGNORECASE), "the registry is unreachable"),
 )
 
-_CHANGES_EACH_TIME: Final = re.compile(r"\b[0-9a-f]{32,}\b|\bafter \d+\S*|:\d+->")
+_VOLATILE_TEXT: Final = re.compile(r"\b[0-9a-f]{32,}\b|\bafter \d+\S*|:\d+->")
 """Ids of containers, durations and ports."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Stuck:
+class StuckPod:
     app: str
     pod: str
     reason: str
     """The kubelet's or the scheduler's word."""
-    why: str
+    message: str
     """For people, and what to do."""
-    asks_events: bool = False
+    needs_events: bool = False
     """Whether only its events know the reason."""
     uid: str = ""
     """Of the pod. The next one of a StatefulSet has its name."""
 
 
-def kept(pod: Manifest) -> Manifest:
+def trim_pod(pod: Manifest) -> Manifest:
     """What of a pod is looked at here. There may be thousands, and most are ready."""
     metadata, status = pod["metadata"], pod.get("status") or {}
-    made: Manifest = {
+    trimmed: Manifest = {
         "metadata": {
             **{key: metadata[key] for key in ("name", "uid", "resourceVersion") if key in metadata},
             "labels": {labels.APP: (metadata.get("labels") or {}).get(labels.APP)},
         }
     }
-    if "deletionTimestamp" not in metadata and not holds(status, "Ready"):
-        wanted = ("phase", "conditions", "containerStatuses", "initContainerStatuses")
-        made["status"] = {key: status[key] for key in wanted if status.get(key)}
-    return made
+    if "deletionTimestamp" not in metadata and not is_condition_true(status, "Ready"):
+        status_keys = ("phase", "conditions", "containerStatuses", "initContainerStatuses")
+        trimmed["status"] = {key: status[key] for key in status_keys if status.get(key)}
+    return trimmed
 
 
-def stuck(pods: Iterable[Manifest], now: float) -> tuple[Stuck, ...]:
+def find_stuck_pods(pods: Iterable[Manifest], now: float) -> tuple[StuckPod, ...]:
     """Those that don't run and won't by waiting for some seconds, by name."""
-    found = (_judged(pod, now) for pod in sorted(pods, key=lambda pod: str(pod["metadata"]["name"])))
-    return tuple(each for each in found if each is not None)
+    diagnoses = (
+        _diagnose_pod(pod, now) for pod in sorted(pods, key=lambda pod: str(pod["metadata"]["name"]))
+    )
+    return tuple(each for each in diagnoses if each is not None)
 
 
-def told_by_events(pod: Stuck, events: Iterable[Manifest]) -> Stuck:
+def explain_from_events(pod: StuckPod, events: Iterable[Manifest]) -> StuckPod:
     """The same with the reason that the pod's warnings give: a Secret or a volume that is missing."""
     # The one that names a cause says more than the one that tells of a timeout.
     warnings = sorted(
         ("timed out" in text, str(each.get("reason", "")), text)
         for each in events
-        if each.get("type") == "Warning" and (text := _steady(str(each.get("message", ""))))
+        if each.get("type") == "Warning" and (text := _stable_message(str(each.get("message", ""))))
     )
     if not warnings:
         return pod
     _, reason, text = warnings[0]
-    return replace(pod, reason=reason or pod.reason, why=f"{pod.pod} cannot start: {text}", asks_events=False)
+    return replace(
+        pod, reason=reason or pod.reason, message=f"{pod.pod} cannot start: {text}", needs_events=False
+    )
 
 
-def summary(found: Iterable[Stuck], app: str) -> tuple[str, str] | None:
+def summarize_stuck_pods(stuck_pods: Iterable[StuckPod], app: str) -> tuple[str, str] | None:
     """The reason and the message for all pods of a workload; None if none is stuck."""
-    own = [each for each in found if each.app == app]
-    if not own:
+    matching = [each for each in stuck_pods if each.app == app]
+    if not matching:
         return None
     # One that waits for a node may have to; the others name a mistake.
-    first = min(own, key=lambda each: (each.asks_events, each.reason == "Unschedulable"))
-    others = f" (and {len(own) - 1} more)" if len(own) > 1 else ""
-    return first.reason, first.why + others
+    first = min(matching, key=lambda each: (each.needs_events, each.reason == "Unschedulable"))
+    others = f" (and {len(matching) - 1} more)" if len(matching) > 1 else ""
+    return first.reason, first.message + others
 
 
-def _judged(pod: Manifest, now: float) -> Stuck | None:
+def _diagnose_pod(pod: Manifest, now: float) -> StuckPod | None:
     status = pod.get("status") or {}
     if status.get("phase") not in ("Pending", "Running"):
         return None
     app, name = str(pod["metadata"]["labels"].get(labels.APP)), str(pod["metadata"]["name"])
     uid = str(pod["metadata"]["uid"])
 
-    def made(reason: str, why: str, *, asks_events: bool = False) -> Stuck:
-        return Stuck(app=app, pod=name, reason=reason, why=f"{name} {why}", asks_events=asks_events, uid=uid)
+    def stuck_pod(reason: str, message: str, *, needs_events: bool = False) -> StuckPod:
+        return StuckPod(
+            app=app, pod=name, reason=reason, message=f"{name} {message}", needs_events=needs_events, uid=uid
+        )
 
-    scheduled = condition(status, "PodScheduled")
+    scheduled = find_condition(status, "PodScheduled")
     if scheduled.get("status") == "False" and scheduled.get("reason") == "Unschedulable":
-        return made(
-            "Unschedulable", f"cannot be scheduled: {_unscheduled(str(scheduled.get('message', '')))}"
+        return stuck_pod(
+            "Unschedulable", f"cannot be scheduled: {_scheduler_reasons(str(scheduled.get('message', '')))}"
         )
     containers = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     for container in containers:
-        told = _container(name, container)
-        if told is not None:
-            return made(*told)
-    prepares = any(_waiting(each).get("reason") in _PREPARES for each in containers)
-    ran = any(each.get("started") or "running" in (each.get("state") or {}) for each in containers)
+        diagnosis = _diagnose_container(name, container)
+        if diagnosis is not None:
+            return stuck_pod(*diagnosis)
+    is_creating = any(_waiting_state(each).get("reason") in _CREATING_REASONS for each in containers)
+    has_started = any(each.get("started") or "running" in (each.get("state") or {}) for each in containers)
     since = scheduled.get("lastTransitionTime")
-    if prepares and not ran and since is not None and now - moment(since) >= PREPARE_SECONDS:
-        return made("ContainerCreating", f"cannot start yet: see `{_describe(name)}`", asks_events=True)
+    if (
+        is_creating
+        and not has_started
+        and since is not None
+        and now - parse_time(since) >= CREATING_GRACE_SECONDS
+    ):
+        return stuck_pod(
+            "ContainerCreating", f"cannot start yet: see `{_describe_command(name)}`", needs_events=True
+        )
     return None
 
 
-def _container(pod: str, found: Mapping[str, Any]) -> tuple[str, str] | None:
+def _diagnose_container(pod: str, container: Mapping[str, Any]) -> tuple[str, str] | None:
     """The reason, and what is to be said, of a container that can't run."""
-    waiting, name = _waiting(found), found["name"]
+    waiting, name = _waiting_state(container), container["name"]
     reason, message = waiting.get("reason", ""), str(waiting.get("message", ""))
-    if reason in _NO_IMAGE:
+    if reason in _IMAGE_PULL_REASONS:
         # The kubelet changes between the two with every attempt.
         reason = "ImagePullBackOff" if reason == "ErrImagePull" else reason
-        cause = next((f", {told}" for pattern, told in _IMAGE_CAUSES if pattern.search(message)), "")
-        image = found.get("image", "")
-        return reason, f"cannot pull its image {image}{cause} ({reason}): push the image, or {_REVERT}"
+        cause = next(
+            (f", {description}" for pattern, description in _IMAGE_CAUSES if pattern.search(message)), ""
+        )
+        image = container.get("image", "")
+        return reason, f"cannot pull its image {image}{cause} ({reason}): push the image, or {_REVERT_HINT}"
     if reason == "CreateContainerConfigError":
-        return reason, f"cannot start: {_steady(message)} ({reason}): create the missing object, or {_REVERT}"
-    if _crashes(found, reason):
-        last = _last_end(found)
+        return (
+            reason,
+            f"cannot start: {_stable_message(message)} ({reason}): create the missing object, or {_REVERT_HINT}",
+        )
+    if _is_crash_looping(container, reason):
+        last = _last_termination(container)
         if last.get("reason") == "OOMKilled":
             return "OOMKilled", f"was OOM-killed: raise the memory limit of container {name}"
         code = f" with exit code {last['exitCode']}" if "exitCode" in last else ""
         command = f"kubectl logs {pod} -c {name} -n {names.NAMESPACE} --previous"
         return "CrashLoopBackOff", f"keeps crashing{code} (CrashLoopBackOff): see `{command}`"
-    if reason and reason not in _PREPARES:
-        return reason, f"cannot start ({reason}): see `{_describe(pod)}`"
+    if reason and reason not in _CREATING_REASONS:
+        return reason, f"cannot start ({reason}): see `{_describe_command(pod)}`"
     return None
 
 
-def _crashes(found: Mapping[str, Any], reason: str) -> bool:
+def _is_crash_looping(container: Mapping[str, Any], reason: str) -> bool:
     """Also in the moments in which it runs again: else the status would change with every attempt."""
     if reason == "CrashLoopBackOff":
         return True
-    last = _last_end(found)
-    if reason not in ("", "RunContainerError") or found.get("ready") or found.get("restartCount", 0) < 2:
+    last = _last_termination(container)
+    if (
+        reason not in ("", "RunContainerError")
+        or container.get("ready")
+        or container.get("restartCount", 0) < 2
+    ):
         return False
-    begun, ended = last.get("startedAt"), last.get("finishedAt")
-    return bool(begun and ended and moment(ended) - moment(begun) < LONG_RUN_SECONDS)
+    started_at, finished_at = last.get("startedAt"), last.get("finishedAt")
+    return bool(
+        started_at
+        and finished_at
+        and parse_time(finished_at) - parse_time(started_at) < BACKOFF_RESET_SECONDS
+    )
 
 
-def _last_end(found: Mapping[str, Any]) -> Mapping[str, Any]:
-    for state in (found.get("state") or {}, found.get("lastState") or {}):
+def _last_termination(container: Mapping[str, Any]) -> Mapping[str, Any]:
+    for state in (container.get("state") or {}, container.get("lastState") or {}):
         if state.get("terminated"):
-            ended: Mapping[str, Any] = state["terminated"]
-            return ended
+            terminated: Mapping[str, Any] = state["terminated"]
+            return terminated
     return {}
 
 
-def _unscheduled(message: str) -> str:
+def _scheduler_reasons(message: str) -> str:
     """The scheduler's reasons, without how many nodes each is true of."""
     _, _, reasons = message.partition("nodes are available: ")
     reasons = (reasons or message).partition(" preemption: ")[0].partition(" no new claims")[0]
-    each = (re.sub(r"^\d+ ", "", reason.strip(" .")) for reason in reasons.split(", "))
-    return ", ".join(sorted(filter(None, dict.fromkeys(each)))) or "the scheduler reported no reason"
+    without_counts = (re.sub(r"^\d+ ", "", reason.strip(" .")) for reason in reasons.split(", "))
+    return (
+        ", ".join(sorted(filter(None, dict.fromkeys(without_counts)))) or "the scheduler reported no reason"
+    )
 
 
-def _steady(message: str) -> str:
-    return " ".join(_CHANGES_EACH_TIME.sub("…", message).split())[:300].strip()
+def _stable_message(message: str) -> str:
+    return " ".join(_VOLATILE_TEXT.sub("…", message).split())[:300].strip()
 
 
-def _describe(pod: str) -> str:
+def _describe_command(pod: str) -> str:
     return f"kubectl describe pod {pod} -n {names.NAMESPACE}"
 
 
-def _waiting(container: Mapping[str, Any]) -> Mapping[str, Any]:
+def _waiting_state(container: Mapping[str, Any]) -> Mapping[str, Any]:
     return (container.get("state") or {}).get("waiting") or {}

@@ -1,16 +1,22 @@
 import pytest
 
 from charts_py.contract import names
-from dwcp_runtime.operator.decisions.conditions import stamp
-from dwcp_runtime.operator.decisions.stuck_pods import Stuck, kept, stuck, summary, told_by_events
+from dwcp_runtime.operator.decisions.conditions import format_time
+from dwcp_runtime.operator.decisions.stuck_pods import (
+    StuckPod,
+    explain_from_events,
+    find_stuck_pods,
+    summarize_stuck_pods,
+    trim_pod,
+)
 
 NOW = 1_800_000_000.0
 IMAGE = "registry.example.com/novacron/api:3.0.9"
 NOT_FOUND = f'failed to pull and unpack image "{IMAGE}": failed to resolve reference "{IMAGE}": not found'
 
 
-def condition(kind, status, since=NOW - 60, **more):
-    return {"type": kind, "status": status, "lastTransitionTime": stamp(since), **more}
+def condition(kind, status, since=NOW - 60, **extra):
+    return {"type": kind, "status": status, "lastTransitionTime": format_time(since), **extra}
 
 
 def pod(name, *containers, phase="Pending", conditions=None):
@@ -25,23 +31,23 @@ def pod(name, *containers, phase="Pending", conditions=None):
     }
 
 
-def container(reason="", message="", **more):
+def container(reason="", message="", **extra):
     waiting = {"state": {"waiting": {"reason": reason, "message": message}}} if reason else {}
-    return {"name": "api", "image": IMAGE, "ready": False, "restartCount": 0, **waiting, **more}
+    return {"name": "api", "image": IMAGE, "ready": False, "restartCount": 0, **waiting, **extra}
 
 
-def ended(reason, code, seconds=3):
+def terminated(reason, code, seconds=3):
     """The last run of a container."""
-    run = {"startedAt": stamp(NOW - 100), "finishedAt": stamp(NOW - 100 + seconds)}
+    run = {"startedAt": format_time(NOW - 100), "finishedAt": format_time(NOW - 100 + seconds)}
     return {"terminated": {"reason": reason, "exitCode": code, **run}}
 
 
-def told(*pods):
-    return summary(stuck([kept(each) for each in pods], NOW), names.API)
+def diagnose(*pods):
+    return summarize_stuck_pods(find_stuck_pods([trim_pod(each) for each in pods], NOW), names.API)
 
 
 @pytest.mark.parametrize(
-    ("found", "reason", "words"),
+    ("container_status", "reason", "fragments"),
     [
         (container("ErrImagePull", NOT_FOUND), "ImagePullBackOff", [IMAGE, "does not have it", "git revert"]),
         (container("InvalidImageName", "couldn't parse"), "InvalidImageName", [IMAGE, "git revert"]),
@@ -51,12 +57,14 @@ def told(*pods):
             ['secret "tokens" not found', "git revert"],
         ),
         (
-            container("CrashLoopBackOff", "back-off 5m0s", restartCount=9, lastState=ended("Error", 2)),
+            container("CrashLoopBackOff", "back-off 5m0s", restartCount=9, lastState=terminated("Error", 2)),
             "CrashLoopBackOff",
             ["with exit code 2", "kubectl logs novacron-api-0 -c api -n novacron --previous"],
         ),
         (
-            container("CrashLoopBackOff", "back-off 5m0s", restartCount=9, lastState=ended("OOMKilled", 137)),
+            container(
+                "CrashLoopBackOff", "back-off 5m0s", restartCount=9, lastState=terminated("OOMKilled", 137)
+            ),
             "OOMKilled",
             ["OOM-killed", "raise the memory limit"],
         ),
@@ -68,12 +76,12 @@ def told(*pods):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_pod_that_can_not_run_is_named_with_the_kubelets_reason_and_what_to_do(found, reason, words):
-    said, why = told(pod("novacron-api-0", found))
+def test_stuck_pod_is_reported_with_its_name_reason_and_remedy(container_status, reason, fragments):
+    actual_reason, message = diagnose(pod("novacron-api-0", container_status))
 
-    assert said == reason
-    assert why.startswith("novacron-api-0 ")
-    assert all(word in why for word in words), why
+    assert actual_reason == reason
+    assert message.startswith("novacron-api-0 ")
+    assert all(fragment in message for fragment in fragments), message
 
 
 @pytest.mark.parametrize(
@@ -85,9 +93,9 @@ def test_a_pod_that_can_not_run_is_named_with_the_kubelets_reason_and_what_to_do
         ("tls: failed to verify certificate: x509: signed by unknown authority", "certificate"),
     ],
 )
-def test_it_says_why_an_image_can_not_be_pulled_and_the_same_at_each_attempt(message, cause):
-    first = told(pod("a", container("ErrImagePull", message)))
-    then = told(
+def test_image_pull_failure_names_its_cause_and_is_stable_across_attempts(message, cause):
+    first = diagnose(pod("a", container("ErrImagePull", message)))
+    then = diagnose(
         pod("a", container("ImagePullBackOff", f'Back-off pulling image "x": ErrImagePull: {message}'))
     )
 
@@ -95,21 +103,21 @@ def test_it_says_why_an_image_can_not_be_pulled_and_the_same_at_each_attempt(mes
     assert cause in first[1]
 
 
-def test_a_pod_that_crashes_is_told_of_as_one_also_while_it_runs_again():
-    history = {"restartCount": 4, "lastState": ended("Error", 1)}
-    waits = told(pod("a", container("CrashLoopBackOff", "back-off", **history), phase="Running"))
-    runs = {"state": {"running": {"startedAt": stamp(NOW)}}, "started": True}
-    again = told(pod("a", container(**history, **runs), phase="Running"))
+def test_crash_loop_is_still_reported_while_the_container_briefly_runs():
+    history = {"restartCount": 4, "lastState": terminated("Error", 1)}
+    waiting = diagnose(pod("a", container("CrashLoopBackOff", "back-off", **history), phase="Running"))
+    running = {"state": {"running": {"startedAt": format_time(NOW)}}, "started": True}
+    again = diagnose(pod("a", container(**history, **running), phase="Running"))
 
-    assert again == waits
-    history["lastState"] = ended("Error", 1, seconds=86400)
-    assert told(pod("a", container(**history, **runs), phase="Running")) is None
+    assert again == waiting
+    history["lastState"] = terminated("Error", 1, seconds=86400)
+    assert diagnose(pod("a", container(**history, **running), phase="Running")) is None
 
 
-def test_a_pod_without_a_node_has_the_schedulers_reasons_and_not_the_number_of_nodes():
+def test_unschedulable_pod_reports_scheduler_reasons_without_node_counts():
     def unscheduled(message):
         scheduled = condition("PodScheduled", "False", reason="Unschedulable", message=message)
-        return told(pod("a", conditions=[scheduled]))
+        return diagnose(pod("a", conditions=[scheduled]))
 
     first = unscheduled(
         "0/3 nodes are available: 1 Insufficient memory, 2 node(s) had untolerated taint {spot: true}. "
@@ -126,10 +134,10 @@ def test_a_pod_without_a_node_has_the_schedulers_reasons_and_not_the_number_of_n
     )
 
 
-def test_a_pod_that_gets_no_volume_has_the_reason_of_its_events():
-    prepares = pod("a", container("ContainerCreating"))
-    (found,) = stuck([kept(prepares)], NOW)
-    assert found.asks_events
+def test_mount_failure_is_explained_from_pod_events():
+    creating = pod("a", container("ContainerCreating"))
+    (stuck,) = find_stuck_pods([trim_pod(creating)], NOW)
+    assert stuck.needs_events
     missing = 'MountVolume.SetUp failed for volume "tls" : secret "novacron-consensus-tls" not found'
     events = [
         {"type": "Warning", "reason": "FailedMount", "message": "Unable to attach: timed out waiting"},
@@ -137,27 +145,27 @@ def test_a_pod_that_gets_no_volume_has_the_reason_of_its_events():
         {"type": "Normal", "reason": "Scheduled", "message": "a"},
     ]
 
-    assert told_by_events(found, events).reason == "FailedMount"
-    assert 'secret "novacron-consensus-tls" not found' in told_by_events(found, reversed(events)).why
-    assert told_by_events(found, []) == found
+    assert explain_from_events(stuck, events).reason == "FailedMount"
+    assert 'secret "novacron-consensus-tls" not found' in explain_from_events(stuck, reversed(events)).message
+    assert explain_from_events(stuck, []) == stuck
 
 
-def test_pods_that_begin_run_or_end_are_not_stuck():
+def test_starting_ready_failed_and_terminating_pods_are_not_stuck():
     young = [condition("PodScheduled", "True", since=NOW - 5)]
     ready = [condition("PodScheduled", "True"), condition("Ready", "True")]
-    assert told(pod("a", container("ContainerCreating"), conditions=young)) is None
-    assert told(pod("a", container(ready=True), conditions=ready, phase="Running")) is None
-    assert told(pod("a", container(), phase="Failed")) is None
-    leaving = pod("a", container("ErrImagePull"))
-    leaving["metadata"]["deletionTimestamp"] = stamp(NOW)
-    assert told(leaving) is None
-    assert "status" not in kept(pod("a", container(ready=True), conditions=ready, phase="Running"))
+    assert diagnose(pod("a", container("ContainerCreating"), conditions=young)) is None
+    assert diagnose(pod("a", container(ready=True), conditions=ready, phase="Running")) is None
+    assert diagnose(pod("a", container(), phase="Failed")) is None
+    terminating = pod("a", container("ErrImagePull"))
+    terminating["metadata"]["deletionTimestamp"] = format_time(NOW)
+    assert diagnose(terminating) is None
+    assert "status" not in trim_pod(pod("a", container(ready=True), conditions=ready, phase="Running"))
 
 
-def test_of_several_pods_a_mistake_comes_before_the_wait_for_a_node():
-    def found(name, reason):
-        return Stuck(app=names.API, pod=name, reason=reason, why=f"{name} waits")
+def test_summary_prefers_an_image_error_over_an_unschedulable_pod():
+    def stuck_pod(name, reason):
+        return StuckPod(app=names.API, pod=name, reason=reason, message=f"{name} waits")
 
-    both = [found("a", "Unschedulable"), found("b", "ImagePullBackOff")]
-    assert summary(both, names.API) == ("ImagePullBackOff", "b waits (and 1 more)")
-    assert summary(both, names.DWCP) is None
+    both = [stuck_pod("a", "Unschedulable"), stuck_pod("b", "ImagePullBackOff")]
+    assert summarize_stuck_pods(both, names.API) == ("ImagePullBackOff", "b waits (and 1 more)")
+    assert summarize_stuck_pods(both, names.DWCP) is None

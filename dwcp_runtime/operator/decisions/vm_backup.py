@@ -14,16 +14,21 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.quantity import parse
-from dwcp_runtime.operator.decisions.vm_objects import belongs, name_of, owned, part
-from dwcp_runtime.vms.recovery_points.snapshot_job import Served, SnapshotCopy
+from dwcp_runtime.operator.decisions.vm_objects import (
+    is_owned_by,
+    object_name,
+    owned_manifest,
+    temporary_manifest,
+)
+from dwcp_runtime.vms.recovery_points.snapshot_job import BackupExport, SnapshotJob
 
-GROUP: Final = "backup.kubevirt.io"
-VERSION: Final = f"{GROUP}/v1alpha1"
+API_GROUP: Final = "backup.kubevirt.io"
+API_VERSION: Final = f"{API_GROUP}/v1alpha1"
 
-_LIFETIME: Final = "24h0m0s"
+_BACKUP_TTL: Final = "24h0m0s"
 """For how long KubeVirt serves the disks, if nobody removes the backup before."""
 
-_ROOM_PERCENT: Final = 120
+_SCRATCH_SIZE_PERCENT: Final = 120
 """Of the disks: all may be overwritten while they are read, and where there is no room to put aside what they
 had, the guest's writes fail."""
 
@@ -33,25 +38,27 @@ ATTACH_TIMEOUT_SECONDS: Final = 120.0
 RETRY_AFTER_REFUSAL_SECONDS: Final = 86400.0
 """How long volume snapshots replace a refused backup. Each further attempt delays one sync by the timeout."""
 
-REFUSED: Final = (
+REFUSED_MESSAGE: Final = (
     "KubeVirt did not start its backup, so volume snapshots are used for a day; changed block tracking "
     "also needs the feature gate UtilityVolumes"
 )
 
-TOKEN: Final = "/etc/kubevirt-export"
-ROOM: Final = "/scratch"
+TOKEN_DIR: Final = "/etc/kubevirt-export"
+SCRATCH_DIR: Final = "/scratch"
 """Where the pod finds the token, and the claim on which KubeVirt puts aside what the machine overwrites."""
 
 
-def has_notes(instance: Manifest, disks: Iterable[str]) -> bool:
+def has_cbt(instance: Manifest, disks: Iterable[str]) -> bool:
     """Whether KubeVirt notes what the machine writes to all of these."""
     status = instance["status"]
     # One that was added to the running machine is noted from its next start on.
-    added = {each["name"] for each in status.get("volumeStatus") or () if "hotplugVolume" in each}
-    return (status.get("changedBlockTracking") or {}).get("state") == "Enabled" and added.isdisjoint(disks)
+    hotplugged = {each["name"] for each in status.get("volumeStatus") or () if "hotplugVolume" in each}
+    return (status.get("changedBlockTracking") or {}).get("state") == "Enabled" and hotplugged.isdisjoint(
+        disks
+    )
 
 
-def keeps_state(instance: Manifest) -> bool:
+def has_persistent_state(instance: Manifest) -> bool:
     """Whether its UEFI or its TPM keeps something. KubeVirt's notes lie on the same claim."""
     domain = instance["spec"]["domain"]
     efi = ((domain.get("firmware") or {}).get("bootloader") or {}).get("efi") or {}
@@ -59,131 +66,152 @@ def keeps_state(instance: Manifest) -> bool:
     return bool(efi.get("persistent") or tpm.get("persistent"))
 
 
-def lasting(about: Manifest, machine: Manifest, claims: Sequence[Manifest]) -> list[Manifest]:
+def shared_manifests(protected_vm: Manifest, vm: Manifest, pvcs: Sequence[Manifest]) -> list[Manifest]:
     """What all backups of a machine with its disks on these claims share."""
-    name, metadata = _lasting_name(about), machine["metadata"]
+    name, metadata = _shared_name(protected_vm), vm["metadata"]
     source = {"apiGroup": "kubevirt.io", "kind": "VirtualMachine", "name": metadata["name"]}
-    size = sum(parse(each["status"]["capacity"]["storage"]).nano for each in claims) // 10**9
-    room = {
+    size = sum(parse(each["status"]["capacity"]["storage"]).nano for each in pvcs) // 10**9
+    scratch_spec = {
         "accessModes": ["ReadWriteOnce"],
-        "storageClassName": claims[0]["spec"].get("storageClassName"),
+        "storageClassName": pvcs[0]["spec"].get("storageClassName"),
         "volumeMode": "Filesystem",
-        "resources": {"requests": {"storage": str(size * _ROOM_PERCENT // 100)}},
+        "resources": {"requests": {"storage": str(size * _SCRATCH_SIZE_PERCENT // 100)}},
     }
     return [
-        owned(VERSION, "VirtualMachineBackupTracker", name, about, spec={"source": source}),
-        owned("v1", "PersistentVolumeClaim", name, about, spec=room),
+        owned_manifest(
+            API_VERSION, "VirtualMachineBackupTracker", name, protected_vm, spec={"source": source}
+        ),
+        owned_manifest("v1", "PersistentVolumeClaim", name, protected_vm, spec=scratch_spec),
     ]
 
 
-def lasts(found: Manifest, about: Manifest) -> bool:
+def is_shared_object(manifest: Manifest, protected_vm: Manifest) -> bool:
     """Whether it is one of these."""
-    return found["metadata"]["name"] == _lasting_name(about) and belongs(found, about)
+    return manifest["metadata"]["name"] == _shared_name(protected_vm) and is_owned_by(manifest, protected_vm)
 
 
-def _lasting_name(about: Manifest) -> str:
-    return f"{names.VMS}-{about['metadata']['uid'][:8]}"
+def _shared_name(protected_vm: Manifest) -> str:
+    return f"{names.VMS}-{protected_vm['metadata']['uid'][:8]}"
 
 
-def backup(about: Manifest, instant: datetime, *, whole: bool) -> Manifest:
+def backup_manifest(protected_vm: Manifest, taken_at: datetime, *, full: bool) -> Manifest:
     """`whole`: whether a disk has no mark yet. libvirt would look for one on each, and begin no backup."""
-    lasts = _lasting_name(about)
+    shared_name = _shared_name(protected_vm)
     spec = {
-        "source": {"apiGroup": GROUP, "kind": "VirtualMachineBackupTracker", "name": lasts},
+        "source": {"apiGroup": API_GROUP, "kind": "VirtualMachineBackupTracker", "name": shared_name},
         "mode": "Pull",
-        "pvcName": lasts,
-        "tokenSecretRef": name_of(about, instant),
-        "ttlDuration": _LIFETIME,
-        "forceFullBackup": whole,
+        "pvcName": shared_name,
+        "tokenSecretRef": object_name(protected_vm, taken_at),
+        "ttlDuration": _BACKUP_TTL,
+        "forceFullBackup": full,
     }
-    return part(about, instant, None, VERSION, "VirtualMachineBackup", spec=spec)
+    return temporary_manifest(protected_vm, taken_at, None, API_VERSION, "VirtualMachineBackup", spec=spec)
 
 
-def token(made: Manifest, word: str) -> Manifest:
+def token_secret(backup: Manifest, token: str) -> Manifest:
     """The Secret with what has to be said to read the disks. It goes with the backup."""
-    body = {"type": "Opaque", "stringData": {"token": word}}
-    return owned("v1", "Secret", made["metadata"]["name"], made, **body)
+    body = {"type": "Opaque", "stringData": {"token": token}}
+    return owned_manifest("v1", "Secret", backup["metadata"]["name"], backup, **body)
 
 
-def served(
-    copy: SnapshotCopy, about: Manifest, backups: Iterable[Manifest], trackers: Iterable[Manifest]
-) -> SnapshotCopy | str:
+def resolve_export(
+    point: SnapshotJob, protected_vm: Manifest, backups: Iterable[Manifest], trackers: Iterable[Manifest]
+) -> SnapshotJob | str:
     """The copy with where its disks are read, or what it waits for. ValueError: they will never be served."""
-    name = name_of(about, copy.instant)
-    own = (each for each in backups if belongs(each, about) and each["metadata"]["name"] == name)
-    if (found := next(own, None)) is None:
+    name = object_name(protected_vm, point.instant)
+    matching = (
+        each for each in backups if is_owned_by(each, protected_vm) and each["metadata"]["name"] == name
+    )
+    if (backup := next(matching, None)) is None:
         raise ValueError("the KubeVirt backup was deleted")
-    status: dict[str, Any] = found.get("status") or {}
-    said = {each["type"]: each for each in status.get("conditions") or ()}
-    for ended in ("Failed", "Complete", "Done"):
-        if ended in said and said[ended]["status"] == "True":
+    status: dict[str, Any] = backup.get("status") or {}
+    conditions = {each["type"]: each for each in status.get("conditions") or ()}
+    for final_type in ("Failed", "Complete", "Done"):
+        if final_type in conditions and conditions[final_type]["status"] == "True":
             raise ValueError(
-                said[ended].get("message") or "the KubeVirt backup finished before its disks were read"
+                conditions[final_type].get("message")
+                or "the KubeVirt backup finished before its disks were read"
             )
     volumes = {each["volumeName"]: each for each in status.get("includedVolumes") or ()}
-    authority = status.get("endpointCert")
+    ca = status.get("endpointCert")
     if link := (status.get("links") or {}).get("internal"):
         # From 1.10 on.
-        authority = link["cert"]
+        ca = link["cert"]
         for each in link.get("volumes") or ():
             volumes[each["volumeName"]] = {**volumes.get(each["volumeName"], {}), **each}
-    if not authority or not volumes or any("mapEndpoint" not in each for each in volumes.values()):
-        words = [each["message"] for each in said.values() if each.get("message")]
-        return f"the KubeVirt backup is not ready: {'; '.join(words) or 'it has not started'}"
-    if lacking := [each for each in copy.noted if each not in volumes]:
-        raise ValueError(f"the KubeVirt backup does not include {', '.join(lacking)}")
-    kinds = {volumes[each].get("type", status.get("type")) for each in copy.noted}
+    if not ca or not volumes or any("mapEndpoint" not in each for each in volumes.values()):
+        messages = [each["message"] for each in conditions.values() if each.get("message")]
+        return f"the KubeVirt backup is not ready: {'; '.join(messages) or 'it has not started'}"
+    if missing := [each for each in point.noted if each not in volumes]:
+        raise ValueError(f"the KubeVirt backup does not include {', '.join(missing)}")
+    backup_types = {volumes[each].get("type", status.get("type")) for each in point.noted}
     # While a backup is read, this is the mark of the one before.
-    before = next((_mark(each) for each in trackers if lasts(each, about)), None)
+    previous_checkpoint = next(
+        (_latest_checkpoint(each) for each in trackers if is_shared_object(each, protected_vm)), None
+    )
     # KubeVirt 1.8 doesn't say it.
-    frozen = said.get("Quiesced")
-    why = copy.not_frozen_why if frozen is None else None if frozen["status"] == "True" else frozen["message"]
+    quiesced = conditions.get("Quiesced")
+    not_quiesced_reason = (
+        point.not_frozen_why
+        if quiesced is None
+        else None
+        if quiesced["status"] == "True"
+        else quiesced["message"]
+    )
     return replace(
-        copy,
-        not_frozen_why=why,
-        served=Served(
+        point,
+        not_frozen_why=not_quiesced_reason,
+        served=BackupExport(
             disks={
-                each: (volumes[each]["dataEndpoint"], volumes[each]["mapEndpoint"]) for each in copy.noted
+                each: (volumes[each]["dataEndpoint"], volumes[each]["mapEndpoint"]) for each in point.noted
             },
-            authority=authority,
-            token=f"{TOKEN}/token",
+            authority=ca,
+            token=f"{TOKEN_DIR}/token",
             mark=status["checkpointName"],
-            since=before if kinds == {"Incremental"} else None,
-            memory=f"{ROOM}/{names.VMS}",
+            since=previous_checkpoint if backup_types == {"Incremental"} else None,
+            memory=f"{SCRATCH_DIR}/{names.VMS}",
         ),
     )
 
 
-def is_refused(copy: SnapshotCopy, about: Manifest, instance: Manifest, now: float) -> bool:
+def is_refused(point: SnapshotJob, protected_vm: Manifest, instance: Manifest, now: float) -> bool:
     """Return whether KubeVirt has failed to attach the scratch PVC in time.
 
     Without the feature gate `UtilityVolumes`, its webhook rejects the attachment. Its controller then retries
     forever and reports nothing in the backup's status (`pkg/storage/cbt/backup_target_pvc.go`).
     """
     attached = [each.get("claimName") for each in instance["spec"].get("utilityVolumes") or ()]
-    return _lasting_name(about) not in attached and now - copy.instant.timestamp() > ATTACH_TIMEOUT_SECONDS
+    return (
+        _shared_name(protected_vm) not in attached
+        and now - point.instant.timestamp() > ATTACH_TIMEOUT_SECONDS
+    )
 
 
-def _mark(tracker: Manifest) -> str | None:
+def _latest_checkpoint(tracker: Manifest) -> str | None:
     return ((tracker.get("status") or {}).get("latestCheckpoint") or {}).get("name")
 
 
-def reading(pod: Manifest, about: Manifest, copy: SnapshotCopy, node: str) -> Manifest:
+def with_export_access(pod: Manifest, protected_vm: Manifest, point: SnapshotJob, node: str) -> Manifest:
     """The pod with what it needs to read such disks. It runs on the machine's node: both use one claim."""
     spec = pod["spec"]
     (container,) = spec["containers"]
-    mounts = [{"name": "token", "mountPath": TOKEN, "readOnly": True}, {"name": "room", "mountPath": ROOM}]
-    volumes = [
-        {"name": "token", "secret": {"secretName": name_of(about, copy.instant)}},
-        {"name": "room", "persistentVolumeClaim": {"claimName": _lasting_name(about)}},
+    mounts = [
+        {"name": "token", "mountPath": TOKEN_DIR, "readOnly": True},
+        {"name": "room", "mountPath": SCRATCH_DIR},
     ]
-    there = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}]
-    near = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": there}}}
+    volumes = [
+        {"name": "token", "secret": {"secretName": object_name(protected_vm, point.instant)}},
+        {"name": "room", "persistentVolumeClaim": {"claimName": _shared_name(protected_vm)}},
+    ]
+    node_terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}]
+    affinity = {
+        "nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": node_terms}}
+    }
     return {
         **pod,
         "spec": {
             **spec,
-            "affinity": {**spec.get("affinity", {}), **near},
+            "affinity": {**spec.get("affinity", {}), **affinity},
             "containers": [{**container, "volumeMounts": [*container["volumeMounts"], *mounts]}],
             "volumes": [*spec["volumes"], *volumes],
         },

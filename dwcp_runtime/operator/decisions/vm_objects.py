@@ -7,48 +7,50 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.operator.kube.kind import Kind, reference
+from dwcp_runtime.operator.kube.kind import Kind, object_reference
 
-OWN: Final = {"labelSelector": f"{labels.APP}={names.VMS}"}
+REPLICATION_SELECTOR: Final = {"labelSelector": f"{labels.APP}={names.VMS}"}
 """What selects, in a list, all that is made for copies."""
 
 
-def path_of(disk: str) -> str:
+def disk_path(disk: str) -> str:
     return f"/disks/{disk}"
 
 
-def is_block(claim: Manifest) -> bool:
-    return bool(claim["spec"].get("volumeMode") == "Block")
+def is_block_volume(pvc: Manifest) -> bool:
+    return bool(pvc["spec"].get("volumeMode") == "Block")
 
 
-def mark(instant: datetime) -> str:
+def timestamp_label(taken_at: datetime) -> str:
     """Of a copy, in names and labels."""
-    return f"{instant:%Y%m%d%H%M%S}{instant.microsecond // 1000:03d}"
+    return f"{taken_at:%Y%m%d%H%M%S}{taken_at.microsecond // 1000:03d}"
 
 
-def name_of(about: Manifest, instant: datetime, number: int | None = None) -> str:
+def object_name(protected_vm: Manifest, taken_at: datetime, index: int | None = None) -> str:
     """Short enough for a label. Whose it is, its owner says."""
-    whole = f"{names.VMS}-{about['metadata']['uid'][:8]}-{mark(instant)}"
-    return whole if number is None else f"{whole}-{number}"
+    name = f"{names.VMS}-{protected_vm['metadata']['uid'][:8]}-{timestamp_label(taken_at)}"
+    return name if index is None else f"{name}-{index}"
 
 
-def part(
-    about: Manifest, instant: datetime, number: int | None, version: str, kind: str, **body: Any
+def temporary_manifest(
+    protected_vm: Manifest, taken_at: datetime, index: int | None, api_version: str, kind: str, **body: Any
 ) -> Manifest:
     """Something that a copy needs for a while."""
-    found = owned(version, kind, name_of(about, instant, number), about, **body)
-    found["metadata"]["labels"][labels.VM_COPY] = mark(instant)
-    return found
+    manifest = owned_manifest(
+        api_version, kind, object_name(protected_vm, taken_at, index), protected_vm, **body
+    )
+    manifest["metadata"]["labels"][labels.VM_COPY] = timestamp_label(taken_at)
+    return manifest
 
 
-def owned(version: str, kind: str, name: str, owner: Manifest, **body: Any) -> Manifest:
+def owned_manifest(api_version: str, kind: str, name: str, owner: Manifest, **body: Any) -> Manifest:
     """One that goes with its owner, whoever removes that."""
-    marks = {labels.APP: names.VMS, labels.MANAGED_BY_KEY: names.OPERATOR, labels.NO_BACKUP: "true"}
-    made = Kind(version, kind, owner["metadata"]["namespace"]).made(name, marks, **body)
-    made["metadata"]["ownerReferences"] = [reference(owner)]
-    return made
+    object_labels = {labels.APP: names.VMS, labels.MANAGED_BY_KEY: names.OPERATOR, labels.NO_BACKUP: "true"}
+    manifest = Kind(api_version, kind, owner["metadata"]["namespace"]).manifest(name, object_labels, **body)
+    manifest["metadata"]["ownerReferences"] = [object_reference(owner)]
+    return manifest
 
 
-def belongs(found: Manifest, owner: Manifest) -> bool:
-    references = found["metadata"].get("ownerReferences") or ()
+def is_owned_by(manifest: Manifest, owner: Manifest) -> bool:
+    references = manifest["metadata"].get("ownerReferences") or ()
     return any(each["uid"] == owner["metadata"]["uid"] for each in references)

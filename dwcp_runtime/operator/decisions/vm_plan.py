@@ -2,7 +2,7 @@
 
 A copy goes through three states. Each is seen in the cluster alone, so whoever looks there can go on:
 
-1. Snapshots of all disks are cut as of one instant (`Take`). Then the ProtectedVM's status names the copy.
+1. Snapshots of all disks are cut as of one instant (`TakeSnapshot`). Then the ProtectedVM's status names the copy.
    KubeVirt's own backup takes their place where it notes what the machine writes: see `vm_backup`.
 2. A claim is made from each snapshot, and then the pod that sends them.
 3. The pod has ended. The status says what came of it, and names the copy no longer.
@@ -22,38 +22,46 @@ from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.schema.quantity import parse
-from charts_py.contract.settings.vms import ProtectedVms, chosen
+from charts_py.contract.settings.vms import ProtectedVms, matching_entry
 from dwcp_runtime.operator.decisions import vm_backup
-from dwcp_runtime.operator.decisions.conditions import HinderedError, moment, stamp
-from dwcp_runtime.operator.decisions.vm_objects import belongs, is_block, mark, name_of, owned, part, path_of
+from dwcp_runtime.operator.decisions.conditions import ReconcileBlockedError, format_time, parse_time
+from dwcp_runtime.operator.decisions.vm_objects import (
+    disk_path,
+    is_block_volume,
+    is_owned_by,
+    object_name,
+    owned_manifest,
+    temporary_manifest,
+    timestamp_label,
+)
 from dwcp_runtime.vms.recovery_points import snapshot_job
-from dwcp_runtime.vms.recovery_points.snapshot_job import STATE, SnapshotCopy
+from dwcp_runtime.vms.recovery_points.snapshot_job import STATE_VOLUME, SnapshotJob
 
-MOST_AT_ONCE: Final = 4
+MAX_CONCURRENT_SYNCS: Final = 4
 """Copies of one namespace. Those wait the least whose last copy is the oldest."""
 
-PATIENCE_SECONDS: Final = 6 * 3600.0
+PREPARE_TIMEOUT_SECONDS: Final = 6 * 3600.0
 """How long storage may take until a pod can read the snapshots. Some upload them first."""
 
-AGAIN_SECONDS: Final = 900.0
+RETRY_INTERVAL_SECONDS: Final = 900.0
 """From a copy that came to nothing to the next one, where those are further apart."""
 
-SNAPSHOTS: Final = "snapshot.storage.k8s.io"
+SNAPSHOT_API_GROUP: Final = "snapshot.storage.k8s.io"
 
-_INLINE: Final = ("cloudInitNoCloud", "cloudInitConfigDrive")
+_CLOUD_INIT_VOLUMES: Final = ("cloudInitNoCloud", "cloudInitConfigDrive")
 """Volumes that may hold passwords. The machine has read them."""
 
-_STATE_OF: Final = "persistent-state-for"
-"""KubeVirt's label of the claim for `STATE`. Older ones are called so."""
+_STATE_PVC_LABEL: Final = "persistent-state-for"
+"""KubeVirt's label of the claim for `STATE_VOLUME`. Older ones are called so."""
 
-_TRANSIENT: Final = frozenset({"cdrom", "floppy"})
+_REMOVABLE_MEDIA: Final = frozenset({"cdrom", "floppy"})
 
-_NO_SNAPSHOTS: Final = {"hostDisk": "is stored on its node"}
+_UNSUPPORTED_VOLUMES: Final = {"hostDisk": "is stored on its node"}
 """Volumes with a machine's data that can't be copied, and why."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Seen:
+class ObservedState:
     """All that matters in one namespace."""
 
     namespace: str
@@ -62,11 +70,11 @@ class Seen:
     entries: Sequence[ProtectedVms]
     templates: Mapping[str, Manifest]
     """The PodTemplates, by the region that gets the copies."""
-    machines: Sequence[Manifest]
+    vms: Sequence[Manifest]
     instances: Sequence[Manifest]
     protected: Sequence[Manifest]
     snapshots: Sequence[Manifest]
-    claims: Sequence[Manifest]
+    pvcs: Sequence[Manifest]
     pods: Sequence[Manifest]
     backups: Sequence[Manifest] | None = None
     """KubeVirt's own; None: it makes none here."""
@@ -78,225 +86,250 @@ class Seen:
 class Disk:
     name: str
     """As the machine calls the volume."""
-    claim: Manifest
+    pvc: Manifest
 
     @property
     def path(self) -> str:
         """Where the pod finds it."""
-        whole = self.is_state or is_block(self.claim)
-        return path_of(self.name) if whole else f"{path_of(self.name)}/disk.img"
+        uses_mount_path = self.is_state or is_block_volume(self.pvc)
+        return disk_path(self.name) if uses_mount_path else f"{disk_path(self.name)}/disk.img"
 
     @property
     def is_state(self) -> bool:
         """Whether it is none that the machine sees, but what its UEFI and its TPM keep."""
-        return self.name == STATE
+        return self.name == STATE_VOLUME
 
 
 @dataclass(frozen=True, kw_only=True)
-class Make:
+class CreateObject:
     body: Manifest
 
 
 @dataclass(frozen=True, kw_only=True)
-class Remove:
-    found: Manifest
+class DeleteObject:
+    manifest: Manifest
 
 
 @dataclass(frozen=True, kw_only=True)
-class Tell:
+class UpdateStatus:
     """Change the status of a ProtectedVM. None takes a field away."""
 
-    about: Manifest
+    protected_vm: Manifest
     status: Mapping[str, str | None]
 
 
 @dataclass(frozen=True, kw_only=True)
-class Take:
+class TakeSnapshot:
     """Have all disks of a machine that runs kept as of one instant."""
 
-    about: Manifest
-    machine: Manifest
+    protected_vm: Manifest
+    vm: Manifest
     instance: Manifest
     disks: Sequence[Disk]
     """Those to cut snapshots of."""
-    every_seconds: int
+    interval_seconds: int
     snapshot_class: str | None = None
     """Name of the VolumeSnapshotClass, or None for the CSI driver's default class."""
-    noted: tuple[str, ...] = ()
+    cbt_disks: tuple[str, ...] = ()
     """Those that KubeVirt serves in a backup of its own."""
-    is_new: bool = False
+    needs_full_backup: bool = False
     """Whether KubeVirt has no mark of one of those."""
 
 
-Step: TypeAlias = Make | Remove | Tell | Take
+VmAction: TypeAlias = CreateObject | DeleteObject | UpdateStatus | TakeSnapshot
 
 
-def plan(seen: Seen) -> list[Step]:
-    found: list[Step] = []
-    machines = {each["metadata"]["name"]: each for each in seen.machines}
-    wanted = {name: entry for name, each in machines.items() if (entry := _entry(seen, each))}
+def plan(observed: ObservedState) -> list[VmAction]:
+    actions: list[VmAction] = []
+    vms = {each["metadata"]["name"]: each for each in observed.vms}
+    selected = {name: entry for name, each in vms.items() if (entry := _matching_entry(observed, each))}
     protected = {}
-    for each in seen.protected:
+    for each in observed.protected:
         name = each["metadata"]["name"]
-        if name in wanted and each["spec"] == _spec(machines[name], wanted[name]):
+        if name in selected and each["spec"] == _protected_vm_spec(vms[name], selected[name]):
             protected[name] = each
         else:
             # What was made for it goes with it.
-            found.append(Remove(found=each))
+            actions.append(DeleteObject(manifest=each))
     due = []
-    for name, entry in wanted.items():
-        template, about = seen.templates.get(entry.to), protected.get(name)
+    for name, entry in selected.items():
+        template, protected_vm = observed.templates.get(entry.to), protected.get(name)
         if template is None:
             continue
-        if about is None:
-            found.append(Make(body=_protected(machines[name], entry, template)))
+        if protected_vm is None:
+            actions.append(CreateObject(body=_protected_vm_manifest(vms[name], entry, template)))
             continue
-        copy = copy_of(about)
-        found += _leftovers(seen, about, copy)
-        if copy is not None:
-            found += _next(seen, about, copy, template)
-        elif _is_due(about, entry, seen.now):
-            due.append(about)
-    free = MOST_AT_ONCE - sum(copy_of(each) is not None for each in protected.values())
-    for about in sorted(due, key=lambda each: _time(each, "newestCopy")):
-        name = about["metadata"]["name"]
+        point = point_in_progress(protected_vm)
+        actions += _delete_leftovers(observed, protected_vm, point)
+        if point is not None:
+            actions += _continue_sync(observed, protected_vm, point, template)
+        elif _is_due(protected_vm, entry, observed.now):
+            due.append(protected_vm)
+    free_slots = MAX_CONCURRENT_SYNCS - sum(
+        point_in_progress(each) is not None for each in protected.values()
+    )
+    for protected_vm in sorted(due, key=lambda each: _status_time(each, "newestCopy")):
+        name = protected_vm["metadata"]["name"]
         try:
-            steps = _begin(seen, about, machines[name], wanted[name])
-        except HinderedError as problem:
-            found += tell(about, message=str(problem))
+            start_actions = _start_sync(observed, protected_vm, vms[name], selected[name])
+        except ReconcileBlockedError as error:
+            actions += update_status(protected_vm, message=str(error))
         else:
-            if free > 0:
-                found += steps
-            free -= 1
-    return [each for each in found if not (isinstance(each, Remove) and _is_going(each.found))]
+            if free_slots > 0:
+                actions += start_actions
+            free_slots -= 1
+    return [
+        each for each in actions if not (isinstance(each, DeleteObject) and _is_terminating(each.manifest))
+    ]
 
 
-def _is_due(about: Manifest, entry: ProtectedVms, now: float) -> bool:
-    tried = _time(about, "tried")
-    failed = _time(about, "newestCopy") < tried
+def _is_due(protected_vm: Manifest, entry: ProtectedVms, now: float) -> bool:
+    tried = _status_time(protected_vm, "tried")
+    failed = _status_time(protected_vm, "newestCopy") < tried
     # A clock that was ahead puts it off no longer than that.
-    return abs(now - tried) >= (min(entry.seconds, AGAIN_SECONDS) if failed else entry.seconds)
+    return abs(now - tried) >= (min(entry.seconds, RETRY_INTERVAL_SECONDS) if failed else entry.seconds)
 
 
-def _entry(seen: Seen, machine: Manifest) -> ProtectedVms | None:
-    metadata = machine["metadata"]
-    return None if _is_going(machine) else chosen(seen.entries, seen.namespace, metadata.get("labels") or {})
+def _matching_entry(observed: ObservedState, vm: Manifest) -> ProtectedVms | None:
+    metadata = vm["metadata"]
+    return (
+        None
+        if _is_terminating(vm)
+        else matching_entry(observed.entries, observed.namespace, metadata.get("labels") or {})
+    )
 
 
-def _spec(machine: Manifest, entry: ProtectedVms) -> dict[str, str]:
-    return {"uid": machine["metadata"]["uid"], "to": entry.to}
+def _protected_vm_spec(vm: Manifest, entry: ProtectedVms) -> dict[str, str]:
+    return {"uid": vm["metadata"]["uid"], "to": entry.to}
 
 
-def _protected(machine: Manifest, entry: ProtectedVms, template: Manifest) -> Manifest:
-    name, spec = machine["metadata"]["name"], _spec(machine, entry)
-    return owned(names.API_VERSION, "ProtectedVM", name, template, spec=spec)
+def _protected_vm_manifest(vm: Manifest, entry: ProtectedVms, template: Manifest) -> Manifest:
+    name, spec = vm["metadata"]["name"], _protected_vm_spec(vm, entry)
+    return owned_manifest(names.API_VERSION, "ProtectedVM", name, template, spec=spec)
 
 
-def _begin(seen: Seen, about: Manifest, machine: Manifest, entry: ProtectedVms) -> list[Step]:
+def _start_sync(
+    observed: ObservedState, protected_vm: Manifest, vm: Manifest, entry: ProtectedVms
+) -> list[VmAction]:
     """HinderedError."""
-    instance = _running(seen, machine)
+    instance = _running_instance(observed, vm)
     if instance is None:
-        raise HinderedError("the VM is not running")
-    disks, noted, is_new = disks_of(instance, seen.claims), tuple[str, ...](), False
-    seen_disks = [each for each in disks if not each.is_state]
+        raise ReconcileBlockedError("the VM is not running")
+    disks, cbt_disks, needs_full_backup = (
+        disks_to_replicate(instance, observed.pvcs),
+        tuple[str, ...](),
+        False,
+    )
+    guest_disks = [each for each in disks if not each.is_state]
     use_backup = (
-        seen.backups is not None
-        and vm_backup.has_notes(instance, [each.name for each in seen_disks])
-        and abs(seen.now - _time(about, "backupRefused")) >= vm_backup.RETRY_AFTER_REFUSAL_SECONDS
+        observed.backups is not None
+        and vm_backup.has_cbt(instance, [each.name for each in guest_disks])
+        and abs(observed.now - _status_time(protected_vm, "backupRefused"))
+        >= vm_backup.RETRY_AFTER_REFUSAL_SECONDS
     )
     if use_backup:
         if instance["status"]["changedBlockTracking"].get("backupStatus"):
             # KubeVirt 1.9 takes the end of one for that of all that wait, and then fails the first.
-            raise HinderedError("another KubeVirt backup of the VM is in progress")
-        there = {
-            each["kind"]: each for each in (*seen.trackers, *seen.claims) if vm_backup.lasts(each, about)
+            raise ReconcileBlockedError("another KubeVirt backup of the VM is in progress")
+        existing = {
+            each["kind"]: each
+            for each in (*observed.trackers, *observed.pvcs)
+            if vm_backup.is_shared_object(each, protected_vm)
         }
-        lasting = vm_backup.lasting(about, machine, [each.claim for each in seen_disks])
-        if missing := [each for each in lasting if each["kind"] not in there]:
-            return [Make(body=each) for each in missing]
+        shared = vm_backup.shared_manifests(protected_vm, vm, [each.pvc for each in guest_disks])
+        if missing := [each for each in shared if each["kind"] not in existing]:
+            return [CreateObject(body=each) for each in missing]
         # Disks grow, and others are added.
-        if small := [each for each in lasting if _asked(there[each["kind"]]) < _asked(each)]:
-            return [Remove(found=there[each["kind"]]) for each in small]
-        noted = tuple(each.name for each in seen_disks)
-        tracker = there["VirtualMachineBackupTracker"].get("status") or {}
-        marked = [each["volumeName"] for each in (tracker.get("latestCheckpoint") or {}).get("volumes") or ()]
-        is_new = bool(marked) and not set(noted).issubset(marked)
-        disks = tuple(each for each in disks if each.is_state and vm_backup.keeps_state(instance))
+        if too_small := [
+            each for each in shared if _requested_storage(existing[each["kind"]]) < _requested_storage(each)
+        ]:
+            return [DeleteObject(manifest=existing[each["kind"]]) for each in too_small]
+        cbt_disks = tuple(each.name for each in guest_disks)
+        tracker = existing["VirtualMachineBackupTracker"].get("status") or {}
+        checkpointed = [
+            each["volumeName"] for each in (tracker.get("latestCheckpoint") or {}).get("volumes") or ()
+        ]
+        needs_full_backup = bool(checkpointed) and not set(cbt_disks).issubset(checkpointed)
+        disks = tuple(each for each in disks if each.is_state and vm_backup.has_persistent_state(instance))
     return [
-        Take(
-            about=about,
-            machine=machine,
+        TakeSnapshot(
+            protected_vm=protected_vm,
+            vm=vm,
             instance=instance,
             disks=disks,
-            every_seconds=entry.seconds,
+            interval_seconds=entry.seconds,
             snapshot_class=entry.snapshot_class,
-            noted=noted,
-            is_new=is_new,
+            cbt_disks=cbt_disks,
+            needs_full_backup=needs_full_backup,
         )
     ]
 
 
-def _asked(found: Manifest) -> int:
+def _requested_storage(manifest: Manifest) -> int:
     """How much storage; 0 for what is no claim."""
-    return parse(found["spec"].get("resources", {"requests": {"storage": "0"}})["requests"]["storage"]).nano
+    return parse(
+        manifest["spec"].get("resources", {"requests": {"storage": "0"}})["requests"]["storage"]
+    ).nano
 
 
-def _running(seen: Seen, machine: Manifest) -> Manifest | None:
-    for each in seen.instances:
-        if belongs(each, machine) and (each.get("status") or {}).get("phase") == "Running":
+def _running_instance(observed: ObservedState, vm: Manifest) -> Manifest | None:
+    for each in observed.instances:
+        if is_owned_by(each, vm) and (each.get("status") or {}).get("phase") == "Running":
             return each
     return None
 
 
-def disks_of(instance: Manifest, claims: Iterable[Manifest]) -> tuple[Disk, ...]:
+def disks_to_replicate(instance: Manifest, pvcs: Iterable[Manifest]) -> tuple[Disk, ...]:
     """Those that a copy has to have. HinderedError."""
-    known = {each["metadata"]["name"]: each for each in claims}
+    pvcs_by_name = {each["metadata"]["name"]: each for each in pvcs}
     devices = instance["spec"]["domain"].get("devices", {})
     disks = devices.get("disks") or ()
-    skipped = {each["name"] for each in disks if not _TRANSIENT.isdisjoint(each)}
+    skipped = {each["name"] for each in disks if not _REMOVABLE_MEDIA.isdisjoint(each)}
     # The PVC of a virtiofs share holds plain files, not a disk image.
     skipped |= {each["name"] for each in devices.get("filesystems") or ()}
     # The guest sees its disks in the order of the devices, not of the volumes.
-    position = {each["name"]: number for number, each in enumerate(disks)}
+    position = {each["name"]: index for index, each in enumerate(disks)}
     volumes = instance["spec"].get("volumes") or ()
-    found = []
+    result = []
     for volume in sorted(volumes, key=lambda each: position.get(each["name"], len(position))):
         name = volume["name"]
         if name in skipped:
             continue
-        for kind, why in _NO_SNAPSHOTS.items():
+        for kind, reason in _UNSUPPORTED_VOLUMES.items():
             if kind in volume:
-                raise HinderedError(f"a recovery point would be incomplete without disk {name}, which {why}")
-        claim = _claim_name(volume)
-        if claim is not None and claim not in known:
-            raise HinderedError(f"the PVC {claim} of disk {name} does not exist")
-        if claim is not None:
-            found.append(Disk(name=name, claim=known[claim]))
-    if not found:
-        raise HinderedError("none of the VM's disks is backed by a PVC")
+                raise ReconcileBlockedError(
+                    f"a recovery point would be incomplete without disk {name}, which {reason}"
+                )
+        pvc = _pvc_name(volume)
+        if pvc is not None and pvc not in pvcs_by_name:
+            raise ReconcileBlockedError(f"the PVC {pvc} of disk {name} does not exist")
+        if pvc is not None:
+            result.append(Disk(name=name, pvc=pvcs_by_name[pvc]))
+    if not result:
+        raise ReconcileBlockedError("none of the VM's disks is backed by a PVC")
     name = instance["metadata"]["name"]
-    kept = [
+    state_pvcs = [
         each
-        for each in known.values()
-        if (each["metadata"].get("labels") or {}).get(_STATE_OF) == name
-        or each["metadata"]["name"] == f"{_STATE_OF}-{name}"
+        for each in pvcs_by_name.values()
+        if (each["metadata"].get("labels") or {}).get(_STATE_PVC_LABEL) == name
+        or each["metadata"]["name"] == f"{_STATE_PVC_LABEL}-{name}"
     ]
-    return (*found, *(Disk(name=STATE, claim=each) for each in kept[:1]))
+    return (*result, *(Disk(name=STATE_VOLUME, pvc=each) for each in state_pvcs[:1]))
 
 
-def _claim_name(volume: Manifest) -> str | None:
+def _pvc_name(volume: Manifest) -> str | None:
     name: str | None = (volume.get("dataVolume") or {}).get("name")
     return name or (volume.get("persistentVolumeClaim") or {}).get("claimName")
 
 
-def _definition(machine: Manifest, instance: Manifest) -> str:
+def _vm_definition(vm: Manifest, instance: Manifest) -> str:
     """The machine as it runs, without what may hold passwords."""
     spec = instance["spec"]
     volumes: list[Manifest] = [
-        {key: {} if key in _INLINE else value for key, value in each.items()}
+        {key: {} if key in _CLOUD_INIT_VOLUMES else value for key, value in each.items()}
         for each in spec.get("volumes") or ()
     ]
-    metadata = {key: machine["metadata"].get(key) for key in ("name", "namespace", "uid", "labels")}
+    metadata = {key: vm["metadata"].get(key) for key in ("name", "namespace", "uid", "labels")}
     template = {"spec": {**spec, "volumes": volumes}}
     return json.dumps(
         {
@@ -308,178 +341,214 @@ def _definition(machine: Manifest, instance: Manifest) -> str:
     )
 
 
-def snapshots(request: Take, instant: datetime) -> list[Manifest]:
+def snapshot_manifests(request: TakeSnapshot, taken_at: datetime) -> list[Manifest]:
     """Return one VolumeSnapshot for each disk of the request."""
     snapshot_class = {"volumeSnapshotClassName": request.snapshot_class} if request.snapshot_class else {}
     return [
-        part(
-            request.about,
-            instant,
-            number,
-            f"{SNAPSHOTS}/v1",
+        temporary_manifest(
+            request.protected_vm,
+            taken_at,
+            index,
+            f"{SNAPSHOT_API_GROUP}/v1",
             "VolumeSnapshot",
-            spec={"source": {"persistentVolumeClaimName": disk.claim["metadata"]["name"]}, **snapshot_class},
+            spec={"source": {"persistentVolumeClaimName": disk.pvc["metadata"]["name"]}, **snapshot_class},
         )
-        for number, disk in enumerate(request.disks)
+        for index, disk in enumerate(request.disks)
     ]
 
 
-def cut_copy(taken: Take, region: str, instant: datetime, not_frozen_why: str | None) -> SnapshotCopy:
+def build_recovery_point(
+    request: TakeSnapshot, region: str, taken_at: datetime, not_quiesced_reason: str | None
+) -> SnapshotJob:
     """What the snapshots are, once they are cut."""
-    metadata = taken.machine["metadata"]
-    return SnapshotCopy(
+    metadata = request.vm["metadata"]
+    return SnapshotJob(
         vm=metadata["name"],
         uuid=metadata["uid"],
         host=f"{metadata['namespace']}.{region}",
-        instant=instant,
-        definition=_definition(taken.machine, taken.instance),
-        not_frozen_why=not_frozen_why,
-        every_seconds=taken.every_seconds,
-        disks={each.name: each.path for each in taken.disks if not each.is_state},
-        state=next((each.path for each in taken.disks if each.is_state), None),
-        noted=taken.noted,
+        instant=taken_at,
+        definition=_vm_definition(request.vm, request.instance),
+        not_frozen_why=not_quiesced_reason,
+        every_seconds=request.interval_seconds,
+        disks={each.name: each.path for each in request.disks if not each.is_state},
+        state=next((each.path for each in request.disks if each.is_state), None),
+        noted=request.cbt_disks,
     )
 
 
-def is_cut(snapshot: Manifest) -> bool:
+def is_snapshot_taken(snapshot: Manifest) -> bool:
     """Whether nothing that is written from now on gets into it."""
     return bool((snapshot.get("status") or {}).get("creationTime"))
 
 
-def problem(snapshot: Manifest) -> str | None:
+def snapshot_error(snapshot: Manifest) -> str | None:
     error = (snapshot.get("status") or {}).get("error") or {}
     return error.get("message")
 
 
-def copy_of(about: Manifest) -> SnapshotCopy | None:
+def point_in_progress(protected_vm: Manifest) -> SnapshotJob | None:
     """The one that is on its way."""
-    text = (about.get("status") or {}).get("copy")
+    text = (protected_vm.get("status") or {}).get("copy")
     return snapshot_job.read(text) if text else None
 
 
-def tell(about: Manifest, **status: str | None) -> list[Step]:
+def update_status(protected_vm: Manifest, **status: str | None) -> list[VmAction]:
     """Nothing where the status says so already."""
-    before = about.get("status") or {}
-    changed = {key: value for key, value in status.items() if before.get(key) != value}
-    return [Tell(about=about, status=changed)] if changed else []
+    current = protected_vm.get("status") or {}
+    changed = {key: value for key, value in status.items() if current.get(key) != value}
+    return [UpdateStatus(protected_vm=protected_vm, status=changed)] if changed else []
 
 
-def _leftovers(seen: Seen, about: Manifest, copy: SnapshotCopy | None) -> list[Step]:
-    current = None if copy is None else mark(copy.instant)
+def _delete_leftovers(
+    observed: ObservedState, protected_vm: Manifest, point: SnapshotJob | None
+) -> list[VmAction]:
+    current = None if point is None else timestamp_label(point.instant)
     return [
-        Remove(found=each)
-        for each in (*seen.pods, *seen.claims, *seen.snapshots, *(seen.backups or ()))
-        if belongs(each, about) and each["metadata"]["labels"].get(labels.VM_COPY, current) != current
+        DeleteObject(manifest=each)
+        for each in (*observed.pods, *observed.pvcs, *observed.snapshots, *(observed.backups or ()))
+        if is_owned_by(each, protected_vm)
+        and each["metadata"]["labels"].get(labels.VM_COPY, current) != current
     ]
 
 
-def _next(seen: Seen, about: Manifest, copy: SnapshotCopy, template: Manifest) -> list[Step]:
+def _continue_sync(
+    observed: ObservedState, protected_vm: Manifest, point: SnapshotJob, template: Manifest
+) -> list[VmAction]:
     """What a copy needs whose snapshots are cut."""
-    steps, waits = _readied(seen, about, copy, template)
-    if waits is not None and abs(seen.now - copy.instant.timestamp()) > PATIENCE_SECONDS:
-        return tell(about, copy=None, message=f"timed out after {PATIENCE_SECONDS / 3600:.0f} hours: {waits}")
-    return steps if waits is None else [*steps, *tell(about, message=waits)]
+    actions, waiting_for = _next_actions(observed, protected_vm, point, template)
+    if waiting_for is not None and abs(observed.now - point.instant.timestamp()) > PREPARE_TIMEOUT_SECONDS:
+        return update_status(
+            protected_vm,
+            copy=None,
+            message=f"timed out after {PREPARE_TIMEOUT_SECONDS / 3600:.0f} hours: {waiting_for}",
+        )
+    return actions if waiting_for is None else [*actions, *update_status(protected_vm, message=waiting_for)]
 
 
-def _readied(
-    seen: Seen, about: Manifest, copy: SnapshotCopy, template: Manifest
-) -> tuple[list[Step], str | None]:
+def _next_actions(
+    observed: ObservedState, protected_vm: Manifest, point: SnapshotJob, template: Manifest
+) -> tuple[list[VmAction], str | None]:
     """What can be done, and what storage or the scheduler still keep it from."""
 
-    def own(found: Iterable[Manifest]) -> dict[str, Manifest]:
-        return {each["metadata"]["name"]: each for each in found if belongs(each, about)}
+    def owned_by_name(manifests: Iterable[Manifest]) -> dict[str, Manifest]:
+        return {each["metadata"]["name"]: each for each in manifests if is_owned_by(each, protected_vm)}
 
-    if (pod := own(seen.pods).get(name_of(about, copy.instant))) is not None:
-        return _told_by(pod, about, snapshot_job.read(pod["metadata"]["annotations"][labels.VM_COPY]))
-    steps: list[Step] = []
-    waits: list[str] = []
-    cut, made = own(seen.snapshots), own(seen.claims)
-    sources = {each["metadata"]["name"]: each for each in seen.claims}
-    for number, disk in enumerate(copy.volumes):
-        name = name_of(about, copy.instant, number)
-        if (snapshot := cut.get(name)) is None:
-            return tell(about, copy=None, message=f"the snapshot of disk {disk} was deleted"), None
+    if (pod := owned_by_name(observed.pods).get(object_name(protected_vm, point.instant))) is not None:
+        return _actions_for_pod(
+            pod, protected_vm, snapshot_job.read(pod["metadata"]["annotations"][labels.VM_COPY])
+        )
+    actions: list[VmAction] = []
+    waiting_for: list[str] = []
+    snapshots, restored_pvcs = owned_by_name(observed.snapshots), owned_by_name(observed.pvcs)
+    sources = {each["metadata"]["name"]: each for each in observed.pvcs}
+    for index, disk in enumerate(point.volumes):
+        name = object_name(protected_vm, point.instant, index)
+        if (snapshot := snapshots.get(name)) is None:
+            return update_status(
+                protected_vm, copy=None, message=f"the snapshot of disk {disk} was deleted"
+            ), None
         if not (snapshot.get("status") or {}).get("readyToUse"):
-            waits.append(f"{disk}: {problem(snapshot) or 'its snapshot is not ready'}")
-        elif name not in made:
+            waiting_for.append(f"{disk}: {snapshot_error(snapshot) or 'its snapshot is not ready'}")
+        elif name not in restored_pvcs:
             source = sources.get(snapshot["spec"]["source"]["persistentVolumeClaimName"])
             if source is None:
-                return tell(about, copy=None, message=f"the PVC of disk {disk} was deleted"), None
-            steps.append(Make(body=_claim(about, copy, number, snapshot, source)))
-    instance = next((each for each in seen.instances if each["metadata"]["name"] == copy.vm), None)
-    if copy.noted:
+                return update_status(
+                    protected_vm, copy=None, message=f"the PVC of disk {disk} was deleted"
+                ), None
+            actions.append(CreateObject(body=_pvc_manifest(protected_vm, point, index, snapshot, source)))
+    instance = next((each for each in observed.instances if each["metadata"]["name"] == point.vm), None)
+    if point.noted:
         if instance is None:
-            return tell(about, copy=None, message="the VM was stopped before its disks were read"), None
+            return update_status(
+                protected_vm, copy=None, message="the VM was stopped before its disks were read"
+            ), None
         try:
-            found = vm_backup.served(copy, about, seen.backups or (), seen.trackers)
+            export = vm_backup.resolve_export(point, protected_vm, observed.backups or (), observed.trackers)
         except ValueError as error:
-            return tell(about, copy=None, message=str(error)), None
-        if isinstance(found, str) and vm_backup.is_refused(copy, about, instance, seen.now):
+            return update_status(protected_vm, copy=None, message=str(error)), None
+        if isinstance(export, str) and vm_backup.is_refused(point, protected_vm, instance, observed.now):
             # Clearing `tried` starts the next sync immediately.
-            refused = stamp(seen.now)
-            return tell(about, copy=None, tried=None, backupRefused=refused, message=vm_backup.REFUSED), None
-        if isinstance(found, str):
-            waits.append(found)
+            refused_at = format_time(observed.now)
+            return update_status(
+                protected_vm,
+                copy=None,
+                tried=None,
+                backupRefused=refused_at,
+                message=vm_backup.REFUSED_MESSAGE,
+            ), None
+        if isinstance(export, str):
+            waiting_for.append(export)
         else:
-            copy = _within_run(found, instance)
-    if waits:
-        return steps, "; ".join(waits)
-    if not steps:
-        parts = [made[name_of(about, copy.instant, number)] for number, _ in enumerate(copy.volumes)]
-        pod = _pod(about, copy, template, parts)
-        if copy.served and instance:
-            pod = vm_backup.reading(pod, about, copy, instance["status"]["nodeName"])
-        steps.append(Make(body=pod))
-    return steps, None
+            point = _scope_checkpoints(export, instance)
+    if waiting_for:
+        return actions, "; ".join(waiting_for)
+    if not actions:
+        disk_pvcs = [
+            restored_pvcs[object_name(protected_vm, point.instant, index)]
+            for index, _ in enumerate(point.volumes)
+        ]
+        pod = _pod_manifest(protected_vm, point, template, disk_pvcs)
+        if point.served and instance:
+            pod = vm_backup.with_export_access(pod, protected_vm, point, instance["status"]["nodeName"])
+        actions.append(CreateObject(body=pod))
+    return actions, None
 
 
-def _within_run(copy: SnapshotCopy, instance: Manifest) -> SnapshotCopy:
+def _scope_checkpoints(point: SnapshotJob, instance: Manifest) -> SnapshotJob:
     """KubeVirt keeps its marks from one run of a machine to the next, and knows nothing of what was written
     between them, nor in one without notes. So a mark is only good within its run, and only while each
     disk stays on its PVC: a volume update can put another PVC behind a disk's name without a restart."""
-    assert copy.served
-    claims = {each["name"]: _claim_name(each) for each in instance["spec"].get("volumes") or ()}
+    assert point.served
+    pvcs = {each["name"]: _pvc_name(each) for each in instance["spec"].get("volumes") or ()}
     run = " ".join(
-        [instance["metadata"]["uid"], *(f"{disk}={claims.get(disk)}" for disk in sorted(copy.noted))]
+        [instance["metadata"]["uid"], *(f"{disk}={pvcs.get(disk)}" for disk in sorted(point.noted))]
     )
-    notes = instance["status"].get("changedBlockTracking") or {}
-    since = copy.served.since and f"{copy.served.since} {run}"
+    cbt_status = instance["status"].get("changedBlockTracking") or {}
+    since = point.served.since and f"{point.served.since} {run}"
     return replace(
-        copy,
+        point,
         # KubeVirt 1.8 says only here that the guest didn't freeze.
-        not_frozen_why=copy.not_frozen_why or (notes.get("backupStatus") or {}).get("backupMsg"),
-        served=replace(copy.served, mark=f"{copy.served.mark} {run}", since=since),
+        not_frozen_why=point.not_frozen_why or (cbt_status.get("backupStatus") or {}).get("backupMsg"),
+        served=replace(point.served, mark=f"{point.served.mark} {run}", since=since),
     )
 
 
-def _told_by(pod: Manifest, about: Manifest, copy: SnapshotCopy) -> tuple[list[Step], str | None]:
+def _actions_for_pod(
+    pod: Manifest, protected_vm: Manifest, point: SnapshotJob
+) -> tuple[list[VmAction], str | None]:
     status = pod.get("status") or {}
     match status.get("phase"):
         case "Succeeded":
-            newest = stamp(copy.instant.timestamp())
-            return tell(
-                about, copy=None, newestCopy=newest, message=copy.not_frozen_why and _not_frozen(copy)
+            newest = format_time(point.instant.timestamp())
+            return update_status(
+                protected_vm,
+                copy=None,
+                newestCopy=newest,
+                message=point.not_frozen_why and _crash_consistent_message(point),
             ), None
         case "Failed":
-            ended = [each["state"].get("terminated") or {} for each in status.get("containerStatuses") or ()]
-            words = [str(each["message"]).strip() for each in ended if each.get("message")]
-            why = "; ".join(words) or status.get("message") or "the replication pod was terminated"
-            return tell(about, copy=None, message=why), None
+            terminations = [
+                each["state"].get("terminated") or {} for each in status.get("containerStatuses") or ()
+            ]
+            messages = [str(each["message"]).strip() for each in terminations if each.get("message")]
+            reason = "; ".join(messages) or status.get("message") or "the replication pod was terminated"
+            return update_status(protected_vm, copy=None, message=reason), None
         case "Running":
-            return tell(
-                about, message=f"replicating the recovery point of {stamp(copy.instant.timestamp())}"
+            return update_status(
+                protected_vm,
+                message=f"replicating the recovery point of {format_time(point.instant.timestamp())}",
             ), None
     scheduled = [each for each in status.get("conditions") or () if each["type"] == "PodScheduled"]
-    why = next((each["message"] for each in scheduled if each.get("message")), "it is starting")
-    return [], f"the replication pod is not ready: {why}"
+    reason = next((each["message"] for each in scheduled if each.get("message")), "it is starting")
+    return [], f"the replication pod is not ready: {reason}"
 
 
-def _not_frozen(copy: SnapshotCopy) -> str:
-    return f"the recovery point is only crash-consistent: {copy.not_frozen_why}"
+def _crash_consistent_message(point: SnapshotJob) -> str:
+    return f"the recovery point is only crash-consistent: {point.not_frozen_why}"
 
 
-def _claim(
-    about: Manifest, copy: SnapshotCopy, number: int, snapshot: Manifest, source: Manifest
+def _pvc_manifest(
+    protected_vm: Manifest, point: SnapshotJob, index: int, snapshot: Manifest, source: Manifest
 ) -> Manifest:
     sizes = [snapshot["status"].get("restoreSize"), source["status"]["capacity"]["storage"]]
     size = max(filter(None, sizes), key=lambda each: parse(each).nano)
@@ -488,54 +557,60 @@ def _claim(
         "storageClassName": source["spec"].get("storageClassName"),
         "volumeMode": source["spec"].get("volumeMode"),
         "resources": {"requests": {"storage": size}},
-        "dataSource": {"apiGroup": SNAPSHOTS, "kind": "VolumeSnapshot", "name": snapshot["metadata"]["name"]},
+        "dataSource": {
+            "apiGroup": SNAPSHOT_API_GROUP,
+            "kind": "VolumeSnapshot",
+            "name": snapshot["metadata"]["name"],
+        },
     }
-    return part(about, copy.instant, number, "v1", "PersistentVolumeClaim", spec=spec)
+    return temporary_manifest(protected_vm, point.instant, index, "v1", "PersistentVolumeClaim", spec=spec)
 
 
-def _pod(about: Manifest, copy: SnapshotCopy, template: Manifest, claims: Sequence[Manifest]) -> Manifest:
+def _pod_manifest(
+    protected_vm: Manifest, point: SnapshotJob, template: Manifest, pvcs: Sequence[Manifest]
+) -> Manifest:
     """The template's, with the disks and what is to be known of them."""
     metadata, spec = template["template"]["metadata"], template["template"]["spec"]
     (container,) = spec["containers"]
-    disks = list(zip(copy.volumes, claims, strict=True))
+    disks = list(zip(point.volumes, pvcs, strict=True))
     container = {
         **container,
-        "env": [*container.get("env", ()), _COPY],
+        "env": [*container.get("env", ()), _RECOVERY_POINT_ENV],
         "volumeDevices": [
-            {"name": f"disk-{number}", "devicePath": path_of(disk)}
-            for number, (disk, claim) in enumerate(disks)
-            if is_block(claim)
+            {"name": f"disk-{index}", "devicePath": disk_path(disk)}
+            for index, (disk, pvc) in enumerate(disks)
+            if is_block_volume(pvc)
         ],
         "volumeMounts": [
             *container["volumeMounts"],
             *(
-                {"name": f"disk-{number}", "mountPath": path_of(disk), "readOnly": True}
-                for number, (disk, claim) in enumerate(disks)
-                if not is_block(claim)
+                {"name": f"disk-{index}", "mountPath": disk_path(disk), "readOnly": True}
+                for index, (disk, pvc) in enumerate(disks)
+                if not is_block_volume(pvc)
             ),
         ],
     }
     volumes = [
-        {"name": f"disk-{number}", "persistentVolumeClaim": {"claimName": claim["metadata"]["name"]}}
-        for number, claim in enumerate(claims)
+        {"name": f"disk-{index}", "persistentVolumeClaim": {"claimName": pvc["metadata"]["name"]}}
+        for index, pvc in enumerate(pvcs)
     ]
-    body = part(about, copy.instant, None, "v1", "Pod")
+    body = temporary_manifest(protected_vm, point.instant, None, "v1", "Pod")
     body["metadata"]["labels"] = {**metadata["labels"], **body["metadata"]["labels"]}
-    body["metadata"]["annotations"] = {**metadata.get("annotations", {}), labels.VM_COPY: copy.written()}
+    body["metadata"]["annotations"] = {**metadata.get("annotations", {}), labels.VM_COPY: point.to_json()}
     return {**body, "spec": {**spec, "containers": [container], "volumes": [*spec["volumes"], *volumes]}}
 
 
-_COPY: Final = {
+_RECOVERY_POINT_ENV: Final = {
     "name": commands.VM_COPY_VARIABLE,
     "valueFrom": {"fieldRef": {"fieldPath": f"metadata.annotations['{labels.VM_COPY}']"}},
 }
 
 
-def _is_going(found: Manifest) -> bool:
-    return "deletionTimestamp" in found["metadata"]
+def _is_terminating(manifest: Manifest) -> bool:
+    return "deletionTimestamp" in manifest["metadata"]
 
 
-def _time(about: Manifest, field: str) -> float:
+def _status_time(protected_vm: Manifest, field: str) -> float:
     """0 where there is none."""
-    text = (about.get("status") or {}).get(field)
-    return moment(text) if text else 0.0
+    text = (protected_vm.get("status") or {}).get(field)
+    return parse_time(text) if text else 0.0

@@ -14,10 +14,17 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.load import load
 from charts_py.contract.settings.vms import ProtectedVms
 from dwcp_runtime.operator.decisions import vm_backup, vm_plan
-from dwcp_runtime.operator.decisions.conditions import stamp
-from dwcp_runtime.operator.decisions.vm_plan import Make, Remove, Seen, Step, Take, Tell
+from dwcp_runtime.operator.decisions.conditions import format_time
+from dwcp_runtime.operator.decisions.vm_plan import (
+    CreateObject,
+    DeleteObject,
+    ObservedState,
+    TakeSnapshot,
+    UpdateStatus,
+    VmAction,
+)
 
-BEGIN = datetime(2026, 12, 22, 6, 25, 37, 123000, UTC)
+START = datetime(2026, 12, 22, 6, 25, 37, 123000, UTC)
 ENTRY = {"select": {"namespace": "shop", "labels": {"tier": "gold"}}, "to": "eu", "every": "1h"}
 KINDS = {
     "ProtectedVM": "protected",
@@ -29,165 +36,173 @@ KINDS = {
 }
 
 
-class Namespace:
+class FakeNamespace:
     """What is in it. `now` is the time there."""
 
     def __init__(self) -> None:
-        self.now = BEGIN.timestamp()
+        self.now = START.timestamp()
         self.entries = [ENTRY]
-        self.found: dict[str, list[Manifest]] = {
+        self.objects: dict[str, list[Manifest]] = {
             key: [] for key in ("machines", "instances", *KINDS.values())
         }
-        self._made = 0
+        self._uid_count = 0
         pod = {"containers": [{"name": "copy", "args": [], "volumeMounts": []}], "volumes": []}
         template = {"metadata": {"labels": {"app": "x"}}, "spec": pod}
         self.template = self._with_uid(
             {"kind": "PodTemplate", "metadata": {"name": "t"}, "template": template}
         )
 
-    def add(self, name: str, *volumes: dict[str, Any], gold: bool = True) -> None:
+    def add_vm(self, name: str, *volumes: dict[str, Any], gold: bool = True) -> None:
         """A machine that runs, with disks on claims unless `volumes` say otherwise."""
         volumes = volumes or ({"name": "root", "dataVolume": {"name": f"{name}-root"}},)
-        machine = {"metadata": {"name": name, "labels": {"tier": "gold" if gold else "none"}}}
-        self._with_uid(machine)
-        self.found["machines"].append(machine)
-        owner = [{"uid": machine["metadata"]["uid"]}]
+        vm = {"metadata": {"name": name, "labels": {"tier": "gold" if gold else "none"}}}
+        self._with_uid(vm)
+        self.objects["machines"].append(vm)
+        owner = [{"uid": vm["metadata"]["uid"]}]
         instance = {"metadata": {"name": name, "ownerReferences": owner}, "status": {"phase": "Running"}}
         instance["metadata"]["uid"] = f"{name}-run-1"
-        self.found["instances"].append({**instance, "spec": {"domain": {}, "volumes": list(volumes)}})
+        self.objects["instances"].append({**instance, "spec": {"domain": {}, "volumes": list(volumes)}})
         for each in volumes:
             if "dataVolume" in each:
                 spec = {"volumeMode": "Block", "storageClassName": "fast"}
                 status = {"capacity": {"storage": "1Gi"}}
-                claim = {"metadata": {"name": each["dataVolume"]["name"]}, "spec": spec, "status": status}
-                self.found["claims"].append(claim)
+                pvc = {"metadata": {"name": each["dataVolume"]["name"]}, "spec": spec, "status": status}
+                self.objects["claims"].append(pvc)
 
-    def _with_uid(self, found: Manifest) -> Manifest:
-        self._made += 1
-        found["metadata"] |= {"uid": f"uid-{self._made}", "namespace": "shop"}
-        return {"apiVersion": "v1", **found}
+    def _with_uid(self, manifest: Manifest) -> Manifest:
+        self._uid_count += 1
+        manifest["metadata"] |= {"uid": f"uid-{self._uid_count}", "namespace": "shop"}
+        return {"apiVersion": "v1", **manifest}
 
-    def plan(self) -> list[Step]:
+    def plan(self) -> list[VmAction]:
         entries = [load(ProtectedVms, each) for each in self.entries]
         templates = {"eu": self.template, "us": self.template}
         return vm_plan.plan(
-            Seen(namespace="shop", now=self.now, entries=entries, templates=templates, **self.found)
+            ObservedState(
+                namespace="shop", now=self.now, entries=entries, templates=templates, **self.objects
+            )
         )
 
-    def do(self, step: Step) -> None:
-        match step:
-            case Make(body=body):
-                self.found[KINDS[body["kind"]]].append(self._with_uid(body))
-            case Remove(found=found):
-                self.found[KINDS[found["kind"]]].remove(found)
-            case Tell(about=about, status=status):
-                self._tell(about, **status)
-            case Take(about=about):
+    def execute(self, action: VmAction) -> None:
+        match action:
+            case CreateObject(body=body):
+                self.objects[KINDS[body["kind"]]].append(self._with_uid(body))
+            case DeleteObject(manifest=manifest):
+                self.objects[KINDS[manifest["kind"]]].remove(manifest)
+            case UpdateStatus(protected_vm=protected_vm, status=status):
+                self._update_status(protected_vm, **status)
+            case TakeSnapshot(protected_vm=protected_vm):
                 instant = datetime.fromtimestamp(self.now, UTC)
-                if step.noted:
-                    self.do(Make(body=vm_backup.backup(about, instant, whole=step.is_new)))
-                for each in vm_plan.snapshots(step, instant):
-                    self.do(Make(body=each))
-                copy = vm_plan.cut_copy(step, "here", instant, None)
-                self._tell(about, tried=stamp(self.now), copy=copy.written())
+                if action.cbt_disks:
+                    self.execute(
+                        CreateObject(
+                            body=vm_backup.backup_manifest(
+                                protected_vm, instant, full=action.needs_full_backup
+                            )
+                        )
+                    )
+                for each in vm_plan.snapshot_manifests(action, instant):
+                    self.execute(CreateObject(body=each))
+                point = vm_plan.build_recovery_point(action, "here", instant, None)
+                self._update_status(protected_vm, tried=format_time(self.now), copy=point.to_json())
 
-    def _tell(self, about: Manifest, **status: str | None) -> None:
-        merged = {**about.get("status", {}), **status}
-        about["status"] = {key: value for key, value in merged.items() if value is not None}
+    def _update_status(self, protected_vm: Manifest, **status: str | None) -> None:
+        merged = {**protected_vm.get("status", {}), **status}
+        protected_vm["status"] = {key: value for key, value in merged.items() if value is not None}
 
-    def turn(self) -> list[Step]:
+    def reconcile(self) -> list[VmAction]:
         """Do all that is due."""
-        steps = self.plan()
-        for each in steps:
-            self.do(each)
-        return steps
+        actions = self.plan()
+        for each in actions:
+            self.execute(each)
+        return actions
 
-    def ready(self) -> None:
+    def finish_snapshots_and_pods(self) -> None:
         """Storage has done its part, and the pod its own."""
-        for each in self.found["snapshots"]:
+        for each in self.objects["snapshots"]:
             each["status"] = {"readyToUse": True, "restoreSize": "2Gi"}
-        for each in self.found["pods"]:
+        for each in self.objects["pods"]:
             each["status"] = {"phase": "Succeeded"}
 
-    def note_writes(self) -> None:
+    def enable_cbt(self) -> None:
         """As KubeVirt does where it lists changes."""
-        self.found["instances"][0]["status"] |= {
+        self.objects["instances"][0]["status"] |= {
             "changedBlockTracking": {"state": "Enabled"},
             "nodeName": "node-1",
         }
 
-    def serve(self, *volumes: str, **status: Any) -> None:
+    def export_backup(self, *volumes: str, **status: Any) -> None:
         """KubeVirt's backup is there."""
-        served = [{"volumeName": each, "dataEndpoint": "d", "mapEndpoint": "m"} for each in volumes]
-        found = {"endpointCert": "PEM", "checkpointName": "second", "includedVolumes": served}
-        self.found["backups"][-1]["status"] = {"type": "Incremental", **found, **status}
-        self.found["trackers"][0]["status"] = {"latestCheckpoint": {"name": "first"}}
+        included = [{"volumeName": each, "dataEndpoint": "d", "mapEndpoint": "m"} for each in volumes]
+        defaults = {"endpointCert": "PEM", "checkpointName": "second", "includedVolumes": included}
+        self.objects["backups"][-1]["status"] = {"type": "Incremental", **defaults, **status}
+        self.objects["trackers"][0]["status"] = {"latestCheckpoint": {"name": "first"}}
 
     def status(self, name: str = "db") -> Any:
-        (found,) = (each for each in self.found["protected"] if each["metadata"]["name"] == name)
-        return found.get("status", {})
+        (manifest,) = (each for each in self.objects["protected"] if each["metadata"]["name"] == name)
+        return manifest.get("status", {})
 
-    def parts(self) -> list[Manifest]:
+    def temporary_objects(self) -> list[Manifest]:
         """What was made for copies."""
-        found = [each for key in ("snapshots", "claims", "pods", "backups") for each in self.found[key]]
-        return [each for each in found if labels.VM_COPY in each["metadata"].get("labels", {})]
+        manifests = [each for key in ("snapshots", "claims", "pods", "backups") for each in self.objects[key]]
+        return [each for each in manifests if labels.VM_COPY in each["metadata"].get("labels", {})]
 
 
 @pytest.fixture
-def shop() -> Iterator[Namespace]:
-    found = Namespace()
-    found.add("db")
-    yield found
+def shop() -> Iterator[FakeNamespace]:
+    namespace = FakeNamespace()
+    namespace.add_vm("db")
+    yield namespace
 
 
-def kinds(steps: list[Step]) -> list[str]:
-    return [each.body["kind"] if isinstance(each, Make) else type(each).__name__ for each in steps]
+def kinds(actions: list[VmAction]) -> list[str]:
+    return [each.body["kind"] if isinstance(each, CreateObject) else type(each).__name__ for each in actions]
 
 
-def test_a_copy_goes_from_snapshot_to_claim_to_pod_and_leaves_nothing(shop: Namespace) -> None:
-    assert kinds(shop.turn()) == ["ProtectedVM"]
-    assert kinds(shop.turn()) == ["Take"]
-    shop.ready()
-    assert kinds(shop.turn()) == ["PersistentVolumeClaim"]
-    assert shop.found["claims"][-1]["spec"]["resources"]["requests"]["storage"] == "2Gi"
-    assert kinds(shop.turn()) == ["Pod"]
-    shop.ready()
-    shop.turn()
-    assert shop.status()["newestCopy"] == stamp(BEGIN.timestamp())
-    assert kinds(shop.turn()) == ["Remove"] * 3
-    assert (shop.parts(), shop.turn()) == ([], [])
+def test_sync_creates_snapshot_then_pvc_then_pod_and_cleans_up(shop: FakeNamespace) -> None:
+    assert kinds(shop.reconcile()) == ["ProtectedVM"]
+    assert kinds(shop.reconcile()) == ["Take"]
+    shop.finish_snapshots_and_pods()
+    assert kinds(shop.reconcile()) == ["PersistentVolumeClaim"]
+    assert shop.objects["claims"][-1]["spec"]["resources"]["requests"]["storage"] == "2Gi"
+    assert kinds(shop.reconcile()) == ["Pod"]
+    shop.finish_snapshots_and_pods()
+    shop.reconcile()
+    assert shop.status()["newestCopy"] == format_time(START.timestamp())
+    assert kinds(shop.reconcile()) == ["Remove"] * 3
+    assert (shop.temporary_objects(), shop.reconcile()) == ([], [])
     shop.now += 3600
-    assert kinds(shop.turn()) == ["Take"]
+    assert kinds(shop.reconcile()) == ["Take"]
 
 
-def test_the_pod_finds_block_devices_and_disk_images_where_it_is_told(shop: Namespace) -> None:
-    shop.add("web", *({"name": each, "dataVolume": {"name": each}} for each in ("a", "b")))
-    shop.found["claims"][-1]["spec"]["volumeMode"] = "Filesystem"
+def test_pod_gets_block_devices_and_disk_images_at_the_annotated_paths(shop: FakeNamespace) -> None:
+    shop.add_vm("web", *({"name": each, "dataVolume": {"name": each}} for each in ("a", "b")))
+    shop.objects["claims"][-1]["spec"]["volumeMode"] = "Filesystem"
     for _ in range(4):
-        shop.turn()
-        shop.ready()
-    (pod,) = (each for each in shop.found["pods"] if len(each["spec"]["volumes"]) == 2)
+        shop.reconcile()
+        shop.finish_snapshots_and_pods()
+    (pod,) = (each for each in shop.objects["pods"] if len(each["spec"]["volumes"]) == 2)
     (container,) = pod["spec"]["containers"]
     assert [each["devicePath"] for each in container["volumeDevices"]] == ["/disks/a"]
     assert [each["mountPath"] for each in container["volumeMounts"]] == ["/disks/b"]
-    told = json.loads(pod["metadata"]["annotations"][labels.VM_COPY])
-    assert told["disks"] == {"a": "/disks/a", "b": "/disks/b/disk.img"}
+    point = json.loads(pod["metadata"]["annotations"][labels.VM_COPY])
+    assert point["disks"] == {"a": "/disks/a", "b": "/disks/b/disk.img"}
 
 
-def test_what_its_uefi_and_tpm_keep_is_copied_with_the_disks(shop: Namespace) -> None:
+def test_uefi_and_tpm_state_is_replicated_with_the_disks(shop: FakeNamespace) -> None:
     labelled = {"name": "x-1", "labels": {"persistent-state-for": "db"}}
-    shop.found["claims"].append({**shop.found["claims"][0], "metadata": labelled, "spec": {}})
+    shop.objects["claims"].append({**shop.objects["claims"][0], "metadata": labelled, "spec": {}})
     for _ in range(4):
-        shop.turn()
-        shop.ready()
-    told = json.loads(shop.found["pods"][0]["metadata"]["annotations"][labels.VM_COPY])
-    assert (list(told["disks"]), told["state"]) == (["root"], "/disks/persistent-state-for-this-vm")
-    (container,) = shop.found["pods"][0]["spec"]["containers"]
-    assert [each["mountPath"] for each in container["volumeMounts"]] == [told["state"]]
+        shop.reconcile()
+        shop.finish_snapshots_and_pods()
+    point = json.loads(shop.objects["pods"][0]["metadata"]["annotations"][labels.VM_COPY])
+    assert (list(point["disks"]), point["state"]) == (["root"], "/disks/persistent-state-for-this-vm")
+    (container,) = shop.objects["pods"][0]["spec"]["containers"]
+    assert [each["mountPath"] for each in container["volumeMounts"]] == [point["state"]]
 
 
 @pytest.mark.parametrize(
-    ("volume", "why"),
+    ("volume", "message"),
     [
         ({"name": "logs", "hostDisk": {"path": "/x"}}, "without disk logs, which is stored on its node"),
         (
@@ -197,134 +212,145 @@ def test_what_its_uefi_and_tpm_keep_is_copied_with_the_disks(shop: Namespace) ->
         ({"name": "os", "containerDisk": {"image": "x"}}, "none of the VM's disks is backed by a PVC"),
     ],
 )
-def test_a_copy_that_would_lack_a_disk_is_none_and_the_status_says_why(volume: Any, why: str) -> None:
-    shop = Namespace()
-    shop.add("db", volume)
-    shop.turn()
-    shop.turn()
-    assert why in shop.status()["message"]
-    assert shop.turn() == []
-
-
-def test_what_no_status_names_is_removed_and_a_neighbours_of_the_same_name_and_labels_stays(
-    shop: Namespace,
+def test_vm_with_a_disk_that_cannot_be_snapshotted_is_skipped_with_a_message(
+    volume: Any, message: str
 ) -> None:
-    shop.turn()
-    shop.turn()
-    (ours,) = shop.parts()
+    shop = FakeNamespace()
+    shop.add_vm("db", volume)
+    shop.reconcile()
+    shop.reconcile()
+    assert message in shop.status()["message"]
+    assert shop.reconcile() == []
+
+
+def test_leftover_is_deleted_but_an_identical_object_of_another_owner_is_kept(
+    shop: FakeNamespace,
+) -> None:
+    shop.reconcile()
+    shop.reconcile()
+    (ours,) = shop.temporary_objects()
     theirs = {**ours, "metadata": {**ours["metadata"], "ownerReferences": [{"uid": "another"}]}}
-    shop.found["snapshots"].append(theirs)
+    shop.objects["snapshots"].append(theirs)
     # As after an operator that was killed before it could say so.
-    del shop.found["protected"][0]["status"]["copy"]
-    assert [each.found for each in shop.plan() if isinstance(each, Remove)] == [ours]
+    del shop.objects["protected"][0]["status"]["copy"]
+    assert [each.manifest for each in shop.plan() if isinstance(each, DeleteObject)] == [ours]
 
 
-def test_another_machine_of_the_same_name_is_protected_anew(shop: Namespace) -> None:
-    shop.turn()
-    (before,) = shop.found["protected"]
-    shop.found["machines"][0]["metadata"]["uid"] = "another"
-    assert [each.found for each in shop.turn() if isinstance(each, Remove)] == [before]
-    shop.turn()
-    assert shop.found["protected"][0]["spec"]["uid"] == "another"
+def test_recreated_vm_with_the_same_name_gets_a_new_protected_vm(shop: FakeNamespace) -> None:
+    shop.reconcile()
+    (before,) = shop.objects["protected"]
+    shop.objects["machines"][0]["metadata"]["uid"] = "another"
+    assert [each.manifest for each in shop.reconcile() if isinstance(each, DeleteObject)] == [before]
+    shop.reconcile()
+    assert shop.objects["protected"][0]["spec"]["uid"] == "another"
 
 
-def test_a_machine_that_the_fleet_no_longer_selects_is_left_alone(shop: Namespace) -> None:
-    shop.add("test", gold=False)
-    shop.turn()
-    assert len(shop.found["protected"]) == 1
+def test_vm_that_is_not_selected_has_no_protected_vm(shop: FakeNamespace) -> None:
+    shop.add_vm("test", gold=False)
+    shop.reconcile()
+    assert len(shop.objects["protected"]) == 1
     shop.entries = []
-    assert kinds(shop.turn()) == ["Remove"]
-    assert shop.turn() == []
+    assert kinds(shop.reconcile()) == ["Remove"]
+    assert shop.reconcile() == []
 
 
-def test_a_few_machines_are_copied_at_a_time_those_with_the_oldest_copies_first(shop: Namespace) -> None:
-    for number in range(vm_plan.MOST_AT_ONCE):
-        shop.add(f"web-{number}")
-    shop.turn()
-    shop.found["protected"][0]["status"] = {"newestCopy": stamp(BEGIN.timestamp() - 9999)}
-    taken = [each.about["metadata"]["name"] for each in shop.turn() if isinstance(each, Take)]
-    assert taken == [f"web-{number}" for number in range(vm_plan.MOST_AT_ONCE)]
-    assert "Take" not in kinds(shop.turn())
+def test_concurrent_syncs_are_limited_and_oldest_recovery_points_go_first(shop: FakeNamespace) -> None:
+    for number in range(vm_plan.MAX_CONCURRENT_SYNCS):
+        shop.add_vm(f"web-{number}")
+    shop.reconcile()
+    shop.objects["protected"][0]["status"] = {"newestCopy": format_time(START.timestamp() - 9999)}
+    started = [
+        each.protected_vm["metadata"]["name"] for each in shop.reconcile() if isinstance(each, TakeSnapshot)
+    ]
+    assert started == [f"web-{number}" for number in range(vm_plan.MAX_CONCURRENT_SYNCS)]
+    assert "Take" not in kinds(shop.reconcile())
 
 
-def test_a_copy_that_failed_says_why_and_is_tried_again_before_the_next_is_due(shop: Namespace) -> None:
+def test_failed_sync_reports_its_cause_and_is_retried_before_the_next_interval(shop: FakeNamespace) -> None:
     for _ in range(4):
-        shop.turn()
-        shop.ready()
+        shop.reconcile()
+        shop.finish_snapshots_and_pods()
     terminated = {"exitCode": 5, "message": "the disk is full\n"}
     failed = {"phase": "Failed", "containerStatuses": [{"state": {"terminated": terminated}}]}
-    shop.found["pods"][0]["status"] = failed
-    shop.turn()
+    shop.objects["pods"][0]["status"] = failed
+    shop.reconcile()
     assert shop.status()["message"] == "the disk is full"
-    shop.turn()
-    assert shop.turn() == []
-    shop.now += vm_plan.AGAIN_SECONDS + 1
-    assert kinds(shop.turn()) == ["Take"]
+    shop.reconcile()
+    assert shop.reconcile() == []
+    shop.now += vm_plan.RETRY_INTERVAL_SECONDS + 1
+    assert kinds(shop.reconcile()) == ["Take"]
 
 
-def test_a_clock_that_was_ahead_puts_no_copy_off_for_good(shop: Namespace) -> None:
-    shop.turn()
-    shop.found["protected"][0]["status"] = {"tried": stamp(BEGIN.timestamp() + 10 * 365 * 86400)}
-    assert kinds(shop.turn()) == ["Take"]
+def test_attempt_dated_in_the_future_does_not_postpone_the_sync(shop: FakeNamespace) -> None:
+    shop.reconcile()
+    shop.objects["protected"][0]["status"] = {"tried": format_time(START.timestamp() + 10 * 365 * 86400)}
+    assert kinds(shop.reconcile()) == ["Take"]
 
 
-def test_storage_that_is_never_ready_is_named_and_given_up(shop: Namespace) -> None:
-    shop.turn()
-    shop.turn()
-    shop.found["snapshots"][0]["status"] = {"error": {"message": "no space in the pool"}}
-    shop.turn()
+def test_snapshot_that_never_becomes_ready_is_reported_and_times_out(shop: FakeNamespace) -> None:
+    shop.reconcile()
+    shop.reconcile()
+    shop.objects["snapshots"][0]["status"] = {"error": {"message": "no space in the pool"}}
+    shop.reconcile()
     assert shop.status()["message"] == "root: no space in the pool"
-    shop.now += vm_plan.PATIENCE_SECONDS + 1
-    shop.turn()
+    shop.now += vm_plan.PREPARE_TIMEOUT_SECONDS + 1
+    shop.reconcile()
     assert "timed out after 6 hours: root: no space in the pool" in shop.status()["message"]
     assert "copy" not in shop.status()
 
 
-def test_a_definition_has_nothing_of_cloud_init(shop: Namespace) -> None:
+def test_vm_definition_omits_cloud_init_data(shop: FakeNamespace) -> None:
     user = {"name": "init", "cloudInitNoCloud": {"userData": "password: hunter2"}}
-    shop.add("web", {"name": "root", "dataVolume": {"name": "x"}}, user)
-    shop.turn()
-    shop.turn()
-    found = json.loads(shop.status("web")["copy"])["definition"]
-    assert "hunter2" not in found
-    assert json.loads(found)["spec"]["template"]["spec"]["volumes"][1] == {
+    shop.add_vm("web", {"name": "root", "dataVolume": {"name": "x"}}, user)
+    shop.reconcile()
+    shop.reconcile()
+    definition = json.loads(shop.status("web")["copy"])["definition"]
+    assert "hunter2" not in definition
+    assert json.loads(definition)["spec"]["template"]["spec"]["volumes"][1] == {
         "name": "init",
         "cloudInitNoCloud": {},
     }
 
 
-def test_where_kubevirt_notes_what_is_written_its_own_backup_takes_the_place_of_snapshots(
-    shop: Namespace,
+def test_vm_with_cbt_uses_a_kubevirt_backup_instead_of_snapshots(
+    shop: FakeNamespace,
 ) -> None:
-    shop.note_writes()
-    shop.turn()
-    assert kinds(shop.turn()) == ["VirtualMachineBackupTracker", "PersistentVolumeClaim"]
-    assert kinds(shop.turn()) == ["Take"]
-    shop.turn()
+    shop.enable_cbt()
+    shop.reconcile()
+    assert kinds(shop.reconcile()) == ["VirtualMachineBackupTracker", "PersistentVolumeClaim"]
+    assert kinds(shop.reconcile()) == ["Take"]
+    shop.reconcile()
     assert shop.status()["message"] == "the KubeVirt backup is not ready: it has not started"
-    shop.serve("root")
-    assert kinds(shop.turn())[0] == "Pod"
-    (pod,) = shop.found["pods"]
-    told = json.loads(pod["metadata"]["annotations"][labels.VM_COPY])["served"]
-    assert told["disks"] == {"root": ["d", "m"]}
+    shop.export_backup("root")
+    assert kinds(shop.reconcile())[0] == "Pod"
+    (pod,) = shop.objects["pods"]
+    export = json.loads(pod["metadata"]["annotations"][labels.VM_COPY])["served"]
+    assert export["disks"] == {"root": ["d", "m"]}
     # What was written between two runs of a machine, nobody has noted.
-    assert (told["since"], told["mark"]) == ("first db-run-1 root=db-root", "second db-run-1 root=db-root")
+    assert (export["since"], export["mark"]) == (
+        "first db-run-1 root=db-root",
+        "second db-run-1 root=db-root",
+    )
     (term,) = pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"][
         "nodeSelectorTerms"
     ]
     assert term["matchFields"][0]["values"] == ["node-1"]
-    shop.ready()
-    shop.turn()
-    assert shop.status()["newestCopy"] == stamp(BEGIN.timestamp())
-    assert kinds(shop.turn()) == ["Remove"] * 2
+    shop.finish_snapshots_and_pods()
+    shop.reconcile()
+    assert shop.status()["newestCopy"] == format_time(START.timestamp())
+    assert kinds(shop.reconcile()) == ["Remove"] * 2
     # What the next copy needs again stays.
-    assert (shop.parts(), len(shop.found["trackers"]), len(shop.found["claims"])) == ([], 1, 2)
+    assert (shop.temporary_objects(), len(shop.objects["trackers"]), len(shop.objects["claims"])) == (
+        [],
+        1,
+        2,
+    )
     shop.now += 3600
-    assert kinds(shop.turn()) == ["Take"]
+    assert kinds(shop.reconcile()) == ["Take"]
 
 
 @pytest.mark.parametrize(
-    ("status", "why"),
+    ("status", "message"),
     [
         (
             {"includedVolumes": [{"volumeName": "x", "mapEndpoint": "m"}]},
@@ -333,168 +359,173 @@ def test_where_kubevirt_notes_what_is_written_its_own_backup_takes_the_place_of_
         ({"conditions": [{"type": "Failed", "status": "True", "message": "no space"}]}, "no space"),
     ],
 )
-def test_a_backup_of_kubevirt_that_lacks_a_disk_or_failed_is_no_copy(
-    shop: Namespace, status: Any, why: str
+def test_failed_or_incomplete_kubevirt_backup_aborts_the_sync(
+    shop: FakeNamespace, status: Any, message: str
 ) -> None:
-    shop.note_writes()
+    shop.enable_cbt()
     for _ in range(3):
-        shop.turn()
-    shop.serve("root", **status)
-    shop.turn()
-    assert (shop.status()["message"], "copy" in shop.status()) == (why, False)
+        shop.reconcile()
+    shop.export_backup("root", **status)
+    shop.reconcile()
+    assert (shop.status()["message"], "copy" in shop.status()) == (message, False)
 
 
-def test_disks_are_found_where_newer_versions_of_kubevirt_say_that_they_are(shop: Namespace) -> None:
-    shop.note_writes()
+def test_export_urls_are_read_from_the_links_of_newer_kubevirt_versions(shop: FakeNamespace) -> None:
+    shop.enable_cbt()
     for _ in range(3):
-        shop.turn()
+        shop.reconcile()
     volumes = [{"volumeName": "root", "dataEndpoint": "d", "mapEndpoint": "m"}]
     included = [{"volumeName": "root", "type": "Incremental"}]
     links = {"internal": {"cert": "PEM", "volumes": volumes}}
-    shop.serve(endpointCert=None, type=None, includedVolumes=included, links=links)
-    shop.turn()
-    told = json.loads(shop.found["pods"][0]["metadata"]["annotations"][labels.VM_COPY])["served"]
-    assert (told["disks"], told["authority"], told["since"]) == (
+    shop.export_backup(endpointCert=None, type=None, includedVolumes=included, links=links)
+    shop.reconcile()
+    export = json.loads(shop.objects["pods"][0]["metadata"]["annotations"][labels.VM_COPY])["served"]
+    assert (export["disks"], export["authority"], export["since"]) == (
         {"root": ["d", "m"]},
         "PEM",
         "first db-run-1 root=db-root",
     )
 
 
-def test_checkpoint_does_not_apply_after_a_disk_moves_to_another_pvc(shop: Namespace) -> None:
-    shop.note_writes()
+def test_checkpoint_does_not_apply_after_a_disk_moves_to_another_pvc(shop: FakeNamespace) -> None:
+    shop.enable_cbt()
     for _ in range(3):
-        shop.turn()
-    shop.found["instances"][0]["spec"]["volumes"] = [
+        shop.reconcile()
+    shop.objects["instances"][0]["spec"]["volumes"] = [
         {"name": "root", "persistentVolumeClaim": {"claimName": "other"}}
     ]
-    shop.serve("root")
-    shop.turn()
-    served = json.loads(shop.found["pods"][0]["metadata"]["annotations"][labels.VM_COPY])["served"]
+    shop.export_backup("root")
+    shop.reconcile()
+    served = json.loads(shop.objects["pods"][0]["metadata"]["annotations"][labels.VM_COPY])["served"]
     # The pod reads everything unless this equals the mark that it stored: "first db-run-1 root=db-root".
     assert served["since"] == "first db-run-1 root=other"
 
 
-def test_all_is_read_where_kubevirt_makes_a_whole_backup_or_a_disk_was_added_to_the_running_machine(
-    shop: Namespace,
+def test_full_backup_or_hotplugged_disk_causes_a_full_read(
+    shop: FakeNamespace,
 ) -> None:
-    shop.note_writes()
+    shop.enable_cbt()
     for _ in range(3):
-        shop.turn()
-    shop.serve("root", type="Full")
-    shop.turn()
-    told = json.loads(shop.found["pods"][0]["metadata"]["annotations"][labels.VM_COPY])
-    assert told["served"]["since"] is None
-    added = Namespace()
-    added.add("db")
-    added.note_writes()
-    added.found["instances"][0]["status"]["volumeStatus"] = [{"name": "root", "hotplugVolume": {}}]
-    added.turn()
-    added.turn()
-    assert added.found["snapshots"]
+        shop.reconcile()
+    shop.export_backup("root", type="Full")
+    shop.reconcile()
+    point = json.loads(shop.objects["pods"][0]["metadata"]["annotations"][labels.VM_COPY])
+    assert point["served"]["since"] is None
+    added = FakeNamespace()
+    added.add_vm("db")
+    added.enable_cbt()
+    added.objects["instances"][0]["status"]["volumeStatus"] = [{"name": "root", "hotplugVolume": {}}]
+    added.reconcile()
+    added.reconcile()
+    assert added.objects["snapshots"]
 
 
-def test_no_backup_is_begun_beside_another_one_nor_with_too_little_room(shop: Namespace) -> None:
-    shop.note_writes()
-    shop.turn()
-    notes = shop.found["instances"][0]["status"]["changedBlockTracking"]
-    notes["backupStatus"] = {"backupName": "theirs"}
-    shop.turn()
-    assert (shop.status()["message"], shop.found["trackers"]) == (
+def test_backup_waits_for_another_backup_and_for_a_large_enough_scratch_pvc(shop: FakeNamespace) -> None:
+    shop.enable_cbt()
+    shop.reconcile()
+    cbt_status = shop.objects["instances"][0]["status"]["changedBlockTracking"]
+    cbt_status["backupStatus"] = {"backupName": "theirs"}
+    shop.reconcile()
+    assert (shop.status()["message"], shop.objects["trackers"]) == (
         "another KubeVirt backup of the VM is in progress",
         [],
     )
-    del notes["backupStatus"]
-    shop.turn()
-    shop.found["claims"][0]["status"]["capacity"]["storage"] = "5Gi"
-    assert kinds(shop.turn()) == ["Remove"]
-    assert kinds(shop.turn()) == ["PersistentVolumeClaim"]
-    assert kinds(shop.turn()) == ["Take"]
+    del cbt_status["backupStatus"]
+    shop.reconcile()
+    shop.objects["claims"][0]["status"]["capacity"]["storage"] = "5Gi"
+    assert kinds(shop.reconcile()) == ["Remove"]
+    assert kinds(shop.reconcile()) == ["PersistentVolumeClaim"]
+    assert kinds(shop.reconcile()) == ["Take"]
 
 
-def test_a_guest_that_did_not_freeze_for_kubevirts_backup_is_told_of(shop: Namespace) -> None:
-    shop.note_writes()
+def test_unquiesced_kubevirt_backup_is_reported_as_crash_consistent(shop: FakeNamespace) -> None:
+    shop.enable_cbt()
     for _ in range(3):
-        shop.turn()
-    shop.serve("root")
-    notes = shop.found["instances"][0]["status"]["changedBlockTracking"]
-    notes["backupStatus"] = {"backupMsg": "no answer from its agent"}
+        shop.reconcile()
+    shop.export_backup("root")
+    cbt_status = shop.objects["instances"][0]["status"]["changedBlockTracking"]
+    cbt_status["backupStatus"] = {"backupMsg": "no answer from its agent"}
     for _ in range(2):
-        shop.turn()
-        shop.ready()
-    shop.turn()
+        shop.reconcile()
+        shop.finish_snapshots_and_pods()
+    shop.reconcile()
     assert shop.status()["message"] == "the recovery point is only crash-consistent: no answer from its agent"
 
 
-def test_a_disk_without_a_mark_has_kubevirt_begin_anew(shop: Namespace) -> None:
-    shop.note_writes()
-    shop.turn()
-    shop.turn()
-    for volumes, is_new in (["root"], False), (["logs"], True):
-        marked = {"name": "first", "volumes": [{"volumeName": each} for each in volumes]}
-        shop.found["trackers"][0]["status"] = {"latestCheckpoint": marked}
-        (step,) = shop.plan()
-        assert isinstance(step, Take)
-        assert step.is_new == is_new
+def test_disk_without_a_checkpoint_forces_a_full_backup(shop: FakeNamespace) -> None:
+    shop.enable_cbt()
+    shop.reconcile()
+    shop.reconcile()
+    for volumes, needs_full_backup in (["root"], False), (["logs"], True):
+        checkpoint = {"name": "first", "volumes": [{"volumeName": each} for each in volumes]}
+        shop.objects["trackers"][0]["status"] = {"latestCheckpoint": checkpoint}
+        (action,) = shop.plan()
+        assert isinstance(action, TakeSnapshot)
+        assert action.needs_full_backup == needs_full_backup
 
 
-def test_a_machine_that_stops_before_its_disks_are_read_holds_up_no_other(shop: Namespace) -> None:
-    shop.note_writes()
+def test_sync_is_aborted_if_the_vm_stops_before_its_disks_are_read(shop: FakeNamespace) -> None:
+    shop.enable_cbt()
     for _ in range(3):
-        shop.turn()
-    shop.serve("root")
-    shop.found["instances"].clear()
-    shop.turn()
+        shop.reconcile()
+    shop.export_backup("root")
+    shop.objects["instances"].clear()
+    shop.reconcile()
     assert shop.status()["message"] == "the VM was stopped before its disks were read"
 
 
-def test_snapshots_use_the_configured_class_or_none(shop: Namespace) -> None:
-    shop.add("web", gold=False)
+def test_snapshots_use_the_configured_class_or_none(shop: FakeNamespace) -> None:
+    shop.add_vm("web", gold=False)
     shop.entries = [{**ENTRY, "snapshotClass": "ceph-delete"}, {"select": {"namespace": "shop"}, "to": "eu"}]
-    shop.turn()
-    shop.turn()
+    shop.reconcile()
+    shop.reconcile()
     classes = {
         each["spec"]["source"]["persistentVolumeClaimName"]: each["spec"].get("volumeSnapshotClassName")
-        for each in shop.found["snapshots"]
+        for each in shop.objects["snapshots"]
     }
     assert classes == {"db-root": "ceph-delete", "web-root": None}
 
 
 def test_disks_follow_the_device_order_and_exclude_virtiofs_shares() -> None:
-    namespace = Namespace()
-    namespace.add("db", *({"name": each, "dataVolume": {"name": each}} for each in ("share", "data", "root")))
-    (instance,) = namespace.found["instances"]
+    namespace = FakeNamespace()
+    namespace.add_vm(
+        "db", *({"name": each, "dataVolume": {"name": each}} for each in ("share", "data", "root"))
+    )
+    (instance,) = namespace.objects["instances"]
     instance["spec"]["domain"]["devices"] = {
         "disks": [{"name": "root"}, {"name": "data"}],
         "filesystems": [{"name": "share", "virtiofs": {}}],
     }
-    assert [each.name for each in vm_plan.disks_of(instance, namespace.found["claims"])] == ["root", "data"]
+    assert [each.name for each in vm_plan.disks_to_replicate(instance, namespace.objects["claims"])] == [
+        "root",
+        "data",
+    ]
 
 
-def test_refused_kubevirt_backup_falls_back_to_snapshots_for_a_day(shop: Namespace) -> None:
-    shop.note_writes()
+def test_refused_kubevirt_backup_falls_back_to_snapshots_for_a_day(shop: FakeNamespace) -> None:
+    shop.enable_cbt()
     for _ in range(3):
-        shop.turn()
+        shop.reconcile()
     shop.now += vm_backup.ATTACH_TIMEOUT_SECONDS + 1
-    shop.turn()
+    shop.reconcile()
     assert "UtilityVolumes" in shop.status()["message"]
-    shop.turn()
-    assert (len(shop.found["snapshots"]), shop.found["backups"]) == (1, [])
+    shop.reconcile()
+    assert (len(shop.objects["snapshots"]), shop.objects["backups"]) == (1, [])
     for _ in range(3):
-        shop.ready()
-        shop.turn()
+        shop.finish_snapshots_and_pods()
+        shop.reconcile()
     assert "newestCopy" in shop.status()
     shop.now += vm_backup.RETRY_AFTER_REFUSAL_SECONDS
-    shop.turn()
-    assert len(shop.found["backups"]) == 1
+    shop.reconcile()
+    assert len(shop.objects["backups"]) == 1
 
 
-def test_slow_kubevirt_backup_is_awaited_once_its_scratch_pvc_is_attached(shop: Namespace) -> None:
-    shop.note_writes()
+def test_slow_kubevirt_backup_is_awaited_once_its_scratch_pvc_is_attached(shop: FakeNamespace) -> None:
+    shop.enable_cbt()
     for _ in range(3):
-        shop.turn()
-    scratch = shop.found["backups"][0]["spec"]["pvcName"]
-    shop.found["instances"][0]["spec"]["utilityVolumes"] = [{"name": "target", "claimName": scratch}]
+        shop.reconcile()
+    scratch = shop.objects["backups"][0]["spec"]["pvcName"]
+    shop.objects["instances"][0]["spec"]["utilityVolumes"] = [{"name": "target", "claimName": scratch}]
     shop.now += vm_backup.ATTACH_TIMEOUT_SECONDS + 1
-    shop.turn()
+    shop.reconcile()
     assert shop.status()["message"] == "the KubeVirt backup is not ready: it has not started"

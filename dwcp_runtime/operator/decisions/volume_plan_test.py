@@ -1,4 +1,4 @@
-from dwcp_runtime.operator.decisions.volume_plan import plan, sizes
+from dwcp_runtime.operator.decisions.volume_plan import desired_sizes, plan_expansion
 
 WITH_STORE = {
     "consensus": {"volume": {"size": "1Gi"}},
@@ -7,37 +7,39 @@ WITH_STORE = {
 }
 
 
-def claim(ordinal, size, *, of_class="fast", phase="Bound"):
+def pvc(ordinal, size, *, storage_class="fast", phase="Bound"):
     return {
         "metadata": {"name": f"data-novacron-consensus-{ordinal}", "resourceVersion": str(ordinal)},
-        "spec": {"storageClassName": of_class, "resources": {"requests": {"storage": size}}},
+        "spec": {"storageClassName": storage_class, "resources": {"requests": {"storage": size}}},
         "status": {"phase": phase},
     }
 
 
-def grown(*claims):
-    spec, members = {"consensus": {"volume": {"size": "20Gi"}}}, {"spec": {"replicas": 3}}
-    return plan(wanted=sizes(spec, members=members), claims=claims, growing={"fast": True})
+def plan_for(*pvcs):
+    spec, stateful_set = {"consensus": {"volume": {"size": "20Gi"}}}, {"spec": {"replicas": 3}}
+    return plan_expansion(
+        desired=desired_sizes(spec, stateful_set=stateful_set), pvcs=pvcs, expandable={"fast": True}
+    )
 
 
-def test_volumes_grow_to_what_is_asked_for():
-    found = grown(claim(0, "10Gi"), claim(1, "20Gi"), claim(2, "10240Mi"))
+def test_smaller_pvcs_are_expanded_to_the_desired_size():
+    plan = plan_for(pvc(0, "10Gi"), pvc(1, "20Gi"), pvc(2, "10240Mi"))
 
-    assert found.growth == {"data-novacron-consensus-0": "20Gi", "data-novacron-consensus-2": "20Gi"}
-    assert found.problem is None
-
-
-def test_no_volume_shrinks_and_one_that_is_not_there_yet_or_belongs_to_a_former_pod_is_left_alone():
-    assert grown(claim(0, "30Gi"), claim(1, "10Gi", phase="Pending"), claim(3, "10Gi")).growth == {}
+    assert plan.expansions == {"data-novacron-consensus-0": "20Gi", "data-novacron-consensus-2": "20Gi"}
+    assert plan.problem is None
 
 
-def test_a_class_that_lets_no_volume_grow_is_named():
-    found = grown(claim(0, "10Gi", of_class="local"))
-
-    assert (found.growth, found.stuck) == ({}, ("local",))
-    assert "(local)" in found.problem
+def test_larger_unbound_and_former_member_pvcs_are_left_unchanged():
+    assert plan_for(pvc(0, "30Gi"), pvc(1, "10Gi", phase="Pending"), pvc(3, "10Gi")).expansions == {}
 
 
-def test_the_store_has_a_size_of_its_own_until_it_is_gone_and_grows_without_members():
-    assert sizes(WITH_STORE, members=None) == {"data-novacron-dwcp-store-0": "2Ti"}
-    assert sizes({**WITH_STORE, "dwcp": {"enabled": False}}, members=None) == {}
+def test_storage_class_without_expansion_is_named_in_the_problem():
+    plan = plan_for(pvc(0, "10Gi", storage_class="local"))
+
+    assert (plan.expansions, plan.blocking_classes) == ({}, ("local",))
+    assert "(local)" in plan.problem
+
+
+def test_store_pvc_has_its_own_size_only_while_the_store_is_enabled():
+    assert desired_sizes(WITH_STORE, stateful_set=None) == {"data-novacron-dwcp-store-0": "2Ti"}
+    assert desired_sizes({**WITH_STORE, "dwcp": {"enabled": False}}, stateful_set=None) == {}

@@ -10,61 +10,67 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
-from dwcp_runtime.operator.decisions.conditions import Part, State, judged, moment, patience_ends
+from dwcp_runtime.operator.decisions.conditions import (
+    ComponentHealth,
+    Health,
+    build_conditions,
+    parse_time,
+    seconds_until_degraded,
+)
 from dwcp_runtime.operator.decisions.delivery import link_status, platform_status, removal_throttle
 from dwcp_runtime.operator.decisions.delivery.federation import (
     Federation,
-    federated,
-    federations_of,
-    needed_by,
+    federations_for_cluster,
+    removal_blocker,
+    with_peers,
 )
 from dwcp_runtime.operator.decisions.delivery.ownership import Owner
-from dwcp_runtime.operator.decisions.delivery.platform_status import Seen
-from dwcp_runtime.operator.decisions.delivery.regions import regions_of
-from dwcp_runtime.operator.decisions.delivery.upgrade_order import Running, targets
-from dwcp_runtime.operator.delivery.region_delivery import Desired, RegionDelivery
-from dwcp_runtime.operator.delivery.remote_cluster import Limits
-from dwcp_runtime.operator.events import tell, write_status
-from dwcp_runtime.operator.kube.client import Kube
+from dwcp_runtime.operator.decisions.delivery.platform_status import ObservedRegion
+from dwcp_runtime.operator.decisions.delivery.regions import regions_from_cluster
+from dwcp_runtime.operator.decisions.delivery.upgrade_order import RegionVersion, target_versions
+from dwcp_runtime.operator.delivery.region_delivery import DesiredRegion, RegionDelivery
+from dwcp_runtime.operator.delivery.remote_cluster import ConcurrencyLimits
+from dwcp_runtime.operator.events import record_event, write_status
+from dwcp_runtime.operator.kube.client import KubeClient
 from dwcp_runtime.operator.kube.informer import Informer
 from dwcp_runtime.operator.kube.kind import CLUSTERS
 
-GIVE_UP_SECONDS: Final = 600.0
-TOGETHER_SECONDS: Final = 0.2
+REMOVAL_TIMEOUT_SECONDS: Final = 600.0
+STATUS_BATCH_SECONDS: Final = 0.2
 """For how long news of regions is gathered until the status tells them."""
 
-REMOVE_SECONDS: Final = 2.0
+REMOVAL_POLL_SECONDS: Final = 2.0
 
 
 @dataclass(frozen=True, kw_only=True)
 class Hub:
     """What all NovaCronClusters of the own cluster share."""
 
-    kube: Kube
+    kube: KubeClient
     uid: str
     """By which regions know it: that of its namespace `kube-system`."""
     clusters: Informer
     federations: Informer
     secrets: dict[str, Manifest]
     """The Secret that registers a region's cluster, by region; with several, the first by name."""
-    limits: Limits
+    limits: ConcurrencyLimits
     enqueue: Callable[[str, str, float], None]
     """Has a region, or with an empty name the NovaCronCluster itself, looked at in so many seconds."""
 
 
-class Platform:
+class PlatformReconciler:
     def __init__(self, hub: Hub, name: str) -> None:
         self.regions: dict[str, RegionDelivery] = {}
         self._hub = hub
         self._name = name
-        self._asked: tuple[Hashable, tuple[Region, ...]] | None = None
+        self._regions_cache: tuple[Hashable, tuple[Region, ...]] | None = None
         """What the object asks for, and of which generation that is."""
         self._removed: set[str] = set()
         """Regions that have gone. The status may still have them."""
-        self._left_out: dict[str, float] = {}
+        self._unlisted_since: dict[str, float] = {}
         """Regions that run and that the spec leaves out, since when, by the clock of the event loop."""
-        self._void_turn: Mapping[str, str] | None = None
-        self._ending = False
+        self._cancelled_slot: Mapping[str, str] | None = None
+        self._finalizing = False
         self._uid = ""
         """Of the object. Another one of its name knows nothing of what this one had."""
 
@@ -77,33 +83,39 @@ class Platform:
         region = self.regions.get(name)
         if region is None:
             return None
-        desired, secret, before = region.desired, self._hub.secrets.get(name), region.seen
+        desired, secret, previous = region.desired, self._hub.secrets.get(name), region.observed
         try:
             if desired.region is None:
-                gone = region.release(secret) if desired.release else region.remove(secret, desired.with_data)
-                if not await gone:
-                    return REMOVE_SECONDS
+                removal = (
+                    region.release(secret) if desired.release else region.remove(secret, desired.with_data)
+                )
+                if not await removal:
+                    return REMOVAL_POLL_SECONDS
                 await self._forget(name)
                 self._removed.add(name)
                 self._hub.enqueue(self._name, "", 0.0)
                 return None
-            again = await region.deliver(desired, secret)
-            if (undone := region.undone()) and (cluster := self._hub.clusters.objects.get(self._name)):
-                await tell(self._hub.kube, cluster, "HandEditUndone", f"{name}: {'; '.join(undone)}")
-            if region.done != desired:
-                region.done = desired
-                self._news()
-            return again
+            requeue_after = await region.deliver(desired, secret)
+            if (reverted := region.pop_reverted_edits()) and (
+                cluster := self._hub.clusters.objects.get(self._name)
+            ):
+                await record_event(
+                    self._hub.kube, cluster, "HandEditUndone", f"{name}: {'; '.join(reverted)}"
+                )
+            if region.last_delivered != desired:
+                region.last_delivered = desired
+                self._schedule_status_update()
+            return requeue_after
         except Exception:
-            self._news()
+            self._schedule_status_update()
             raise
         finally:
-            if region.seen != before:
-                self._news()
+            if region.observed != previous:
+                self._schedule_status_update()
 
-    def _news(self) -> None:
+    def _schedule_status_update(self) -> None:
         """Have the status tell what is new of a region."""
-        self._hub.enqueue(self._name, "", TOGETHER_SECONDS)
+        self._hub.enqueue(self._name, "", STATUS_BATCH_SECONDS)
 
     async def _forget(self, name: str) -> None:
         if (region := self.regions.pop(name, None)) is not None:
@@ -111,194 +123,220 @@ class Platform:
 
     async def run(self) -> float | None:
         """Look at the object, and at the federations of its regions."""
-        federations = federations_of(self._name, self._hub.federations.objects.values())
-        again = await self._run(federations)
+        federations = federations_for_cluster(self._name, self._hub.federations.objects.values())
+        requeue_after = await self._reconcile_cluster(federations)
         cluster = self._hub.clusters.objects.get(self._name)
-        applied = cluster is not None and cluster["spec"].get("management") == "Operator"
-        seen = {name: each.seen for name, each in self.regions.items()}
-        if any(map(_is_new, seen.values())):
-            return again
-        for rules in federations:
-            if (found := self._hub.federations.objects.get(rules.name)) is not None:
-                told = link_status.status(found, rules, seen if applied else None, self._hub.kube.now())
-                await write_status(self._hub.federations, found, told, tells=True)
-        return again
+        is_managed = cluster is not None and cluster["spec"].get("management") == "Operator"
+        observed = {name: each.observed for name, each in self.regions.items()}
+        if any(map(_is_unobserved, observed.values())):
+            return requeue_after
+        for federation in federations:
+            if (manifest := self._hub.federations.objects.get(federation.name)) is not None:
+                status = link_status.build_status(
+                    manifest, federation, observed if is_managed else None, self._hub.kube.now()
+                )
+                await write_status(self._hub.federations, manifest, status, emit_event=True)
+        return requeue_after
 
-    async def _run(self, federations: Sequence[Federation]) -> float | None:
+    async def _reconcile_cluster(self, federations: Sequence[Federation]) -> float | None:
         """Say what is to become of its regions, and write its status."""
         cluster = self._hub.clusters.objects.get(self._name)
         if cluster is None or cluster["metadata"]["uid"] != self._uid:
             await self.close()
-            self._asked, self._ending = None, False
+            self._regions_cache, self._finalizing = None, False
             self._removed.clear()
-            self._left_out.clear()
+            self._unlisted_since.clear()
             self._uid = "" if cluster is None else cluster["metadata"]["uid"]
         if cluster is None:
             return None
         if "deletionTimestamp" in cluster["metadata"]:
-            return await self._end(cluster, Desired(region=None, with_data=_with_data(cluster)))
+            return await self._finalize(cluster, DesiredRegion(region=None, with_data=_deletes_data(cluster)))
         if cluster["spec"].get("management") != "Operator":
-            return await self._end(cluster, Desired(region=None, release=True))
-        self._ending = False
+            return await self._finalize(cluster, DesiredRegion(region=None, release=True))
+        self._finalizing = False
         if not self._hub.federations.synced.is_set():
             # Nobody knows yet with whom its regions exchange data. Platforms that end need not wait for that:
             # the definition of federations may have gone first.
             return None
         now = self._hub.kube.now()
         try:
-            regions = [federated(each, federations) for each in self._regions_of(cluster)]
+            regions = [with_peers(each, federations) for each in self._desired_regions(cluster)]
         except ValueError as error:
-            refused = judged(cluster, [Part(State.BROKEN, "NameNotAllowed", str(error))], now)
-            await self._write(cluster, refused)
+            conditions = build_conditions(
+                cluster, [ComponentHealth(Health.DEGRADED, "NameNotAllowed", str(error))], now
+            )
+            await self._write_status(cluster, conditions)
             return None
         if names.DELIVERY_FINALIZER not in (cluster["metadata"].get("finalizers") or ()):
-            cluster = await self._hold(cluster, [names.DELIVERY_FINALIZER])
-        before = cluster.get("status") or {}
-        known = {each.name for each in regions} | self._removed
-        unnamed = [each for each in self._there(cluster) if each not in known]
-        needed = {each: why for each in unnamed if (why := self._needed(each, federations))}
+            cluster = await self._set_finalizers(cluster, [names.DELIVERY_FINALIZER])
+        previous_status = cluster.get("status") or {}
+        accounted_for = {each.name for each in regions} | self._removed
+        unlisted = [each for each in self._known_regions(cluster) if each not in accounted_for]
+        blocked = {each: reason for each in unlisted if (reason := self._removal_blocker(each, federations))}
         paused = _is_paused(cluster)
-        never_ran = [
-            each for each in unnamed if each not in needed and not paused and not self._ran(cluster, each)
+        never_deployed = [
+            each
+            for each in unlisted
+            if each not in blocked and not paused and not self._was_deployed(cluster, each)
         ]
-        await self._take_back(cluster, never_ran)
-        free = [each for each in unnamed if each not in needed and each not in never_ran]
-        losing = [each.name for each in regions if self._loses(each.name)]
-        going = removal_throttle.removal(self._last_turn(before.get("removal"), free), [*free, *losing], now)
-        versions = targets(
-            cluster["spec"]["version"], [self._running(cluster, each.name) for each in regions]
+        await self._drop_undeployed(cluster, never_deployed)
+        removable = [each for each in unlisted if each not in blocked and each not in never_deployed]
+        scaling_down = [each.name for each in regions if self._has_deferred_scale_down(each.name)]
+        slot = removal_throttle.next_removal_slot(
+            self._previous_slot(previous_status.get("removal"), removable), [*removable, *scaling_down], now
         )
-        given = [
-            self._give(
+        versions = target_versions(
+            cluster["spec"]["version"], [self._region_version(cluster, each.name) for each in regions]
+        )
+        updated = [
+            self._set_desired(
                 cluster,
                 each.name,
-                Desired(
+                DesiredRegion(
                     region=each,
                     version=versions[each.name],
                     paused=paused,
-                    may_lose=_is_turn(cluster, each.name, going),
+                    may_scale_down=_holds_slot(cluster, each.name, slot),
                 ),
             )
             for each in regions
         ]
-        if any(given):
+        if any(updated):
             # What was asked for goes out first, and is told of after.
-            return TOGETHER_SECONDS
-        seen = [_newest(self.regions[each.name]) for each in regions]
-        yet_to_look = any(map(_is_new, seen))
-        seen += [
-            Seen(
+            return STATUS_BATCH_SECONDS
+        observed = [_current_observation(self.regions[each.name]) for each in regions]
+        has_unobserved = any(map(_is_unobserved, observed))
+        observed += [
+            ObservedRegion(
                 name=each,
-                problem=Part(State.BROKEN, "RegionInFederation", why),
-                version=_entry(cluster, each).get("version"),
+                problem=ComponentHealth(Health.DEGRADED, "RegionInFederation", reason),
+                version=_status_entry(cluster, each).get("version"),
             )
-            for each, why in needed.items()
+            for each, reason in blocked.items()
         ]
-        seen += [self.regions[each].seen for each in never_ran if each in self.regions]
-        seen += [found for each in free if (found := await self._unnamed(cluster, each, going, now))]
-        again = REMOVE_SECONDS if free or losing or never_ran else None
-        if yet_to_look and before.get("observedGeneration") == cluster["metadata"]["generation"]:
+        observed += [self.regions[each].observed for each in never_deployed if each in self.regions]
+        observed += [
+            observation
+            for each in removable
+            if (observation := await self._remove_when_due(cluster, each, slot, now))
+        ]
+        requeue_after = REMOVAL_POLL_SECONDS if removable or scaling_down or never_deployed else None
+        if has_unobserved and previous_status.get("observedGeneration") == cluster["metadata"]["generation"]:
             # What the process before this one said still holds.
-            return again
-        status = platform_status.status(cluster, seen, now, paused=paused, removal=going)
-        await self._write(cluster, status)
-        return again or patience_ends(status, now)
+            return requeue_after
+        status = platform_status.build_status(cluster, observed, now, paused=paused, removal=slot)
+        await self._write_status(cluster, status)
+        return requeue_after or seconds_until_degraded(status, now)
 
-    def _regions_of(self, cluster: Manifest) -> tuple[Region, ...]:
-        """ValueError as of `regions_of`."""
-        now = cluster["metadata"]["uid"], cluster["metadata"]["generation"]
-        if self._asked is None or self._asked[0] != now:
-            before = {each.name: each for each in self._asked[1]} if self._asked else {}
+    def _desired_regions(self, cluster: Manifest) -> tuple[Region, ...]:
+        """ValueError as of `regions_from_cluster`."""
+        cache_key = cluster["metadata"]["uid"], cluster["metadata"]["generation"]
+        if self._regions_cache is None or self._regions_cache[0] != cache_key:
+            previous = {each.name: each for each in self._regions_cache[1]} if self._regions_cache else {}
             # Those that are as before stay the same objects: hundreds of them are compared often.
-            same = (
-                before[each.name] if before.get(each.name) == each else each for each in regions_of(cluster)
+            regions = (
+                previous[each.name] if previous.get(each.name) == each else each
+                for each in regions_from_cluster(cluster)
             )
-            self._asked = now, tuple(same)
-        return self._asked[1]
+            self._regions_cache = cache_key, tuple(regions)
+        return self._regions_cache[1]
 
-    def _there(self, cluster: Manifest) -> list[str]:
+    def _known_regions(self, cluster: Manifest) -> list[str]:
         """Regions that the status or this process knows."""
-        told = (each["name"] for each in (cluster.get("status") or {}).get("regions") or ())
-        return list(dict.fromkeys([*told, *self.regions]))
+        in_status = (each["name"] for each in (cluster.get("status") or {}).get("regions") or ())
+        return list(dict.fromkeys([*in_status, *self.regions]))
 
-    def _ran(self, cluster: Manifest, region: str) -> bool:
+    def _was_deployed(self, cluster: Manifest, region: str) -> bool:
         """Whether there has ever been anything of a region."""
-        known = self.regions.get(region)
-        return "version" in _entry(cluster, region) or (known is not None and known.seen.region is not None)
+        delivery = self.regions.get(region)
+        return "version" in _status_entry(cluster, region) or (
+            delivery is not None and delivery.observed.region is not None
+        )
 
-    async def _take_back(self, cluster: Manifest, regions: Sequence[str]) -> None:
+    async def _drop_undeployed(self, cluster: Manifest, regions: Sequence[str]) -> None:
         """Forget regions that never ran, such as one whose name was misspelled. Something may have been sent
         where a Secret leads to a cluster."""
-        for each in regions:
-            if each in self._hub.secrets:
-                self._give(cluster, each, Desired(region=None))
+        for region in regions:
+            if region in self._hub.secrets:
+                self._set_desired(cluster, region, DesiredRegion(region=None))
             else:
-                await self._forget(each)
-                self._removed.add(each)
+                await self._forget(region)
+                self._removed.add(region)
 
-    def _last_turn(self, told: Mapping[str, str] | None, free: Sequence[str]) -> Mapping[str, str] | None:
+    def _previous_slot(
+        self, slot: Mapping[str, str] | None, removable: Sequence[str]
+    ) -> Mapping[str, str] | None:
         """Which region had its turn last, as the status has it. One that the spec named again before it went
         has had none. free: those that the spec leaves out."""
         now = asyncio.get_running_loop().time()
-        before, self._left_out = self._left_out, {each: self._left_out.get(each, now) for each in free}
-        if told is not None and told["region"] in before.keys() - free:
-            known = self.regions.get(told["region"])
-            if known is not None and known.desired.region is not None:
-                self._void_turn = told
-        return None if told == self._void_turn else told
+        previously_unlisted, self._unlisted_since = (
+            self._unlisted_since,
+            {each: self._unlisted_since.get(each, now) for each in removable},
+        )
+        if slot is not None and slot["region"] in previously_unlisted.keys() - removable:
+            delivery = self.regions.get(slot["region"])
+            if delivery is not None and delivery.desired.region is not None:
+                self._cancelled_slot = slot
+        return None if slot == self._cancelled_slot else slot
 
-    def _needed(self, region: str, federations: Sequence[Federation]) -> str | None:
+    def _removal_blocker(self, region: str, federations: Sequence[Federation]) -> str | None:
         """Why a region stays that the spec doesn't name. One that is going already can't stay."""
-        known = self.regions.get(region)
-        return None if known is not None and known.desired.region is None else needed_by(region, federations)
+        delivery = self.regions.get(region)
+        return (
+            None
+            if delivery is not None and delivery.desired.region is None
+            else removal_blocker(region, federations)
+        )
 
-    async def _unnamed(
-        self, cluster: Manifest, region: str, going: dict[str, str] | None, now: float
-    ) -> Seen | None:
+    async def _remove_when_due(
+        self, cluster: Manifest, region: str, slot: dict[str, str] | None, now: float
+    ) -> ObservedRegion | None:
         """Have a region removed when it is its turn; None if it is given up."""
-        if going is None or not _is_turn(cluster, region, going) or _is_paused(cluster):
-            why = removal_throttle.why_not(region, going) or "the region is being removed"
-            version = _entry(cluster, region).get("version")
-            return Seen(name=region, problem=Part(State.CHANGING, "Removing", why), version=version)
-        stays = removal_throttle.RECONSIDER_SECONDS if region in self._left_out else 0.0
-        if stays and asyncio.get_running_loop().time() - self._left_out[region] < stays:
-            version = _entry(cluster, region).get("version")
-            return Seen(name=region, problem=removal_throttle.LEFT_OUT, version=version)
-        self._give(cluster, region, Desired(region=None, with_data=_with_data(cluster)))
-        seen = self.regions[region].seen
-        broken = seen.problem is not None and seen.problem.state is State.BROKEN
-        if broken and now - moment(going["at"]) >= stays + GIVE_UP_SECONDS:
-            await self._give_up(cluster, [region])
+        if slot is None or not _holds_slot(cluster, region, slot) or _is_paused(cluster):
+            reason = removal_throttle.queued_reason(region, slot) or "the region is being removed"
+            version = _status_entry(cluster, region).get("version")
+            return ObservedRegion(
+                name=region, problem=ComponentHealth(Health.PROGRESSING, "Removing", reason), version=version
+            )
+        grace_seconds = removal_throttle.REMOVAL_GRACE_SECONDS if region in self._unlisted_since else 0.0
+        if grace_seconds and asyncio.get_running_loop().time() - self._unlisted_since[region] < grace_seconds:
+            version = _status_entry(cluster, region).get("version")
+            return ObservedRegion(name=region, problem=removal_throttle.PENDING_REMOVAL, version=version)
+        self._set_desired(cluster, region, DesiredRegion(region=None, with_data=_deletes_data(cluster)))
+        observed = self.regions[region].observed
+        broken = observed.problem is not None and observed.problem.state is Health.DEGRADED
+        if broken and now - parse_time(slot["at"]) >= grace_seconds + REMOVAL_TIMEOUT_SECONDS:
+            await self._abandon(cluster, [region])
             return None
-        return seen
+        return observed
 
-    async def _give_up(self, cluster: Manifest, regions: list[str]) -> None:
-        told = (
+    async def _abandon(self, cluster: Manifest, regions: list[str]) -> None:
+        message = (
             f"objects were left behind in {', '.join(regions)}, because they could not be removed within "
             "ten minutes"
         )
-        await tell(self._hub.kube, cluster, "RegionsLeft", told, kind="Warning")
+        await record_event(self._hub.kube, cluster, "RegionsLeft", message, event_type="Warning")
         for region in regions:
             await self._forget(region)
 
-    def _loses(self, region: str) -> bool:
-        known = self.regions.get(region)
-        return known is not None and known.seen.loses is not None
+    def _has_deferred_scale_down(self, region: str) -> bool:
+        delivery = self.regions.get(region)
+        return delivery is not None and delivery.observed.deferred_scale_down is not None
 
-    def _give(self, cluster: Manifest, name: str, desired: Desired) -> bool:
+    def _set_desired(self, cluster: Manifest, name: str, desired: DesiredRegion) -> bool:
         """Have a region looked at if there is anything new about it; whether there is."""
         self._removed.discard(name)
         if (secret := self._hub.secrets.get(name)) is not None:
             version = secret["metadata"]["uid"] + secret["metadata"]["resourceVersion"]
-            desired = replace(desired, secret=version)
+            desired = replace(desired, secret_version=version)
         region = self.regions.get(name)
         if region is None:
             self.regions[name] = RegionDelivery(
                 desired,
                 _owner(self._hub, cluster, name),
                 self._hub.limits,
-                changed=lambda: self._hub.enqueue(self._name, name, 0.0),
-                before=_entry(cluster, name),
+                on_change=lambda: self._hub.enqueue(self._name, name, 0.0),
+                previous_status=_status_entry(cluster, name),
             )
         elif region.desired == desired:
             return False
@@ -307,70 +345,79 @@ class Platform:
         self._hub.enqueue(self._name, name, 0.0)
         return True
 
-    def _running(self, cluster: Manifest, region: str) -> Running:
+    def _region_version(self, cluster: Manifest, region: str) -> RegionVersion:
         """What is known of the region's version; where its cluster is away, what the status says."""
-        known = self.regions.get(region)
-        if known is not None and known.seen.region is not None:
-            return platform_status.running(known.seen)
-        told = _entry(cluster, region).get("version")
-        return Running(name=region, asked=told, settled=told, ready=False)
+        delivery = self.regions.get(region)
+        if delivery is not None and delivery.observed.region is not None:
+            return platform_status.region_version(delivery.observed)
+        version = _status_entry(cluster, region).get("version")
+        return RegionVersion(name=region, spec_version=version, status_version=version, ready=False)
 
-    async def _end(self, cluster: Manifest, desired: Desired) -> float | None:
+    async def _finalize(self, cluster: Manifest, desired: DesiredRegion) -> float | None:
         """The object is to go, or to be somebody else's: first all of its regions, then the finalizer."""
         if names.DELIVERY_FINALIZER not in (cluster["metadata"].get("finalizers") or ()):
             return None
         now = self._hub.kube.now()
         if desired.with_data:
-            return await self._end_by_turns(cluster, now)
-        if not self._ending:
-            self._ending = True
-            for region in {*self._there(cluster), *(each["name"] for each in cluster["spec"]["regions"])}:
-                self._give(cluster, region, desired)
-        left = list(self.regions)
-        ended = cluster["metadata"].get("deletionTimestamp")
-        over = ended is not None and now - moment(ended) >= GIVE_UP_SECONDS
-        if left and not over:
+            return await self._finalize_with_data(cluster, now)
+        if not self._finalizing:
+            self._finalizing = True
+            for region in {
+                *self._known_regions(cluster),
+                *(each["name"] for each in cluster["spec"]["regions"]),
+            }:
+                self._set_desired(cluster, region, desired)
+        remaining = list(self.regions)
+        deleted_at = cluster["metadata"].get("deletionTimestamp")
+        timed_out = deleted_at is not None and now - parse_time(deleted_at) >= REMOVAL_TIMEOUT_SECONDS
+        if remaining and not timed_out:
             if not desired.release:
-                seen = [each.seen for each in self.regions.values()]
-                await self._write(cluster, platform_status.status(cluster, seen, now))
-            return REMOVE_SECONDS
-        if left:
-            await self._give_up(cluster, left)
-        self._ending = False
-        await self._hold(cluster, [])
+                observed = [each.observed for each in self.regions.values()]
+                await self._write_status(cluster, platform_status.build_status(cluster, observed, now))
+            return REMOVAL_POLL_SECONDS
+        if remaining:
+            await self._abandon(cluster, remaining)
+        self._finalizing = False
+        await self._set_finalizers(cluster, [])
         return None
 
-    async def _end_by_turns(self, cluster: Manifest, now: float) -> float | None:
+    async def _finalize_with_data(self, cluster: Manifest, now: float) -> float | None:
         """The object is to go with all that its regions have stored, which nothing brings back."""
-        before, there = cluster.get("status") or {}, self._there(cluster)
-        if before.get("observedGeneration") != cluster["metadata"]["generation"]:
+        previous_status, regions = cluster.get("status") or {}, self._known_regions(cluster)
+        if previous_status.get("observedGeneration") != cluster["metadata"]["generation"]:
             # Nobody has looked since it is to go.
-            there += [each["name"] for each in cluster["spec"]["regions"] if each["name"] not in there]
-        left = [each for each in there if each not in self._removed]
-        going = removal_throttle.removal(before.get("removal"), left, now)
-        seen = [found for each in left if (found := await self._unnamed(cluster, each, going, now))]
-        if seen:
-            await self._write(cluster, platform_status.status(cluster, seen, now, removal=going))
-            return REMOVE_SECONDS
-        await self._hold(cluster, [])
+            regions += [each["name"] for each in cluster["spec"]["regions"] if each["name"] not in regions]
+        remaining = [each for each in regions if each not in self._removed]
+        slot = removal_throttle.next_removal_slot(previous_status.get("removal"), remaining, now)
+        observed = [
+            observation
+            for each in remaining
+            if (observation := await self._remove_when_due(cluster, each, slot, now))
+        ]
+        if observed:
+            await self._write_status(
+                cluster, platform_status.build_status(cluster, observed, now, removal=slot)
+            )
+            return REMOVAL_POLL_SECONDS
+        await self._set_finalizers(cluster, [])
         return None
 
-    async def _hold(self, cluster: Manifest, finalizers: list[str]) -> Manifest:
+    async def _set_finalizers(self, cluster: Manifest, finalizers: list[str]) -> Manifest:
         """Keep the object from going before its regions have, or let it go."""
         metadata = cluster["metadata"]
-        own = {"name": metadata["name"], "namespace": metadata["namespace"], "uid": metadata["uid"]}
-        head = {"apiVersion": cluster["apiVersion"], "kind": cluster["kind"]}
-        body = {**head, "metadata": {**own, "finalizers": finalizers}}
-        taken = await self._hub.kube.apply(CLUSTERS.one(metadata["name"]), body)
-        if "deletionTimestamp" not in taken["metadata"]:
-            self._hub.clusters.learn(taken)
-        return taken
+        identity = {"name": metadata["name"], "namespace": metadata["namespace"], "uid": metadata["uid"]}
+        type_meta = {"apiVersion": cluster["apiVersion"], "kind": cluster["kind"]}
+        body = {**type_meta, "metadata": {**identity, "finalizers": finalizers}}
+        applied = await self._hub.kube.apply(CLUSTERS.object_path(metadata["name"]), body)
+        if "deletionTimestamp" not in applied["metadata"]:
+            self._hub.clusters.record_write(applied)
+        return applied
 
-    async def _write(self, cluster: Manifest, status: dict[str, Any]) -> None:
-        await write_status(self._hub.clusters, cluster, status, tells=True)
+    async def _write_status(self, cluster: Manifest, status: dict[str, Any]) -> None:
+        await write_status(self._hub.clusters, cluster, status, emit_event=True)
 
 
-def _entry(cluster: Manifest, region: str) -> dict[str, Any]:
+def _status_entry(cluster: Manifest, region: str) -> dict[str, Any]:
     entries = (cluster.get("status") or {}).get("regions") or ()
     return next((each for each in entries if each["name"] == region), {})
 
@@ -382,28 +429,32 @@ def _owner(hub: Hub, cluster: Manifest, region: str) -> Owner:
         platform=metadata["name"],
         uid=metadata["uid"],
         region=region,
-        since=metadata["creationTimestamp"],
+        created_at=metadata["creationTimestamp"],
     )
 
 
-def _newest(region: RegionDelivery) -> Seen:
+def _current_observation(region: RegionDelivery) -> ObservedRegion:
     """What was seen before anything new was desired says nothing about that."""
-    return region.seen if region.done == region.desired else replace(region.seen, settling=True)
+    return (
+        region.observed
+        if region.last_delivered == region.desired
+        else replace(region.observed, settling=True)
+    )
 
 
-def _is_new(seen: Seen) -> bool:
-    return seen.region is None and seen.problem is None
+def _is_unobserved(observed: ObservedRegion) -> bool:
+    return observed.region is None and observed.problem is None
 
 
 def _is_paused(cluster: Manifest) -> bool:
     return (cluster["metadata"].get("annotations") or {}).get(labels.PAUSED) == "true"
 
 
-def _is_turn(cluster: Manifest, region: str, going: dict[str, str] | None) -> bool:
+def _holds_slot(cluster: Manifest, region: str, slot: dict[str, str] | None) -> bool:
     """What the status doesn't say yet, the next process wouldn't know."""
-    told = (cluster.get("status") or {}).get("removal") == going
-    return told and going is not None and going["region"] == region
+    is_recorded = (cluster.get("status") or {}).get("removal") == slot
+    return is_recorded and slot is not None and slot["region"] == region
 
 
-def _with_data(cluster: Manifest) -> bool:
+def _deletes_data(cluster: Manifest) -> bool:
     return bool(cluster["spec"].get("deletionPolicy") == "Delete")

@@ -14,7 +14,12 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
-from dwcp_runtime.operator.decisions.conditions import HinderedError, Part, State, stamp
+from dwcp_runtime.operator.decisions.conditions import (
+    ComponentHealth,
+    Health,
+    ReconcileBlockedError,
+    format_time,
+)
 from dwcp_runtime.operator.decisions.delivery import (
     api_discovery,
     changes,
@@ -23,39 +28,50 @@ from dwcp_runtime.operator.decisions.delivery import (
     removal_throttle,
     upgrade_order,
 )
-from dwcp_runtime.operator.decisions.delivery.cluster_access import Access, access_of
-from dwcp_runtime.operator.decisions.delivery.ownership import Metadata, Owner, Whose, whose
-from dwcp_runtime.operator.decisions.delivery.platform_status import Seen
-from dwcp_runtime.operator.decisions.delivery.regions import CERT_MANAGER, Missing, as_possible
-from dwcp_runtime.operator.delivery.remote_cluster import LOOK_SECONDS, OWNED, TAKEN, Limits, Site, path_of
+from dwcp_runtime.operator.decisions.delivery.cluster_access import ClusterAccess, access_from_secret
+from dwcp_runtime.operator.decisions.delivery.ownership import Metadata, Owner, Ownership, ownership_of
+from dwcp_runtime.operator.decisions.delivery.platform_status import ObservedRegion
+from dwcp_runtime.operator.decisions.delivery.regions import (
+    CERT_MANAGER,
+    SkippedSetting,
+    without_missing_add_ons,
+)
+from dwcp_runtime.operator.delivery.remote_cluster import (
+    REASON_CLUSTER_TAKEN,
+    REASON_OWNED_BY_OTHERS,
+    RESYNC_INTERVAL_SECONDS,
+    ConcurrencyLimits,
+    RemoteCluster,
+    object_path,
+)
 from dwcp_runtime.operator.kube.client import KubeError
 from dwcp_runtime.operator.kube.kind import PODS, STATEFUL_SETS
 
 SETTLE_SECONDS: Final = 2.0
 """How long after something was sent the region's own operator may still speak of what was before."""
 
-AWAY_SECONDS: Final = 20.0
+UNREACHABLE_AFTER_SECONDS: Final = 20.0
 """How long a cluster may not answer until its region counts as degraded."""
 
-ROLL_SECONDS: Final = 2.0
+ROLLOUT_POLL_SECONDS: Final = 2.0
 
 
-UNREADY_SECONDS: Final = 5.0
+UNREADY_POLL_SECONDS: Final = 5.0
 """How often to read a region that isn't ready and that isn't followed."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Desired:
+class DesiredRegion:
     """What is to become of a region."""
 
     region: Region | None
     """None: it is to go."""
     version: str = ""
     """That it is to have now."""
-    secret: str = ""
+    secret_version: str = ""
     """The version of the Secret that registers its cluster."""
     paused: bool = False
-    may_lose: bool = False
+    may_scale_down: bool = False
     """Whether it is its turn to lose voters or agents that the settings no longer ask for."""
     with_data: bool = False
     release: bool = False
@@ -68,310 +84,350 @@ class RegionDelivery:
 
     def __init__(
         self,
-        desired: Desired,
+        desired: DesiredRegion,
         owner: Owner,
-        limits: Limits,
+        limits: ConcurrencyLimits,
         *,
-        changed: Callable[[], None],
-        before: Mapping[str, Any],
+        on_change: Callable[[], None],
+        previous_status: Mapping[str, Any],
     ) -> None:
-        self.seen = Seen(name=owner.region, version=before.get("version"))
+        self.observed = ObservedRegion(name=owner.region, version=previous_status.get("version"))
         self.desired = desired
-        self.done: Desired | None = None
+        self.last_delivered: DesiredRegion | None = None
         """What was brought about last."""
-        self.site: Site | None = None
+        self.cluster: RemoteCluster | None = None
         self._owner = owner
         self._name = owner.region
         self._limits = limits
-        self._changed = changed
-        self._last_seen: str | None = before.get("lastSeen")
-        self._delivered = "version" in before or "lastSeen" in before
+        self._on_change = on_change
+        self._last_seen: str | None = previous_status.get("lastSeen")
+        self._delivered = "version" in previous_status or "lastSeen" in previous_status
         """Whether the NovaCronCluster has had the region before. It says nothing of one that it never had."""
-        self._away_since: float | None = None
+        self._unreachable_since: float | None = None
         """Since when the cluster hasn't answered, by the clock of the event loop."""
-        self._next_member = asyncio.get_running_loop().time() + SETTLE_SECONDS
+        self._next_replacement_at = asyncio.get_running_loop().time() + SETTLE_SECONDS
         """When the next member may be replaced at the earliest. What the cluster says of its pods may be from
         before the last one was."""
-        self._asked: tuple[Region, str] | None = None
+        self._last_requested: tuple[Region, str] | None = None
         """What was to be delivered last, with its version."""
-        self._done: Hashable = None
-        self._left_out: tuple[str, ...] = ()
+        self._applied_key: Hashable = None
+        self._skipped_kind_messages: tuple[str, ...] = ()
         """What the cluster's Kubernetes has no place for, in words."""
 
-    async def deliver(self, desired: Desired, secret: Manifest | None) -> float:
+    async def deliver(self, desired: DesiredRegion, secret: Manifest | None) -> float:
         """Send what differs; in how many seconds to look again. Raises KubeError. What it found is in `seen`,
         also then."""
-        site = await self._reach(secret)
-        if site is None:
-            return LOOK_SECONDS
+        cluster = await self._connect(secret)
+        if cluster is None:
+            return RESYNC_INTERVAL_SECONDS
         try:
-            with self._asking():
-                return await self._deliver(site, desired)
-        except HinderedError as error:
-            told = str(error)
-            if error.reason == TAKEN and secret is not None:
-                told = platform_status.taken(self._name, secret, told)
-            self._fails(State.BROKEN, error.reason, told)
-            return LOOK_SECONDS
+            with self._tracking_errors():
+                return await self._deliver(cluster, desired)
+        except ReconcileBlockedError as error:
+            message = str(error)
+            if error.reason == REASON_CLUSTER_TAKEN and secret is not None:
+                message = platform_status.cluster_taken_message(self._name, secret, message)
+            self._set_problem(Health.DEGRADED, error.reason, message)
+            return RESYNC_INTERVAL_SECONDS
 
     async def remove(self, secret: Manifest | None, with_data: bool) -> bool:
         """Take away what was applied, once; whether all of it is gone. Raises KubeError. with_data: also what
         the region's workloads keep, which a region of the same name would go on with."""
-        site = await self._reach(secret)
-        if site is None:
+        cluster = await self._connect(secret)
+        if cluster is None:
             return False
-        with self._asking():
-            await self._look(site)
-            left = changes.gone([], site.live)
-            kept = await _data(site) if with_data and site.held else {}
-            await site.delete(left)
-            if not left and with_data:
-                if not await _delete(site, kept):
+        with self._tracking_errors():
+            await self._load_owned_objects(cluster)
+            remaining = changes.objects_to_prune([], cluster.live)
+            data = await _adopt_region_data(cluster) if with_data and cluster.is_owned else {}
+            await cluster.delete(remaining)
+            if not remaining and with_data:
+                if not await _delete_all(cluster, data):
                     return False
                 # Nothing of ours is left: others may have the cluster.
-                await site.release()
-        self.seen = replace(
-            self.seen, problem=Part(State.CHANGING, "Removing", f"{len(left)} objects remain to be deleted")
+                await cluster.release()
+        self.observed = replace(
+            self.observed,
+            problem=ComponentHealth(
+                Health.PROGRESSING, "Removing", f"{len(remaining)} objects remain to be deleted"
+            ),
         )
-        return not left
+        return not remaining
 
     async def release(self, secret: Manifest | None) -> bool:
         """Leave everything as it is to whoever delivers the region from now on; whether that is done. Raises
         KubeError."""
-        site = await self._reach(secret)
-        if site is None:
+        cluster = await self._connect(secret)
+        if cluster is None:
             return False
-        with self._asking():
-            await self._look(site)
-            await site.release()
-        return not site.live
+        with self._tracking_errors():
+            await self._load_owned_objects(cluster)
+            await cluster.release()
+        return not cluster.live
 
-    async def _look(self, site: Site) -> None:
+    async def _load_owned_objects(self, cluster: RemoteCluster) -> None:
         """See all that is ours. What may be somebody else's stays as it is."""
-        await site.refresh(again=True)
-        if site.namesakes:
-            with suppress(HinderedError):
-                await site.claim((), delivered=self._delivered)
+        await cluster.refresh(force=True)
+        if cluster.same_name_objects:
+            with suppress(ReconcileBlockedError):
+                await cluster.claim((), delivered=self._delivered)
 
-    async def _reach(self, secret: Manifest | None) -> Site | None:
+    async def _connect(self, secret: Manifest | None) -> RemoteCluster | None:
         """The region's cluster; None where no Secret leads there."""
-        access: Access | None = None
+        access: ClusterAccess | None = None
         if secret is None:
-            self.seen = replace(self.seen, problem=platform_status.not_registered(self._name), last_seen=None)
+            self.observed = replace(
+                self.observed, problem=platform_status.not_registered(self._name), last_seen=None
+            )
         else:
             try:
-                access = access_of(secret)
-            except HinderedError as error:
-                self._fails(State.BROKEN, error.reason, str(error))
-        if self.site is not None and self.site.access != access:
+                access = access_from_secret(secret)
+            except ReconcileBlockedError as error:
+                self._set_problem(Health.DEGRADED, error.reason, str(error))
+        if self.cluster is not None and self.cluster.access != access:
             await self.close()
-        if access is not None and self.site is None:
-            self.site = Site(access, self._limits, owner=self._owner, changed=self._changed)
-        return self.site
+        if access is not None and self.cluster is None:
+            self.cluster = RemoteCluster(access, self._limits, owner=self._owner, on_change=self._on_change)
+        return self.cluster
 
-    async def _deliver(self, site: Site, desired: Desired) -> float:
+    async def _deliver(self, cluster: RemoteCluster, desired: DesiredRegion) -> float:
         region, version, paused = desired.region, desired.version, desired.paused
         assert region is not None
         # A change that is asked for doesn't wait for a look that is due, but for the first one.
-        if (region, version) == self._asked or not site.served.groups:
-            await site.refresh()
-        self._asked = region, version
-        if region.security.certificates == "cert-manager" and CERT_MANAGER not in site.served.groups:
+        if (region, version) == self._last_requested or not cluster.apis.groups:
+            await cluster.refresh()
+        self._last_requested = region, version
+        if region.security.certificates == "cert-manager" and CERT_MANAGER not in cluster.apis.groups:
             # Certificates of another authority instead would part the region from the others.
-            told = "spec.security requires cert-manager; install it in the region's cluster"
-            self._fails(State.BROKEN, "CertManagerMissing", told)
-            return LOOK_SECONDS
-        await site.read()
-        if not site.held and not paused:
-            possible, _ = as_possible(region, site.served.groups, (site.region or {}).get("spec"))
-            await self._claim(site, objects.objects(possible, self._owner))
-        there = site.region
-        if there is not None and not site.held and not self._may_show(there):
-            told = f"NovaCronRegion {self._name} already exists and may have another owner"
-            raise HinderedError(told, reason=OWNED)
-        if there is not None:
-            await site.follow()
-        running_spec = (there or {}).get("spec")
-        kept, lost = removal_throttle.spared(region, running_spec)
-        region, lost = (region, None) if desired.may_lose else (kept, lost)
-        possible, missing = as_possible(region, site.served.groups, running_spec)
-        possible = replace(possible, version=version)
-        running = upgrade_order.running(site.live)
-        step = upgrade_order.step(version, running, await self._complete(site, running, version))
+            message = "spec.security requires cert-manager; install it in the region's cluster"
+            self._set_problem(Health.DEGRADED, "CertManagerMissing", message)
+            return RESYNC_INTERVAL_SECONDS
+        await cluster.read_region()
+        if not cluster.is_owned and not paused:
+            effective, _ = without_missing_add_ons(
+                region, cluster.apis.groups, (cluster.region or {}).get("spec")
+            )
+            await self._claim(cluster, objects.owned_manifests(effective, self._owner))
+        existing = cluster.region
+        if existing is not None and not cluster.is_owned and not self._is_presumably_ours(existing):
+            message = f"NovaCronRegion {self._name} already exists and may have another owner"
+            raise ReconcileBlockedError(message, reason=REASON_OWNED_BY_OTHERS)
+        if existing is not None:
+            await cluster.watch_region()
+        running_spec = (existing or {}).get("spec")
+        unscaled, deferred = removal_throttle.without_scale_down(region, running_spec)
+        region, deferred = (region, None) if desired.may_scale_down else (unscaled, deferred)
+        effective, skipped = without_missing_add_ons(region, cluster.apis.groups, running_spec)
+        effective = replace(effective, version=version)
+        running = upgrade_order.workload_versions(cluster.live)
+        step = upgrade_order.next_upgrade_step(
+            version, running, await self._rollout_states(cluster, running, version)
+        )
         if not paused:
-            async with self._limits.sends:
-                await self._send(site, possible, step, there)
+            async with self._limits.applies:
+                await self._apply(cluster, effective, step, existing)
             if names.CONSENSUS in step.waits_for:
-                await self._replace_member(site)
-        waits = f"the region stays at {version} until the regions before it are ready at {region.version}"
-        self._note(site, missing, waits=None if version == region.version else waits, loses=lost)
-        if step.waits_for or step.begins:
-            return ROLL_SECONDS
-        if self.seen.settling:
+                await self._replace_member(cluster)
+        wait_reason = (
+            f"the region stays at {version} until the regions before it are ready at {region.version}"
+        )
+        self._record_observation(
+            cluster,
+            skipped,
+            upgrade_wait_reason=None if version == region.version else wait_reason,
+            deferred_scale_down=deferred,
+        )
+        if step.waits_for or step.starting:
+            return ROLLOUT_POLL_SECONDS
+        if self.observed.settling:
             return SETTLE_SECONDS
-        if not site.follows and not platform_status.running(self.seen).ready:
-            return UNREADY_SECONDS
-        await site.rest()
+        if not cluster.is_watching and not platform_status.region_version(self.observed).ready:
+            return UNREADY_POLL_SECONDS
+        await cluster.close_if_idle()
         # Not all regions at the same time.
-        return random.uniform(0.6, 1) * LOOK_SECONDS
+        return random.uniform(0.6, 1) * RESYNC_INTERVAL_SECONDS
 
-    def _may_show(self, region: Manifest) -> bool:
+    def _is_presumably_ours(self, region: Manifest) -> bool:
         """Whether one that we may not mark now, since the platform is paused, can be no other than ours."""
-        of = whose(region["metadata"], self._owner)
-        return of in (Whose.OURS, Whose.LEFT) or (of is Whose.RELEASED and self._delivered)
+        ownership = ownership_of(region["metadata"], self._owner)
+        return ownership in (Ownership.OURS, Ownership.ORPHANED) or (
+            ownership is Ownership.LEGACY and self._delivered
+        )
 
-    async def _complete(self, site: Site, running: Mapping[str, str], version: str) -> dict[str, bool]:
+    async def _rollout_states(
+        self, cluster: RemoteCluster, running: Mapping[str, str], version: str
+    ) -> dict[str, bool]:
         """Of the workloads that have a version that others wait for, whether all of their pods are new."""
         if all(each == version for each in running.values()):
             return {}
-        new = [identity for identity in site.live if running.get(identity.name) == version]
+        upgraded = [identity for identity in cluster.live if running.get(identity.name) == version]
         return {
-            identity.name: upgrade_order.is_complete(await site.kube.find(path_of(identity)))
-            for identity in new
-            if identity.kind in _WORKLOADS
+            identity.name: upgrade_order.is_rolled_out(await cluster.kube.find(object_path(identity)))
+            for identity in upgraded
+            if identity.kind in _WORKLOAD_KINDS
         }
 
-    async def _send(
-        self, site: Site, region: Region, step: upgrade_order.Step, there: Manifest | None
+    async def _apply(
+        self,
+        cluster: RemoteCluster,
+        region: Region,
+        step: upgrade_order.UpgradeStep,
+        existing: Manifest | None,
     ) -> None:
-        asked = region, tuple(sorted(step.versions.items())), site.served.lacking
-        key = (*asked, (there or {}).get("metadata", {}).get("uid"))
-        if key == self._done and not site.drifted:
+        request = region, tuple(sorted(step.versions.items())), cluster.apis.missing_kinds
+        key = (*request, (existing or {}).get("metadata", {}).get("uid"))
+        if key == self._applied_key and not cluster.has_drifted:
             return
-        self._done = None
-        wanted = upgrade_order.composed(
+        self._applied_key = None
+        manifests = upgrade_order.render_step(
             step,
             region.version,
-            lambda version: objects.objects(replace(region, version=version), self._owner),
+            lambda version: objects.owned_manifests(replace(region, version=version), self._owner),
         )
-        unknown = {each for each in objects.listed(wanted) if each in site.served.lacking}
-        self._left_out = api_discovery.left_out(unknown)
-        wanted = [each for each in wanted if not unknown.intersection(objects.listed([each]))]
-        if site.namesakes or any(changes.identity(each) not in site.live for each in wanted):
-            await self._claim(site, wanted)
-            wanted = [each for each in wanted if changes.identity(each) not in site.shared]
-        if names.CONSENSUS in (*step.begins, *step.waits_for):
-            wanted = [_replaced_by_us(each) for each in wanted]
-        own = [each for each in wanted if each["kind"] == objects.REGION_KIND]
-        before = wanted[: wanted.index(own[0])]
-        await site.send(before)
-        await site.send(own)
-        await site.follow()
-        owner = site.region
+        unserved = {each for each in objects.kinds_of(manifests) if each in cluster.apis.missing_kinds}
+        self._skipped_kind_messages = api_discovery.skipped_kind_messages(unserved)
+        manifests = [each for each in manifests if not unserved.intersection(objects.kinds_of([each]))]
+        if cluster.same_name_objects or any(
+            changes.object_id(each) not in cluster.live for each in manifests
+        ):
+            await self._claim(cluster, manifests)
+            manifests = [each for each in manifests if changes.object_id(each) not in cluster.shared]
+        if names.CONSENSUS in (*step.starting, *step.waits_for):
+            manifests = [_with_on_delete_strategy(each) for each in manifests]
+        region_objects = [each for each in manifests if each["kind"] == objects.REGION_KIND]
+        prerequisites = manifests[: manifests.index(region_objects[0])]
+        await cluster.apply(prerequisites)
+        await cluster.apply(region_objects)
+        await cluster.watch_region()
+        owner = cluster.region
         assert owner is not None
-        await site.send([objects.owned(each, owner) for each in wanted[len(before) + 1 :]])
-        await site.delete(changes.gone(wanted, site.live))
-        self._done = (*asked, owner["metadata"]["uid"])
+        await cluster.apply(
+            [objects.with_owner_reference(each, owner) for each in manifests[len(prerequisites) + 1 :]]
+        )
+        await cluster.delete(changes.objects_to_prune(manifests, cluster.live))
+        self._applied_key = (*request, owner["metadata"]["uid"])
 
-    async def _claim(self, site: Site, wanted: Sequence[Manifest]) -> None:
-        await site.claim(wanted, delivered=self._delivered)
+    async def _claim(self, cluster: RemoteCluster, manifests: Sequence[Manifest]) -> None:
+        await cluster.claim(manifests, delivered=self._delivered)
         self._delivered = True
 
-    async def _replace_member(self, site: Site) -> None:
-        members = await site.kube.find(STATEFUL_SETS.one(names.CONSENSUS))
+    async def _replace_member(self, cluster: RemoteCluster) -> None:
+        stateful_set = await cluster.kube.find(STATEFUL_SETS.object_path(names.CONSENSUS))
         now = asyncio.get_running_loop().time()
-        if members is None or now < self._next_member:
+        if stateful_set is None or now < self._next_replacement_at:
             return
-        listed = await site.kube.get(PODS.path, {"labelSelector": f"{labels.APP}={names.CONSENSUS}"})
-        pods = {each["metadata"]["name"]: each for each in listed.get("items") or []}
-        status = ((site.region or {}).get("status") or {}).get("consensus") or {}
-        if (pod := upgrade_order.next_pod(list(pods.values()), members, status)) is not None:
-            self._next_member = now + members["spec"].get("minReadySeconds", 0) + SETTLE_SECONDS
+        pod_list = await cluster.kube.get(PODS.path, {"labelSelector": f"{labels.APP}={names.CONSENSUS}"})
+        pods = {each["metadata"]["name"]: each for each in pod_list.get("items") or []}
+        status = ((cluster.region or {}).get("status") or {}).get("consensus") or {}
+        if (pod := upgrade_order.next_pod_to_replace(list(pods.values()), stateful_set, status)) is not None:
+            self._next_replacement_at = now + stateful_set["spec"].get("minReadySeconds", 0) + SETTLE_SECONDS
             # Its successor has the same name, and is not meant.
-            await site.kube.delete(PODS.one(pod), pods[pod]["metadata"])
+            await cluster.kube.delete(PODS.object_path(pod), pods[pod]["metadata"])
 
-    def _note(
-        self, site: Site, missing: tuple[Missing, ...], *, waits: str | None, loses: str | None
+    def _record_observation(
+        self,
+        cluster: RemoteCluster,
+        skipped: tuple[SkippedSetting, ...],
+        *,
+        upgrade_wait_reason: str | None,
+        deferred_scale_down: str | None,
     ) -> None:
-        left = tuple(f"{owner} manages {path} of {identity}" for (identity, path), owner in site.left.items())
-        settling = asyncio.get_running_loop().time() - site.applied_at < SETTLE_SECONDS
-        self.seen = Seen(
+        ceded = tuple(
+            f"{owner} manages {path} of {identity}"
+            for (identity, path), owner in cluster.ceded_fields.items()
+        )
+        settling = asyncio.get_running_loop().time() - cluster.applied_at < SETTLE_SECONDS
+        self.observed = ObservedRegion(
             name=self._name,
-            region=site.region,
+            region=cluster.region,
             settling=settling,
-            waits=waits,
-            loses=loses,
-            remarks=(*(each.why for each in missing), *self._left_out, *left),
-            without=tuple(each.setting for each in missing),
+            upgrade_wait_reason=upgrade_wait_reason,
+            deferred_scale_down=deferred_scale_down,
+            notes=(*(each.reason for each in skipped), *self._skipped_kind_messages, *ceded),
+            skipped_settings=tuple(each.setting for each in skipped),
         )
 
     @contextmanager
-    def _asking(self) -> Iterator[None]:
+    def _tracking_errors(self) -> Iterator[None]:
         """Keeps in `seen` what it means if the cluster refuses, or doesn't answer."""
         try:
             yield
         except KubeError as error:
-            self._refused(error)
+            self._record_error(error)
             raise
-        self._away_since, self._last_seen = None, stamp(time.time())
+        self._unreachable_since, self._last_seen = None, format_time(time.time())
 
-    def _refused(self, error: KubeError) -> None:
+    def _record_error(self, error: KubeError) -> None:
         if error.status == 404:
             # A definition or a namespace takes a moment until it can be used.
-            self._fails(State.CHANGING, "Delivering", f"some objects are still being applied: {error}")
+            self._set_problem(
+                Health.PROGRESSING, "Delivering", f"some objects are still being applied: {error}"
+            )
             return
-        if error.outrun:
+        if error.is_conflict:
             return
-        if not error.passes:
-            self._fails(State.BROKEN, "ClusterRefuses", str(error))
+        if not error.is_transient:
+            self._set_problem(Health.DEGRADED, "ClusterRefuses", str(error))
             return
         now = asyncio.get_running_loop().time()
-        if self._away_since is None:
-            self._away_since = now
-        if now - self._away_since < AWAY_SECONDS:
+        if self._unreachable_since is None:
+            self._unreachable_since = now
+        if now - self._unreachable_since < UNREACHABLE_AFTER_SECONDS:
             return
         if error.status == HTTPStatus.INTERNAL_SERVER_ERROR:
-            self._fails(State.BROKEN, "ClusterFails", platform_status.failing(str(error)))
+            self._set_problem(
+                Health.DEGRADED, "ClusterFails", platform_status.server_error_message(str(error))
+            )
         else:
             since = f" since {self._last_seen}" if self._last_seen else ""
-            answers = (
+            symptom = (
                 "has not responded" if error.status is None else f"has returned only status {error.status}"
             )
-            told = f"the region's cluster {answers}{since}. Its workloads keep running"
-            self._fails(State.BROKEN, "ClusterAway", told)
-            self.seen = replace(self.seen, last_seen=self._last_seen)
+            message = f"the region's cluster {symptom}{since}. Its workloads keep running"
+            self._set_problem(Health.DEGRADED, "ClusterAway", message)
+            self.observed = replace(self.observed, last_seen=self._last_seen)
 
-    def _fails(self, state: State, reason: str, message: str) -> None:
-        self.seen = replace(self.seen, problem=Part(state, reason, message))
+    def _set_problem(self, state: Health, reason: str, message: str) -> None:
+        self.observed = replace(self.observed, problem=ComponentHealth(state, reason, message))
 
-    def undone(self) -> list[str]:
+    def pop_reverted_edits(self) -> list[str]:
         """Hand edits that were taken back since this was asked last."""
-        if self.site is None:
+        if self.cluster is None:
             return []
-        found, self.site.undone = self.site.undone, []
-        return found
+        edits, self.cluster.reverted_edits = self.cluster.reverted_edits, []
+        return edits
 
     async def close(self) -> None:
-        if self.site is not None:
-            site, self.site, self._done = self.site, None, None
-            await site.close()
+        if self.cluster is not None:
+            cluster, self.cluster, self._applied_key = self.cluster, None, None
+            await cluster.close()
 
 
-_WORKLOADS: Final = frozenset({"StatefulSet", "DaemonSet", "Deployment"})
+_WORKLOAD_KINDS: Final = frozenset({"StatefulSet", "DaemonSet", "Deployment"})
 
 
-def _replaced_by_us(found: Manifest) -> Manifest:
+def _with_on_delete_strategy(manifest: Manifest) -> Manifest:
     """The members' StatefulSet so that its controller leaves running pods alone: it would not wait with the
     leader until the end."""
-    if found["kind"] != "StatefulSet" or found["metadata"]["name"] != names.CONSENSUS:
-        return found
-    return {**found, "spec": {**found["spec"], "updateStrategy": {"type": "OnDelete"}}}
+    if manifest["kind"] != "StatefulSet" or manifest["metadata"]["name"] != names.CONSENSUS:
+        return manifest
+    return {**manifest, "spec": {**manifest["spec"], "updateStrategy": {"type": "OnDelete"}}}
 
 
-async def _data(site: Site) -> dict[ObjectId, Metadata]:
+async def _adopt_region_data(cluster: RemoteCluster) -> dict[ObjectId, Metadata]:
     """What the region keeps: volumes, and what a group of consensus and the certificates are known by. It
     gets our marks while all else is there by which it is known as ours."""
-    found = {}
-    for identity, metadata in (await site.made_by_region()).items():
-        if whose(metadata, site.owner) in (Whose.NOBODYS, Whose.LEFT, Whose.RELEASED):
-            patch = changes.taken(metadata, site.owner.marks, given=False)
-            path, version = path_of(identity), metadata["resourceVersion"]
-            metadata = (await site.kube.merge(path, patch, version=version))["metadata"]
-        if whose(metadata, site.owner) is Whose.OURS and "deletionTimestamp" not in metadata:
-            found[identity] = metadata
-    return found
+    data = {}
+    for identity, metadata in (await cluster.list_region_data()).items():
+        if ownership_of(metadata, cluster.owner) in (Ownership.UNOWNED, Ownership.ORPHANED, Ownership.LEGACY):
+            patch = changes.adoption_patch(metadata, cluster.owner.ownership_labels, handed_over=False)
+            path, version = object_path(identity), metadata["resourceVersion"]
+            metadata = (await cluster.kube.merge(path, patch, version=version))["metadata"]
+        if ownership_of(metadata, cluster.owner) is Ownership.OURS and "deletionTimestamp" not in metadata:
+            data[identity] = metadata
+    return data
 
 
-async def _delete(site: Site, found: Mapping[ObjectId, Metadata]) -> bool:
+async def _delete_all(cluster: RemoteCluster, data: Mapping[ObjectId, Metadata]) -> bool:
     """Whether all of them go. One that has changed meanwhile must be looked at again."""
-    return all([await site.kube.delete(path_of(each), found[each]) for each in found])
+    return all([await cluster.kube.delete(object_path(each), data[each]) for each in data])

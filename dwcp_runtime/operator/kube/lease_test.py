@@ -3,11 +3,11 @@ import asyncio
 import pytest
 
 from dwcp_runtime.operator.kube.client import KubeError
-from dwcp_runtime.operator.kube.lease import STOP_SECONDS, TAKE_SECONDS, Leadership
+from dwcp_runtime.operator.kube.lease import LEASE_DURATION_SECONDS, RENEW_DEADLINE_SECONDS, LeaderElector
 from tests.fakes.virtual_time_loop import run
 
 
-class Store:
+class FakeLeaseStore:
     """One Lease, as the API server keeps it."""
 
     def __init__(self):
@@ -15,39 +15,41 @@ class Store:
         self.version = 0
 
     def put(self, body):
-        wanted = body["metadata"].get("resourceVersion")
-        if (self.lease is None) != (wanted is None) or (self.lease and wanted != str(self.version)):
+        expected_version = body["metadata"].get("resourceVersion")
+        if (self.lease is None) != (expected_version is None) or (
+            self.lease and expected_version != str(self.version)
+        ):
             raise KubeError("conflict", status=409)
         self.version += 1
         self.lease = {**body, "metadata": {**body["metadata"], "resourceVersion": str(self.version)}}
         return self.lease
 
 
-class Line:
+class FakeClient:
     """One replica's way to the store."""
 
     def __init__(self, store):
         self.store = store
-        self.cut = False
+        self.partitioned = False
         self.hangs = False
-        self.loses_answer = False
+        self.loses_response = False
 
-    async def _reach(self):
+    async def _connect(self):
         await asyncio.sleep(3600 if self.hangs else 0.01)
-        if self.cut:
+        if self.partitioned:
             raise KubeError("no route")
 
     async def _write(self, body):
-        await self._reach()
+        await self._connect()
         written = self.store.put(body)
-        if self.loses_answer:
-            self.loses_answer = False
+        if self.loses_response:
+            self.loses_response = False
             # Whoever sends the write again learns that its version is too old.
             return self.store.put(body)
         return written
 
     async def find(self, _path):
-        await self._reach()
+        await self._connect()
         return self.store.lease
 
     async def create(self, _path, body):
@@ -61,96 +63,96 @@ class Replicas:
     """Some replicas, and who led from when to when."""
 
     def __init__(self, *names):
-        store = Store()
-        self.lines = {name: Line(store) for name in names}
-        self.led = []
-        self.tasks = {name: asyncio.create_task(self.live(name)) for name in names}
+        store = FakeLeaseStore()
+        self.clients = {name: FakeClient(store) for name in names}
+        self.terms = []
+        self.tasks = {name: asyncio.create_task(self.run_replica(name)) for name in names}
 
-    async def live(self, name):
+    async def run_replica(self, name):
         async def work():
             entry = [name, asyncio.get_running_loop().time() - 1000, None]
-            self.led.append(entry)
+            self.terms.append(entry)
             try:
                 await asyncio.Event().wait()
             finally:
                 entry[2] = asyncio.get_running_loop().time() - 1000
 
-        await Leadership(self.lines[name], me=name).run(work)
+        await LeaderElector(self.clients[name], identity=name).run(work)
 
-    async def end(self, *names):
+    async def stop(self, *names):
         for name in names or self.tasks:
             self.tasks[name].cancel()
         await asyncio.gather(*(self.tasks[name] for name in names or self.tasks), return_exceptions=True)
 
 
-def led(names, story):
+def leadership_terms(names, scenario):
     """Who led from when to when, where `story` happens to replicas of these names that have a leader."""
 
-    async def live():
+    async def main():
         replicas = Replicas(*names)
         await asyncio.sleep(10)
-        await story(replicas, replicas.led[0][0])
-        await replicas.end()
-        return replicas.led
+        await scenario(replicas, replicas.terms[0][0])
+        await replicas.stop()
+        return replicas.terms
 
-    return run(live())
+    return run(main())
 
 
-def test_a_leader_that_ends_hands_over_within_moments():
-    async def story(replicas, first):
-        await replicas.end(first)
+def test_stopped_leader_hands_over_the_lease_within_seconds():
+    async def scenario(replicas, first):
+        await replicas.stop(first)
         await asyncio.sleep(5)
 
-    first, second = led("ab", story)
+    first, second = leadership_terms("ab", scenario)
     assert second[1] - first[2] < 3
 
 
 @pytest.mark.parametrize("fault", ["cut", "hangs"])
-def test_a_leader_that_loses_the_api_server_has_stopped_before_another_begins(fault):
-    async def story(replicas, first):
-        setattr(replicas.lines[first], fault, True)
+def test_partitioned_leader_stops_before_another_replica_takes_over(fault):
+    async def scenario(replicas, first):
+        setattr(replicas.clients[first], fault, True)
         await asyncio.sleep(60)
 
-    first, second, *_ = led("ab", story)
+    first, second, *_ = leadership_terms("ab", scenario)
     assert first[0] != second[0]
-    assert first[2] <= 10 + STOP_SECONDS
-    assert 10 + TAKE_SECONDS - 3 <= second[1] <= 10 + TAKE_SECONDS + 3
+    assert first[2] <= 10 + RENEW_DEADLINE_SECONDS
+    assert 10 + LEASE_DURATION_SECONDS - 3 <= second[1] <= 10 + LEASE_DURATION_SECONDS + 3
 
 
-def test_neither_a_short_absence_of_the_api_server_nor_a_conflict_with_an_own_write_ends_a_leader():
-    async def story(replicas, first):
-        line = replicas.lines[first]
-        line.cut = True
-        await asyncio.sleep(STOP_SECONDS - 3)
-        line.cut = False
+def test_leader_survives_a_short_outage_and_a_conflict_with_its_own_write():
+    async def scenario(replicas, first):
+        client = replicas.clients[first]
+        client.partitioned = True
+        await asyncio.sleep(RENEW_DEADLINE_SECONDS - 3)
+        client.partitioned = False
         await asyncio.sleep(60)
-        line.loses_answer = True
+        client.loses_response = True
         await asyncio.sleep(60)
 
-    assert len(led("a", story)) == 1
+    assert len(leadership_terms("a", scenario)) == 1
 
 
-def test_a_process_that_was_killed_goes_on_under_its_pods_name_at_once():
-    async def story(replicas, first):
-        line = replicas.lines[first]
+def test_restarted_process_resumes_its_pods_lease_immediately():
+    async def scenario(replicas, first):
+        client = replicas.clients[first]
         # Nothing is given back by a process that was killed.
-        line.cut = True
-        await replicas.end(first)
-        line.cut = False
-        again = asyncio.create_task(replicas.live(first))
+        client.partitioned = True
+        await replicas.stop(first)
+        client.partitioned = False
+        restarted = asyncio.create_task(replicas.run_replica(first))
         await asyncio.sleep(1)
-        again.cancel()
+        restarted.cancel()
 
-    first, second, *_ = led("ab", story)
+    first, second, *_ = leadership_terms("ab", scenario)
     assert (second[0], second[1] - first[2] < 1) == (first[0], True)
 
 
-def test_work_that_fails_ends_the_process():
-    async def live():
+def test_exception_in_leader_work_is_propagated():
+    async def main():
         async def work():
             raise ValueError("a fault")
 
-        await Leadership(Line(Store()), me="a").run(work)
+        await LeaderElector(FakeClient(FakeLeaseStore()), identity="a").run(work)
 
     with pytest.raises(ValueError, match="a fault"):
-        run(live())
+        run(main())

@@ -12,10 +12,10 @@ from dwcp_runtime.operator.kube.client import KubeError
 from dwcp_runtime.operator.pod_client import PodError
 from dwcp_runtime.process import logs
 
-FIRST_PAUSE_SECONDS: Final = 0.25
-LONGEST_PAUSE_SECONDS: Final = 15.0
+MIN_BACKOFF_SECONDS: Final = 0.25
+MAX_BACKOFF_SECONDS: Final = 15.0
 
-MOST_TOLD: Final = 20
+MAX_LOGGED_ERRORS: Final = 20
 """How many different errors of one failure are logged. Each attempt may fail in another way."""
 
 Work = Callable[[str], Awaitable[float | None]]
@@ -29,22 +29,22 @@ class FailureLog:
     tried."""
 
     def __init__(self) -> None:
-        self._told: dict[str, set[str]] = {}
+        self._logged: dict[str, set[str]] = {}
 
-    def add(self, of: str, error: BaseException, *, fault: bool = False) -> None:
+    def add(self, operation: str, error: BaseException, *, fault: bool = False) -> None:
         """Log the error, unless it was logged since the first one. fault: the error is the program's own."""
-        told, text = self._told.setdefault(of, set()), f"{type(error).__name__}: {error}"
-        if text in told or len(told) >= MOST_TOLD:
+        logged, text = self._logged.setdefault(operation, set()), f"{type(error).__name__}: {error}"
+        if text in logged or len(logged) >= MAX_LOGGED_ERRORS:
             return
-        told.add(text)
+        logged.add(text)
         if fault:
-            logs.fault(_log, "fault", error, work=of)
+            logs.fault(_log, "fault", error, work=operation)
         else:
-            logs.event(_log, "failed", level=logging.WARNING, work=of, error=str(error))
+            logs.event(_log, "failed", level=logging.WARNING, work=operation, error=str(error))
 
-    def over(self, of: str) -> None:
-        if self._told.pop(of, None) is not None:
-            logs.event(_log, "recovered", work=of)
+    def resolve(self, operation: str) -> None:
+        if self._logged.pop(operation, None) is not None:
+            logs.event(_log, "recovered", work=operation)
 
 
 class WorkQueue:
@@ -87,28 +87,28 @@ class WorkQueue:
                     if due <= loop.time():
                         del self._due[name]
                         self._running.add(name)
-                        group.create_task(self._turn(name))
-                later = [due - loop.time() for name, due in waiting.items() if name not in self._running]
+                        group.create_task(self._process(name))
+                delays = [due - loop.time() for name, due in waiting.items() if name not in self._running]
                 try:
-                    async with asyncio.timeout(max(0.0, min(later)) if later else None):
+                    async with asyncio.timeout(max(0.0, min(delays)) if delays else None):
                         await self._changed.wait()
                 except TimeoutError:
                     continue
 
-    async def _turn(self, name: str) -> None:
+    async def _process(self, name: str) -> None:
         try:
             after = await self._work(name)
         except Exception as error:
             self._runs[self._kind(name), "failed"] += 1
-            pause = min(FIRST_PAUSE_SECONDS * 2.0 ** min(self._failures[name], 16), LONGEST_PAUSE_SECONDS)
+            backoff = min(MIN_BACKOFF_SECONDS * 2.0 ** min(self._failures[name], 16), MAX_BACKOFF_SECONDS)
             self._failures[name] += 1
-            self._not_before[name] = asyncio.get_running_loop().time() + pause
+            self._not_before[name] = asyncio.get_running_loop().time() + backoff
             self.add(name)
-            if not (isinstance(error, KubeError) and error.outrun):
+            if not (isinstance(error, KubeError) and error.is_conflict):
                 self._failure_log.add(name, error, fault=not isinstance(error, KubeError | PodError))
         else:
             self._runs[self._kind(name), "done"] += 1
-            self._failure_log.over(name)
+            self._failure_log.resolve(name)
             self._failures.pop(name, None)
             self._not_before.pop(name, None)
             if after is not None:

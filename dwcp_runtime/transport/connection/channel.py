@@ -20,12 +20,12 @@ from concurrent.futures import Executor
 from typing import Any, Final, TypeVar
 
 from dwcp_runtime.encoding.block_digest import Bytes
-from dwcp_runtime.transport.connection.in_thread import drop_failure, in_thread
+from dwcp_runtime.transport.connection.in_thread import discard_exception, in_thread
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 T = TypeVar("T")
 
-TURN_BYTES: Final = 1 << 20
+YIELD_AFTER_BYTES: Final = 1 << 20
 """Bytes that a channel sends without waiting before it lets other tasks run. A peer that reads as fast as
 this end writes would otherwise starve the other streams, the control connection and the timers."""
 
@@ -39,9 +39,9 @@ SMALL_READ_BYTES: Final = 1 << 12
 """A read of up to so many bytes is tried before it waits for the socket. It is for the header of a frame,
 which has mostly come together with the end of the frame before."""
 
-_DROPPED_BYTES: Final = 1 << 16
+_DISCARD_BUFFER_BYTES: Final = 1 << 16
 
-_BUFFERS_PER_CALL: Final = 64
+_MAX_BUFFERS_PER_CALL: Final = 64
 """Buffers that one `sendmsg` gets. The kernel takes 1024 (IOV_MAX)."""
 
 
@@ -60,15 +60,15 @@ class Channel(ABC):
         self._loop = asyncio.get_running_loop()
         self._reader: asyncio.Future[None] | None = None
         self._writer: asyncio.Future[None] | None = None
-        self._turn_left = TURN_BYTES
+        self._bytes_until_yield = YIELD_AFTER_BYTES
         """Bytes that may still be sent before other tasks have their turn."""
-        self._wake_bytes = 1
+        self._low_watermark = 1
         """With how many bytes the kernel now calls the socket readable (SO_RCVLOWAT)."""
         self._closed = False
-        self._end = asyncio.Event()
+        self._closed_event = asyncio.Event()
         self._borrower: asyncio.Future[Any] | None = None
         self._polls: dict[int, select.poll] = {}
-        self.peer = _peer(sock)
+        self.peer = _peer_address(sock)
         self.bytes_in = 0
         self.bytes_out = 0
 
@@ -83,7 +83,7 @@ class Channel(ABC):
         return self._closed
 
     async def wait_closed(self) -> None:
-        await self._end.wait()
+        await self._closed_event.wait()
 
     @property
     @abstractmethod
@@ -91,12 +91,12 @@ class Channel(ABC):
         """DNS names in the peer's verified certificate; none on a plain channel."""
 
     @abstractmethod
-    def _take(self, view: memoryview, waited: bool) -> int | None:
+    def _try_read(self, view: memoryview, waited: bool) -> int | None:
         """What is there now, into `view`: how many bytes, 0 at the end; None when it has to be waited for.
         `waited`: whether that was done already."""
 
     @abstractmethod
-    def _least(self, view: memoryview) -> int:
+    def _min_expected_bytes(self, view: memoryview) -> int:
         """Bytes that are on their way for sure when somebody wants to fill `view`."""
 
     async def read_some(self, view: memoryview) -> int:
@@ -107,33 +107,33 @@ class Channel(ABC):
         when the connection broke.
         """
         waited = False
-        while (count := self._take(view, waited)) is None:
-            self._wake_at(self._least(view))
-            await self._readable()
+        while (count := self._try_read(view, waited)) is None:
+            self._set_low_watermark(self._min_expected_bytes(view))
+            await self._wait_readable()
             waited = True
         return count
 
-    def read_now(self, view: memoryview, timeout: float) -> int | None:
+    def read_blocking(self, view: memoryview, timeout: float) -> int | None:
         """`read_some` for the thread that has the channel: None when too little came in time."""
         waited = False
-        while (count := self._take(view, waited)) is None:
-            self._wake_at(self._least(view))
-            if not self._ready(select.POLLIN, int(timeout * 1000)):
+        while (count := self._try_read(view, waited)) is None:
+            self._set_low_watermark(self._min_expected_bytes(view))
+            if not self._poll(select.POLLIN, int(timeout * 1000)):
                 return None
             waited = True
         return count
 
     async def read_into(self, view: memoryview) -> None:
         """Fill the whole of `view`; the typed error `closed` when the stream ends before."""
-        have = 0
-        while have < len(view):
-            count = await self.read_some(view[have:])
+        filled = 0
+        while filled < len(view):
+            count = await self.read_some(view[filled:])
             if not count:
-                raise closed(self.peer, f"closed with {len(view) - have} bytes still expected")
-            have += count
+                raise closed_error(self.peer, f"closed with {len(view) - filled} bytes still expected")
+            filled += count
 
     @abstractmethod
-    def _pieces(self, buffers: tuple[Bytes, ...]) -> Iterable[list[memoryview]]:
+    def _wire_chunks(self, buffers: tuple[Bytes, ...]) -> Iterable[list[memoryview]]:
         """What goes over TCP for them, made while it is sent: lists of buffers, none of them empty."""
 
     async def send(self, *buffers: Bytes) -> None:
@@ -142,18 +142,18 @@ class Channel(ABC):
         The buffers must not change before it returns; then they may be used again.
         Raises the typed error `closed` when the connection broke.
         """
-        for piece in self._pieces(buffers):
-            await self._transmit(piece)
+        for chunk in self._wire_chunks(buffers):
+            await self._transmit(chunk)
 
-    def send_now(self, *buffers: Bytes) -> None:
+    def send_blocking(self, *buffers: Bytes) -> None:
         """`send` for the thread that has the channel: it waits as long as the peer makes it wait."""
-        for piece in self._pieces(buffers):
-            while piece:
-                self._push(piece)
-                if piece:
-                    self._ready(select.POLLOUT, None)
+        for chunk in self._wire_chunks(buffers):
+            while chunk:
+                self._try_send(chunk)
+                if chunk:
+                    self._poll(select.POLLOUT, None)
 
-    async def lend(self, threads: Executor, work: Callable[..., T], *arguments: Any) -> T:
+    async def lend_to_thread(self, threads: Executor, work: Callable[..., T], *arguments: Any) -> T:
         """Run `work(*arguments)` in a thread that reads by `read_now` or sends by `send_now`: what moves many
         blocks so need not come back to the event loop with each.
 
@@ -161,24 +161,24 @@ class Channel(ABC):
         as it next uses the channel.
         """
         if self._closed:
-            raise self._gone()
+            raise self._local_close_error()
         running = in_thread(threads, work, *arguments)
         self._borrower = running
-        running.add_done_callback(self._given_back)
+        running.add_done_callback(self._on_thread_done)
         try:
             return await asyncio.shield(running)
         except asyncio.CancelledError:
             self.close()
             raise
 
-    def _given_back(self, running: asyncio.Future[Any]) -> None:
+    def _on_thread_done(self, running: asyncio.Future[Any]) -> None:
         self._borrower = None
-        drop_failure(running)
+        discard_exception(running)
         if self._closed:
             self._sock.close()
 
     @property
-    def waiting(self) -> int:
+    def unread_bytes(self) -> int:
         """Bytes that have come and that nobody has read yet; none of a closed channel."""
         if self._closed:
             return 0
@@ -186,7 +186,7 @@ class Channel(ABC):
         fcntl.ioctl(self._sock, termios.FIONREAD, count)
         return count[0]
 
-    async def shut(self, linger: float = LINGER_SECONDS) -> None:
+    async def close_gracefully(self, linger: float = LINGER_SECONDS) -> None:
         """End the stream so that the peer reads everything sent, then close. Raises nothing of its own.
 
         Closing a socket with unread bytes makes the kernel reset the connection, and a reset may overtake
@@ -196,18 +196,18 @@ class Channel(ABC):
         so does a thread that has the channel.
         """
         try:
-            if self._closed or self._borrower is not None or _waits(self._writer):
+            if self._closed or self._borrower is not None or _is_pending(self._writer):
                 return
-            if self._reader is not None and _waits(self._reader):
-                self._reader.set_exception(self._gone())
+            if self._reader is not None and _is_pending(self._reader):
+                self._reader.set_exception(self._local_close_error())
                 # The event loop has one reader for a socket: that task must have left before this one reads.
                 await asyncio.sleep(0)
             with contextlib.suppress(Exception):
                 async with asyncio.timeout(linger):
-                    await self._send_end()
+                    await self._send_close_notify()
                     self._sock.shutdown(socket.SHUT_WR)
-                    dropped = bytearray(_DROPPED_BYTES)
-                    while await self._receive(memoryview(dropped)):
+                    discarded = bytearray(_DISCARD_BUFFER_BYTES)
+                    while await self._receive(memoryview(discarded)):
                         pass
         finally:
             self.close()
@@ -217,12 +217,12 @@ class Channel(ABC):
         if self._closed:
             return
         self._closed = True
-        self._end.set()
+        self._closed_event.set()
         self._loop.remove_reader(self._sock.fileno())
         self._loop.remove_writer(self._sock.fileno())
         for waiter in (self._reader, self._writer):
-            if waiter is not None and _waits(waiter):
-                waiter.set_exception(self._gone())
+            if waiter is not None and _is_pending(waiter):
+                waiter.set_exception(self._local_close_error())
         if self._borrower is None:
             self._sock.close()
             return
@@ -232,70 +232,70 @@ class Channel(ABC):
             self._sock.shutdown(socket.SHUT_RDWR)
 
     @abstractmethod
-    async def _send_end(self) -> None:
+    async def _send_close_notify(self) -> None:
         """Send what the protocol says at the end of a stream, before TCP's own end."""
 
     async def _receive(self, view: memoryview) -> int:
         """Bytes as they come from TCP into `view`; 0 at the end. It waits also when bytes are there, so that
         a peer that sends without end keeps no other task from its turn."""
         while True:
-            self._wake_at(1)
-            await self._readable()
-            if (count := self._pull(view)) is not None:
+            self._set_low_watermark(1)
+            await self._wait_readable()
+            if (count := self._try_recv(view)) is not None:
                 return count
 
-    def _pull(self, view: memoryview) -> int | None:
+    def _try_recv(self, view: memoryview) -> int | None:
         """Bytes that are there, into `view`; None when there are none."""
         if self._closed:
-            raise self._gone()
+            raise self._local_close_error()
         try:
             count = self._sock.recv_into(view)
         except (BlockingIOError, InterruptedError):
             return None
         except OSError as error:
-            raise closed(self.peer, f"failed while reading: {reason(error)}") from error
+            raise closed_error(self.peer, f"failed while reading: {describe_os_error(error)}") from error
         if not count and self._closed:
             # Closed from the event loop while a thread was reading: that is no end that the peer sent.
-            raise self._gone()
+            raise self._local_close_error()
         self.bytes_in += count
         return count
 
-    def _wake_at(self, least: int) -> None:
+    def _set_low_watermark(self, min_bytes: int) -> None:
         """Let the kernel call the socket readable when `least` bytes are there, or `WAKE_BYTES`, or no more
         will come."""
-        least = min(least, WAKE_BYTES)
-        if least != self._wake_bytes and not self._closed:
-            self._sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, least)
-            self._wake_bytes = least
+        min_bytes = min(min_bytes, WAKE_BYTES)
+        if min_bytes != self._low_watermark and not self._closed:
+            self._sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, min_bytes)
+            self._low_watermark = min_bytes
 
     async def _transmit(self, buffers: list[memoryview]) -> None:
         """All bytes of `buffers`, none of them empty, to TCP. Uses up the list."""
         while buffers:
-            count = self._push(buffers)
+            count = self._try_send(buffers)
             if buffers:
-                await self._writable()
-                self._turn_left = TURN_BYTES
+                await self._wait_writable()
+                self._bytes_until_yield = YIELD_AFTER_BYTES
                 continue
-            self._turn_left -= count
-            if self._turn_left <= 0:
-                self._turn_left = TURN_BYTES
+            self._bytes_until_yield -= count
+            if self._bytes_until_yield <= 0:
+                self._bytes_until_yield = YIELD_AFTER_BYTES
                 await asyncio.sleep(0)
 
-    def _push(self, buffers: list[memoryview]) -> int:
+    def _try_send(self, buffers: list[memoryview]) -> int:
         """As much of `buffers` as the kernel takes now; drops it from the list, and says how much."""
         if self._closed:
-            raise self._gone()
+            raise self._local_close_error()
         try:
-            count = self._sock.sendmsg(buffers[:_BUFFERS_PER_CALL])
+            count = self._sock.sendmsg(buffers[:_MAX_BUFFERS_PER_CALL])
         except (BlockingIOError, InterruptedError):
             return 0
         except OSError as error:
-            raise closed(self.peer, f"failed while sending: {reason(error)}") from error
+            raise closed_error(self.peer, f"failed while sending: {describe_os_error(error)}") from error
         self.bytes_out += count
-        _drop(buffers, count)
+        _consume(buffers, count)
         return count
 
-    def _ready(self, event: int, milliseconds: int | None) -> bool:
+    def _poll(self, event: int, milliseconds: int | None) -> bool:
         """Wait in a thread for what `select.poll` calls `event`, or for the end; False when neither came."""
         poll = self._polls.get(event)
         if poll is None:
@@ -303,30 +303,30 @@ class Channel(ABC):
             poll.register(self._sock, event)
         return bool(poll.poll(milliseconds))
 
-    async def _readable(self) -> None:
+    async def _wait_readable(self) -> None:
         self._reader = self._loop.create_future()
-        await self._woken(self._reader, self._loop.add_reader, self._loop.remove_reader)
+        await self._wait_for_io(self._reader, self._loop.add_reader, self._loop.remove_reader)
 
-    async def _writable(self) -> None:
+    async def _wait_writable(self) -> None:
         self._writer = self._loop.create_future()
-        await self._woken(self._writer, self._loop.add_writer, self._loop.remove_writer)
+        await self._wait_for_io(self._writer, self._loop.add_writer, self._loop.remove_writer)
 
-    async def _woken(
-        self, waiter: asyncio.Future[None], watch: Callable[..., object], forget: Callable[..., object]
+    async def _wait_for_io(
+        self, waiter: asyncio.Future[None], watch: Callable[..., object], unwatch: Callable[..., object]
     ) -> None:
         if self._closed:
-            raise self._gone()
-        number = self._sock.fileno()
-        watch(number, _wake, waiter)
+            raise self._local_close_error()
+        descriptor = self._sock.fileno()
+        watch(descriptor, _wake, waiter)
         try:
             await waiter
         finally:
             # A closed socket's number may already belong to another one, whose watch must stay.
             if not self._closed:
-                forget(number)
+                unwatch(descriptor)
 
-    def _gone(self) -> Exception:
-        return closed(self.peer, "was closed locally")
+    def _local_close_error(self) -> Exception:
+        return closed_error(self.peer, "was closed locally")
 
 
 class PlainChannel(Channel):
@@ -337,37 +337,37 @@ class PlainChannel(Channel):
     def peer_names(self) -> frozenset[str]:
         return frozenset()
 
-    def _take(self, view: memoryview, waited: bool) -> int | None:
+    def _try_read(self, view: memoryview, waited: bool) -> int | None:
         # What is large is waited for also when bytes are there: what arrives meanwhile comes with the same
         # call. Over loopback that doubles the rate, and no stream can keep the others from their turn.
-        return self._pull(view) if waited or len(view) <= SMALL_READ_BYTES else None
+        return self._try_recv(view) if waited or len(view) <= SMALL_READ_BYTES else None
 
-    def _least(self, view: memoryview) -> int:
+    def _min_expected_bytes(self, view: memoryview) -> int:
         # A small frame may come byte by byte, and each byte shows that the peer is alive.
         return len(view) if len(view) > SMALL_READ_BYTES else 1
 
-    def _pieces(self, buffers: tuple[Bytes, ...]) -> Iterable[list[memoryview]]:
-        return [flat(buffers)]
+    def _wire_chunks(self, buffers: tuple[Bytes, ...]) -> Iterable[list[memoryview]]:
+        return [as_byte_views(buffers)]
 
-    async def _send_end(self) -> None:
+    async def _send_close_notify(self) -> None:
         """Nothing: the end of the TCP stream is enough."""
 
 
-def closed(peer: str, why: str) -> DwcpError:
+def closed_error(peer: str, detail: str) -> DwcpError:
     """`peer` is host and port, `why` completes the sentence."""
-    return DwcpError(ErrorCode.CLOSED, f"the connection with {peer} {why}")
+    return DwcpError(ErrorCode.CLOSED, f"the connection with {peer} {detail}")
 
 
-def timed_out(what: str, seconds: float, advice: str) -> DwcpError:
-    return DwcpError(ErrorCode.TIMEOUT, f"{what} timed out after {seconds:g} s: {advice}")
+def timeout_error(operation: str, seconds: float, advice: str) -> DwcpError:
+    return DwcpError(ErrorCode.TIMEOUT, f"{operation} timed out after {seconds:g} s: {advice}")
 
 
-def flat(buffers: tuple[Bytes, ...]) -> list[memoryview]:
+def as_byte_views(buffers: tuple[Bytes, ...]) -> list[memoryview]:
     """The buffers that hold anything, as views of single bytes."""
     return [memoryview(buffer).cast("B") for buffer in buffers if len(buffer)]
 
 
-def reason(error: OSError) -> str:
+def describe_os_error(error: OSError) -> str:
     """What the system says of an error, without the name of a Python class."""
     if isinstance(error, socket.gaierror):
         # Its numbers are those of the name service, not of the system.
@@ -375,7 +375,7 @@ def reason(error: OSError) -> str:
     return (os.strerror(error.errno) if error.errno else str(error) or "unknown error").lower()
 
 
-def _drop(buffers: list[memoryview], count: int) -> None:
+def _consume(buffers: list[memoryview], count: int) -> None:
     done = 0
     for buffer in buffers:
         if count < len(buffer):
@@ -387,7 +387,7 @@ def _drop(buffers: list[memoryview], count: int) -> None:
         buffers[0] = buffers[0][count:]
 
 
-def _waits(waiter: asyncio.Future[None] | None) -> bool:
+def _is_pending(waiter: asyncio.Future[None] | None) -> bool:
     return waiter is not None and not waiter.done()
 
 
@@ -396,16 +396,16 @@ def _wake(waiter: asyncio.Future[None]) -> None:
         waiter.set_result(None)
 
 
-def endpoint(host: str, port: int) -> str:
+def format_endpoint(host: str, port: int) -> str:
     """Host and port as people write them: an IPv6 address in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def _peer(sock: socket.socket) -> str:
+def _peer_address(sock: socket.socket) -> str:
     try:
         name = sock.getpeername()
     except OSError:
         return "a disconnected peer"
     if isinstance(name, tuple):
-        return endpoint(*name[:2])
+        return format_endpoint(*name[:2])
     return str(name) or "a local peer"

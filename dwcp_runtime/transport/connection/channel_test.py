@@ -8,27 +8,30 @@ from contextlib import asynccontextmanager, closing
 
 import pytest
 
-from dwcp_runtime.conftest import HERE, THERE
+from dwcp_runtime.conftest import LOCAL_NAME, REMOTE_NAME
 from dwcp_runtime.process.tls_context import load
 from dwcp_runtime.transport.conftest import tcp_pair
 from dwcp_runtime.transport.connection.channel import SMALL_READ_BYTES, WAKE_BYTES, PlainChannel
-from dwcp_runtime.transport.connection.tls_channel import RECORD_BYTES, TlsChannel
+from dwcp_runtime.transport.connection.tls_channel import MAX_RECORD_BYTES, TlsChannel
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
-LARGE = 5_000_001
+LARGE_BYTES = 5_000_001
 
 
 @pytest.fixture(params=["plain", "tls"])
-def pair(request, tls_folder):
-    def end(sock, name, side):
+def pair(request, tls_dir):
+    def make_channel(sock, name, side):
         if request.param == "plain":
             return PlainChannel(sock)
-        return TlsChannel(sock, getattr(load(tls_folder(name)), side), server_side=side == "server")
+        return TlsChannel(sock, getattr(load(tls_dir(name)), side), server_side=side == "server")
 
     @asynccontextmanager
     async def connected():
         left, right = tcp_pair()
-        with closing(end(left, HERE, "client")) as one, closing(end(right, THERE, "server")) as other:
+        with (
+            closing(make_channel(left, LOCAL_NAME, "client")) as one,
+            closing(make_channel(right, REMOTE_NAME, "server")) as other,
+        ):
             if request.param == "tls":
                 await asyncio.gather(one.handshake(), other.handshake())
             yield one, other
@@ -44,116 +47,121 @@ def threads():
 
 def read_all(channel, view):
     """In a thread: how much came before a pause."""
-    have = 0
-    while have < len(view) and (count := channel.read_now(view[have:], 0.5)):
-        have += count
-    return have
+    filled = 0
+    while filled < len(view) and (count := channel.read_blocking(view[filled:], 0.5)):
+        filled += count
+    return filled
 
 
-async def test_bytes_arrive_whole_and_in_order_by_tasks_in_both_directions_at_once_and_by_threads(
+async def test_bytes_arrive_complete_and_in_order_from_tasks_in_both_directions_and_from_threads(
     pair, threads
 ):
     left, right = pair
-    parts = [os.urandom(3), b"", os.urandom(LARGE), bytearray(os.urandom(70_000))]
-    wanted = b"".join(parts)
-    here, there = (memoryview(bytearray(len(wanted))) for _ in range(2))
-    await asyncio.gather(left.send(*parts), right.send(*parts), left.read_into(here), right.read_into(there))
-    assert here == there == wanted
-    sending = left.lend(threads, left.send_now, *parts)
-    _, count = await asyncio.gather(sending, right.lend(threads, read_all, right, there))
-    assert count == len(wanted)
-    assert there == wanted
-    assert left.bytes_out == right.bytes_in >= 2 * len(wanted)
+    parts = [os.urandom(3), b"", os.urandom(LARGE_BYTES), bytearray(os.urandom(70_000))]
+    expected = b"".join(parts)
+    left_received, right_received = (memoryview(bytearray(len(expected))) for _ in range(2))
+    await asyncio.gather(
+        left.send(*parts), right.send(*parts), left.read_into(left_received), right.read_into(right_received)
+    )
+    assert left_received == right_received == expected
+    sending = left.lend_to_thread(threads, left.send_blocking, *parts)
+    _, count = await asyncio.gather(sending, right.lend_to_thread(threads, read_all, right, right_received))
+    assert count == len(expected)
+    assert right_received == expected
+    assert left.bytes_out == right.bytes_in >= 2 * len(expected)
 
 
-async def test_a_thread_and_the_event_loop_take_turns_without_losing_a_byte(pair, threads):
+async def test_alternating_thread_and_event_loop_reads_lose_no_bytes(pair, threads):
     left, right = pair
-    wanted = os.urandom(LARGE)
-    have = memoryview(bytearray(LARGE))
-    sending = asyncio.ensure_future(left.send(wanted))
-    at, turns = 0, 0
-    while at < LARGE:
-        piece = have[at : at + 300_000]
+    expected = os.urandom(LARGE_BYTES)
+    received = memoryview(bytearray(LARGE_BYTES))
+    sending = asyncio.ensure_future(left.send(expected))
+    offset, turns = 0, 0
+    while offset < LARGE_BYTES:
+        chunk = received[offset : offset + 300_000]
         if turns % 2:
-            at += await right.read_some(piece)
+            offset += await right.read_some(chunk)
         else:
-            at += await right.lend(threads, right.read_now, piece, 5.0)
+            offset += await right.lend_to_thread(threads, right.read_blocking, chunk, 5.0)
         turns += 1
     await sending
-    assert have == wanted
+    assert received == expected
 
 
 @pytest.mark.slow
-async def test_what_a_thread_sends_stays_whole_while_a_task_reads(pair, threads):
+async def test_thread_send_stays_intact_while_a_task_reads_the_same_channel(pair, threads):
     left, right = pair
-    wanted, word = os.urandom(16_000_000), b"answer"
-    have, heard = bytearray(len(wanted)), bytearray(len(word))
-    sending = asyncio.ensure_future(left.lend(threads, left.send_now, wanted))
-    arriving = asyncio.ensure_future(right.read_into(memoryview(have)))
-    answers = 0
-    while not sending.done() or not answers:
-        await right.send(word)
-        await left.read_into(memoryview(heard))
-        assert heard == word
-        answers += 1
+    expected, reply = os.urandom(16_000_000), b"answer"
+    received, received_reply = bytearray(len(expected)), bytearray(len(reply))
+    sending = asyncio.ensure_future(left.lend_to_thread(threads, left.send_blocking, expected))
+    arriving = asyncio.ensure_future(right.read_into(memoryview(received)))
+    replies = 0
+    while not sending.done() or not replies:
+        await right.send(reply)
+        await left.read_into(memoryview(received_reply))
+        assert received_reply == reply
+        replies += 1
     await asyncio.gather(sending, arriving)
-    assert have == wanted
+    assert received == expected
 
 
-async def test_nobody_waits_for_more_bytes_than_were_asked_for(pair):
+async def test_read_never_waits_for_more_bytes_than_requested(pair):
     left, right = pair
-    for size in (1, SMALL_READ_BYTES + 1, RECORD_BYTES - 1, WAKE_BYTES, WAKE_BYTES + RECORD_BYTES, 1 << 20):
-        for cut in (0, 1, size // 2, size - 1):
+    for size in (
+        1,
+        SMALL_READ_BYTES + 1,
+        MAX_RECORD_BYTES - 1,
+        WAKE_BYTES,
+        WAKE_BYTES + MAX_RECORD_BYTES,
+        1 << 20,
+    ):
+        for split_at in (0, 1, size // 2, size - 1):
             reading = asyncio.create_task(right.read_into(memoryview(bytearray(size))))
-            await left.send(bytes(cut))
+            await left.send(bytes(split_at))
             await asyncio.sleep(0.002)
-            await left.send(bytes(size - cut))
+            await left.send(bytes(size - split_at))
             await reading
     # More buffers than one system call takes.
-    have = bytearray(2000)
+    received = bytearray(2000)
     await left.send(*[bytes([number % 256]) for number in range(2000)])
-    await right.read_into(memoryview(have))
-    assert have == bytes(number % 256 for number in range(2000))
+    await right.read_into(memoryview(received))
+    assert received == bytes(number % 256 for number in range(2000))
 
 
-async def test_a_thread_waits_for_bytes_no_longer_than_it_was_told(pair, threads):
+async def test_blocking_read_returns_none_on_timeout(pair, threads):
     left, right = pair
-    assert await right.lend(threads, right.read_now, memoryview(bytearray(10)), 0.01) is None
+    assert await right.lend_to_thread(threads, right.read_blocking, memoryview(bytearray(10)), 0.01) is None
     await left.send(b"late")
-    have = bytearray(10)
-    assert await right.read_some(memoryview(have)) == 4
-    assert have[:4] == b"late"
+    received = bytearray(10)
+    assert await right.read_some(memoryview(received)) == 4
+    assert received[:4] == b"late"
 
 
 @pytest.mark.parametrize("work", ["read", "send"])
-async def test_closing_a_channel_wakes_the_thread_that_has_it_and_frees_the_socket_after_that(
-    pair, threads, work
-):
+async def test_close_wakes_the_borrowing_thread_and_then_closes_the_socket(pair, threads, work):
     left, _ = pair
-    begun = threading.Event()
+    started = threading.Event()
 
     def wait():
-        begun.set()
+        started.set()
         if work == "read":
-            left.read_now(memoryview(bytearray(10)), 60.0)
+            left.read_blocking(memoryview(bytearray(10)), 60.0)
         else:
             # More than the peer's kernel takes.
-            left.send_now(bytes(64 << 20))
+            left.send_blocking(bytes(64 << 20))
 
-    lent = asyncio.ensure_future(left.lend(threads, wait))
-    while not begun.is_set():
+    thread_task = asyncio.ensure_future(left.lend_to_thread(threads, wait))
+    while not started.is_set():
         await asyncio.sleep(0.001)
     left.close()
     assert left.closed
     with pytest.raises(DwcpError, match="closed: "):
-        await lent
+        await thread_task
     await asyncio.sleep(0)
     assert left.sock.fileno() == -1
 
 
-async def test_a_channel_that_is_closed_in_the_middle_of_a_read_does_not_look_like_an_end_of_the_stream(
-    plain_pair, threads, monkeypatch
-):
+async def test_local_close_during_a_read_is_an_error_not_end_of_stream(plain_pair, threads, monkeypatch):
     class ClosedWhileReading:
         """A socket that its channel closes just after the reader saw it open."""
 
@@ -173,38 +181,38 @@ async def test_a_channel_that_is_closed_in_the_middle_of_a_read_does_not_look_li
     left, _ = plain_pair
     monkeypatch.setattr(left, "_sock", ClosedWhileReading(left))
     with pytest.raises(DwcpError, match="closed: "):
-        await left.lend(threads, left.read_now, memoryview(bytearray(10)), 60.0)
+        await left.lend_to_thread(threads, left.read_blocking, memoryview(bytearray(10)), 60.0)
 
 
-async def test_a_socket_is_not_closed_under_a_thread_that_still_uses_it(pair, threads):
+async def test_socket_stays_open_until_the_borrowing_thread_finishes(pair, threads):
     left, _ = pair
-    let_go = threading.Event()
-    lent = asyncio.ensure_future(left.lend(threads, let_go.wait))
+    release = threading.Event()
+    thread_task = asyncio.ensure_future(left.lend_to_thread(threads, release.wait))
     await asyncio.sleep(0)
-    lent.cancel()
-    await asyncio.gather(lent, return_exceptions=True)
+    thread_task.cancel()
+    await asyncio.gather(thread_task, return_exceptions=True)
     assert left.closed
     assert left.sock.fileno() != -1
-    await left.shut(linger=0.1)
+    await left.close_gracefully(linger=0.1)
     assert left.sock.fileno() != -1
-    let_go.set()
+    release.set()
     while left.sock.fileno() != -1:
         await asyncio.sleep(0.001)
     with pytest.raises(DwcpError):
-        await left.lend(threads, let_go.wait)
+        await left.lend_to_thread(threads, release.wait)
 
 
-async def test_what_waits_in_the_socket_is_counted_and_not_taken(plain_pair):
+async def test_unread_bytes_counts_buffered_data_without_consuming_it(plain_pair):
     left, right = plain_pair
-    assert right.waiting == 0
+    assert right.unread_bytes == 0
     await left.send(bytes(3000))
-    while right.waiting < 3000:
+    while right.unread_bytes < 3000:
         await asyncio.sleep(0.001)
     assert await right.read_some(memoryview(bytearray(SMALL_READ_BYTES))) == 3000
-    assert right.waiting == 0
+    assert right.unread_bytes == 0
 
 
-async def test_an_early_end_is_an_error_for_read_into_and_none_for_read_some(plain_pair):
+async def test_early_end_of_stream_fails_read_into_but_not_read_some(plain_pair):
     left, right = plain_pair
     await left.send(b"abc")
     left.close()
@@ -213,7 +221,7 @@ async def test_an_early_end_is_an_error_for_read_into_and_none_for_read_some(pla
     assert await right.read_some(memoryview(bytearray(5))) == 0
 
 
-async def test_a_cancelled_read_some_takes_nothing(plain_pair):
+async def test_cancelled_read_some_consumes_nothing(plain_pair):
     left, right = plain_pair
     buffer = bytearray(8)
     reading = asyncio.create_task(right.read_some(memoryview(buffer)))
@@ -224,7 +232,7 @@ async def test_a_cancelled_read_some_takes_nothing(plain_pair):
     assert await right.read_some(memoryview(buffer)) == 3
 
 
-async def test_a_send_to_a_peer_that_does_not_read_waits_and_can_be_cancelled(plain_pair):
+async def test_send_blocks_and_is_cancellable_when_the_peer_does_not_read(plain_pair):
     left, _ = plain_pair
     sending = asyncio.create_task(left.send(bytes(64 << 20)))
     done, _ = await asyncio.wait({sending}, timeout=0.2)
@@ -235,7 +243,7 @@ async def test_a_send_to_a_peer_that_does_not_read_waits_and_can_be_cancelled(pl
     assert sending.cancelled()
 
 
-async def test_closing_wakes_who_reads_and_who_sends(plain_pair):
+async def test_close_fails_pending_and_later_reads_and_sends(plain_pair):
     left, _ = plain_pair
     reading = asyncio.create_task(left.read_some(memoryview(bytearray(1))))
     sending = asyncio.create_task(left.send(bytes(64 << 20)))
@@ -252,7 +260,7 @@ async def test_closing_wakes_who_reads_and_who_sends(plain_pair):
         await left.read_some(memoryview(bytearray(1)))
 
 
-async def test_a_reset_by_the_peer_is_a_typed_error(plain_pair):
+async def test_connection_reset_raises_closed_error(plain_pair):
     left, right = plain_pair
     # Closing with unread bytes resets the connection.
     await left.send(b"unread")
@@ -265,48 +273,48 @@ async def test_a_reset_by_the_peer_is_a_typed_error(plain_pair):
     assert left.peer in caught.value.message
 
 
-async def test_the_last_words_of_a_shut_arrive_though_bytes_were_left_unread(plain_pair):
+async def test_graceful_close_delivers_sent_data_despite_unread_input(plain_pair):
     left, right = plain_pair
     # More than the peer's window takes: the rest lies in this end's kernel when it shuts.
-    words = os.urandom(300_000)
+    payload = os.urandom(300_000)
     left.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
     right.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
     await right.send(bytes(1000))
-    await left.send(words)
-    shutting = asyncio.create_task(left.shut())
+    await left.send(payload)
+    closing_task = asyncio.create_task(left.close_gracefully())
     await asyncio.sleep(0.05)
-    have = bytearray(len(words))
-    await right.read_into(memoryview(have))
-    assert have == words
-    assert await right.read_some(memoryview(have)) == 0
+    received = bytearray(len(payload))
+    await right.read_into(memoryview(received))
+    assert received == payload
+    assert await right.read_some(memoryview(received)) == 0
     right.close()
-    await shutting
+    await closing_task
     assert left.closed
 
 
-async def test_a_shut_takes_the_place_of_a_reader_and_still_waits_for_the_peers_end(plain_pair):
+async def test_graceful_close_fails_a_pending_read_and_waits_for_the_peer_to_close(plain_pair):
     left, right = plain_pair
     reading = asyncio.create_task(left.read_some(memoryview(bytearray(1))))
     await asyncio.sleep(0.02)
-    shutting = asyncio.create_task(left.shut(linger=10))
+    closing_task = asyncio.create_task(left.close_gracefully(linger=10))
     with pytest.raises(DwcpError, match="closed locally"):
         await reading
     assert not left.closed
     right.close()
-    await asyncio.wait_for(shutting, 2)
+    await asyncio.wait_for(closing_task, 2)
     assert left.closed
 
 
-async def test_a_shut_in_the_middle_of_a_send_is_a_cut(plain_pair):
+async def test_graceful_close_during_a_send_aborts_the_connection(plain_pair):
     left, _ = plain_pair
     sending = asyncio.create_task(left.send(bytes(64 << 20)))
     await asyncio.sleep(0.05)
-    await left.shut(linger=10)
+    await left.close_gracefully(linger=10)
     with pytest.raises(DwcpError, match="closed locally"):
         await sending
 
 
-async def test_a_stream_that_never_waits_lets_other_tasks_run(plain_pair):
+async def test_send_that_never_blocks_still_yields_to_other_tasks(plain_pair):
     left, _ = plain_pair
     turns = 0
 
@@ -327,8 +335,8 @@ async def test_a_stream_that_never_waits_lets_other_tasks_run(plain_pair):
     task.cancel()
 
 
-async def test_a_peer_that_sends_on_while_a_channel_shuts_lets_other_tasks_run(plain_pair, monkeypatch):
-    class Busy:
+async def test_graceful_close_yields_to_other_tasks_while_the_peer_keeps_sending(plain_pair, monkeypatch):
+    class AlwaysReadableSocket:
         """A socket by which more has always come, for a while."""
 
         def __init__(self, real):
@@ -351,15 +359,15 @@ async def test_a_peer_that_sends_on_while_a_channel_shuts_lets_other_tasks_run(p
             await asyncio.sleep(0)
 
     await left.send(b"x")
-    busy = Busy(right.sock)
+    busy = AlwaysReadableSocket(right.sock)
     monkeypatch.setattr(right, "_sock", busy)
     task = asyncio.create_task(other())
-    await right.shut(linger=10)
+    await right.close_gracefully(linger=10)
     task.cancel()
     assert len(set(busy.turns)) == 100
 
 
-async def test_who_waits_for_much_is_woken_once_for_as_much_as_is_worth_it(plain_pair):
+async def test_large_read_wakes_only_after_wake_bytes_have_arrived(plain_pair):
     left, right = plain_pair
     reading = asyncio.create_task(right.read_some(memoryview(bytearray(1 << 20))))
     await left.send(bytes(SMALL_READ_BYTES))
@@ -370,14 +378,14 @@ async def test_who_waits_for_much_is_woken_once_for_as_much_as_is_worth_it(plain
 
 
 @pytest.mark.parametrize("size", [1, SMALL_READ_BYTES, SMALL_READ_BYTES + 1, WAKE_BYTES - 1, WAKE_BYTES + 1])
-async def test_who_waits_for_more_than_comes_gets_what_came_before_the_end(plain_pair, size):
+async def test_large_read_returns_partial_data_when_the_stream_ends(plain_pair, size):
     left, right = plain_pair
-    have = memoryview(bytearray(1 << 20))
-    reading = asyncio.create_task(right.read_some(have))
+    received = memoryview(bytearray(1 << 20))
+    reading = asyncio.create_task(right.read_some(received))
     await asyncio.sleep(0.01)
     await left.send(bytes(size))
     left.close()
     count = await reading
-    while more := await right.read_some(have[count:]):
+    while more := await right.read_some(received[count:]):
         count += more
     assert count == size

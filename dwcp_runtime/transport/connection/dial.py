@@ -9,17 +9,23 @@ from typing import Final
 
 from dwcp_runtime.process.tls_context import TlsContexts
 from dwcp_runtime.transport.connection import socket_options
-from dwcp_runtime.transport.connection.channel import Channel, PlainChannel, endpoint, reason, timed_out
+from dwcp_runtime.transport.connection.channel import (
+    Channel,
+    PlainChannel,
+    describe_os_error,
+    format_endpoint,
+    timeout_error,
+)
 from dwcp_runtime.transport.connection.resolve import resolve
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.connection.tls_channel import TlsChannel
-from dwcp_runtime.transport.connection.tls_identity import require
+from dwcp_runtime.transport.connection.tls_identity import require_expected_name
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
-DIAL_SECONDS: Final = 10.0
+DIAL_TIMEOUT_SECONDS: Final = 10.0
 """Seconds for the name's addresses, the connection and the handshake together."""
 
-Dial = Callable[[SocketPlan], Awaitable[Channel]]
+Dial = Callable[[SocketOptions], Awaitable[Channel]]
 """Connects to the peer, authenticated, with a socket as planned; DwcpError when it cannot."""
 
 
@@ -29,8 +35,8 @@ async def dial(
     *,
     contexts: TlsContexts | None,
     expected: str | Collection[str] | None = None,
-    plan: SocketPlan = SocketPlan(),  # noqa: B008 - frozen
-    timeout: float = DIAL_SECONDS,
+    plan: SocketOptions = SocketOptions(),  # noqa: B008 - frozen
+    timeout: float = DIAL_TIMEOUT_SECONDS,
 ) -> Channel:
     """A channel to the agent at `host` and `port`, under TLS with `contexts` and plain without.
 
@@ -39,31 +45,31 @@ async def dial(
     equal part of the time that is left.
     Raises `unauthorised` for the wrong peer or certificate, `timeout`, and `closed` if nobody answers.
     """
-    where = endpoint(host, port)
+    target = format_endpoint(host, port)
     try:
-        async with asyncio.timeout(timeout) as limit:
-            sock = await _connect(host, port, plan, limit)
-            return await _secure(sock, contexts, expected)
+        async with asyncio.timeout(timeout) as deadline:
+            sock = await _connect(host, port, plan, deadline)
+            return await _open_channel(sock, contexts, expected)
     except TimeoutError as error:
-        raise timed_out(
-            f"connecting to {where}", timeout, "check the address, firewalls and network policies"
+        raise timeout_error(
+            f"connecting to {target}", timeout, "check the address, firewalls and network policies"
         ) from error
 
 
-async def _connect(host: str, port: int, plan: SocketPlan, limit: asyncio.Timeout) -> socket.socket:
+async def _connect(host: str, port: int, plan: SocketOptions, deadline: asyncio.Timeout) -> socket.socket:
     loop = asyncio.get_running_loop()
     try:
-        found = await resolve(host, port)
+        addresses = await resolve(host, port)
     except (socket.gaierror, UnicodeError) as error:
-        again = isinstance(error, socket.gaierror) and error.errno == socket.EAI_AGAIN
+        temporary = isinstance(error, socket.gaierror) and error.errno == socket.EAI_AGAIN
         raise DwcpError(
             ErrorCode.CLOSED,
-            f"cannot resolve {host}: {'the DNS server is not responding' if again else 'check the name'}",
-            retryable=again,
+            f"cannot resolve {host}: {'the DNS server is not responding' if temporary else 'check the name'}",
+            retryable=temporary,
         ) from error
     failure: OSError | None = None
-    for number, (family, kind, protocol, address) in enumerate(found):
-        share = ((limit.when() or loop.time()) - loop.time()) / (len(found) - number)
+    for index, (family, kind, protocol, address) in enumerate(addresses):
+        attempt_timeout = ((deadline.when() or loop.time()) - loop.time()) / (len(addresses) - index)
         try:
             sock = socket.socket(family, kind, protocol)
         except OSError as error:
@@ -73,7 +79,7 @@ async def _connect(host: str, port: int, plan: SocketPlan, limit: asyncio.Timeou
         try:
             sock.setblocking(False)
             socket_options.apply(sock, plan)
-            async with asyncio.timeout(share):
+            async with asyncio.timeout(attempt_timeout):
                 await loop.sock_connect(sock, address)
             return sock
         except OSError as error:
@@ -87,12 +93,12 @@ async def _connect(host: str, port: int, plan: SocketPlan, limit: asyncio.Timeou
         raise failure
     raise DwcpError(
         ErrorCode.CLOSED,
-        f"{endpoint(host, port)} cannot be reached: {reason(failure) if failure else 'it has no address'}; "
+        f"{format_endpoint(host, port)} cannot be reached: {describe_os_error(failure) if failure else 'it has no address'}; "
         "check that an agent is listening there",
     ) from failure
 
 
-async def _secure(
+async def _open_channel(
     sock: socket.socket, contexts: TlsContexts | None, expected: str | Collection[str] | None
 ) -> Channel:
     if contexts is None:
@@ -102,10 +108,10 @@ async def _secure(
         await channel.handshake()
         if expected is not None:
             names = [expected] if isinstance(expected, str) else expected
-            require(channel.peer_names, names, channel.peer)
+            require_expected_name(channel.peer_names, names, channel.peer)
     except DwcpError:
         # Not at once: the TLS alert that tells the peer why is still on its way.
-        await channel.shut(linger=0.2)
+        await channel.close_gracefully(linger=0.2)
         raise
     except BaseException:
         channel.close()

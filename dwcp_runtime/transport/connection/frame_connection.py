@@ -9,41 +9,43 @@ from typing import Final, TypeVar
 from dwcp_runtime.encoding.block_digest import Bytes
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import Dial
-from dwcp_runtime.transport.connection.in_thread import drop_failure
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.in_thread import discard_exception
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.wire.capabilities import Agreement, Offer
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frame_decoder import Event, FrameArrived, FrameDecoder
 from dwcp_runtime.transport.wire.frames import Error, Frame, Ping, Pong
 from dwcp_runtime.transport.wire.handshake import Handshake
 
-Kind = TypeVar("Kind", bound=Frame)
+FrameT = TypeVar("Kind", bound=Frame)
 T = TypeVar("T")
 
-GREETING_SECONDS: Final = 10.0
+HANDSHAKE_TIMEOUT_SECONDS: Final = 10.0
 """Seconds for preamble, HELLO and the first frame: enough for several round trips around the world."""
 
-SILENCE_SECONDS: Final = 30.0
+IDLE_TIMEOUT_SECONDS: Final = 30.0
 """Seconds in which a peer has sent nothing, not even PONG, or has read nothing: then it is taken for dead."""
 
-PING_SECONDS: Final = 5.0
+PING_INTERVAL_SECONDS: Final = 5.0
 """Seconds between two PINGs while this side waits for the peer."""
 
 
 class FrameConnection:
     """Frames of one stream over one channel."""
 
-    def __init__(self, channel: Channel, agreement: Agreement, lane: Lane, *, stream: int = 0) -> None:
+    def __init__(
+        self, channel: Channel, agreement: Agreement, role: ConnectionRole, *, stream: int = 0
+    ) -> None:
         self.channel = channel
-        self._reported = False
+        self._error_sent = False
         self.agreement = agreement
         self.stream = stream
         self.decoder = FrameDecoder(
-            lane=lane, max_block=agreement.max_block, capabilities=agreement.capabilities
+            role=role, max_block=agreement.max_block, capabilities=agreement.capabilities
         )
-        self._sending = asyncio.Lock()
+        self._send_lock = asyncio.Lock()
         self._loop = asyncio.get_running_loop()
         self.last_received = self._loop.time()
         """When the last byte came, on the loop's clock."""
@@ -56,33 +58,33 @@ class FrameConnection:
     async def send_encoded(self, *buffers: Bytes) -> None:
         """The same for a frame as it goes over the wire, in parts that must not change any more."""
         try:
-            async with asyncio.timeout(SILENCE_SECONDS):
-                await self._sending.acquire()
+            async with asyncio.timeout(IDLE_TIMEOUT_SECONDS):
+                await self._send_lock.acquire()
                 writing = self._loop.create_task(self.channel.send(*buffers))
-                writing.add_done_callback(self._written)
+                writing.add_done_callback(self._on_written)
                 await asyncio.shield(writing)
         except TimeoutError as error:
             raise DwcpError(
-                ErrorCode.TIMEOUT, f"{self.channel.peer} has not read any data for {SILENCE_SECONDS:g} s"
+                ErrorCode.TIMEOUT, f"{self.channel.peer} has not read any data for {IDLE_TIMEOUT_SECONDS:g} s"
             ) from error
 
-    def _written(self, writing: asyncio.Task[None]) -> None:
-        self._sending.release()
-        drop_failure(writing)
+    def _on_written(self, writing: asyncio.Task[None]) -> None:
+        self._send_lock.release()
+        discard_exception(writing)
 
     async def receive(self) -> Event | None:
         """The next event; None at the end of the stream. DwcpError, also the peer's own."""
         while True:
-            count = await self.channel.read_some(self.decoder.wanted())
+            count = await self.channel.read_some(self.decoder.get_buffer())
             if not count:
                 self.decoder.eof()
                 return None
-            event = self.decoder.received(count)
-            self.note_received(event)
+            event = self.decoder.buffer_updated(count)
+            self.record_received(event)
             if event is not None:
                 return event
 
-    def note_received(self, event: Event | None) -> None:
+    def record_received(self, event: Event | None) -> None:
         """Something came, perhaps a whole event. Raises the DwcpError that the peer says."""
         self.last_received = self._loop.time()
         if isinstance(event, FrameArrived) and isinstance(event.frame, Error):
@@ -90,7 +92,7 @@ class FrameConnection:
 
     async def receive_with_pings(self) -> Event | None:
         """Like `receive`, with PINGs while nothing comes. DwcpError `timeout` when no PONG comes either."""
-        return await self.with_pings(self.receive(), must_answer=True)
+        return await self.with_pings(self.receive(), require_response=True)
 
     async def next_frame(self) -> Frame | None:
         """The same where no blocks come: a frame. A PING of the peer is answered, too."""
@@ -102,71 +104,75 @@ class FrameConnection:
             await self.send(Pong(nonce=event.frame.nonce))
         return event.frame
 
-    async def with_pings(self, work: Awaitable[T], *, must_answer: bool = False) -> T:
+    async def with_pings(self, work: Awaitable[T], *, require_response: bool = False) -> T:
         """The result of `work`. Meanwhile the peer gets PINGs, so that it knows that this side is alive;
         DwcpError `timeout` when it `must_answer` them and does not."""
-        waiting = asyncio.ensure_future(work)
-        before, unanswered = self.last_received, 0.0
+        task = asyncio.ensure_future(work)
+        last_seen, silent_seconds = self.last_received, 0.0
         try:
-            while not (await asyncio.wait({waiting}, timeout=PING_SECONDS))[0]:
+            while not (await asyncio.wait({task}, timeout=PING_INTERVAL_SECONDS))[0]:
                 # PINGs are counted, not the time: if this process was stopped for a minute (SIGSTOP), the
                 # peer was not asked during that minute, and may be alive.
-                unanswered = 0.0 if self.last_received > before else unanswered + PING_SECONDS
-                before = self.last_received
-                if must_answer and unanswered >= SILENCE_SECONDS:
+                silent_seconds = (
+                    0.0 if self.last_received > last_seen else silent_seconds + PING_INTERVAL_SECONDS
+                )
+                last_seen = self.last_received
+                if require_response and silent_seconds >= IDLE_TIMEOUT_SECONDS:
                     raise DwcpError(
-                        ErrorCode.TIMEOUT, f"{self.channel.peer} has not responded for {SILENCE_SECONDS:g} s"
+                        ErrorCode.TIMEOUT,
+                        f"{self.channel.peer} has not responded for {IDLE_TIMEOUT_SECONDS:g} s",
                     )
                 await self.send(Ping(nonce=0))
-            return waiting.result()
+            return task.result()
         finally:
-            if not waiting.cancel():
-                drop_failure(waiting)
+            if not task.cancel():
+                discard_exception(task)
 
-    async def expect(self, kind: type[Kind]) -> Kind:
+    async def expect(self, frame_class: type[FrameT]) -> FrameT:
         """The next frame, which must be of one kind; `closed` if the peer went instead."""
         event = await self.receive()
         if event is None:
             raise DwcpError(
-                ErrorCode.CLOSED, f"{self.channel.peer} disconnected instead of sending {kind.__name__}"
+                ErrorCode.CLOSED,
+                f"{self.channel.peer} disconnected instead of sending {frame_class.__name__}",
             )
-        if not isinstance(event, FrameArrived) or not isinstance(event.frame, kind):
+        if not isinstance(event, FrameArrived) or not isinstance(event.frame, frame_class):
             raise DwcpError(
                 ErrorCode.MALFORMED,
-                f"{self.channel.peer} sent an unexpected frame instead of {kind.__name__}",
+                f"{self.channel.peer} sent an unexpected frame instead of {frame_class.__name__}",
             )
         return event.frame
 
-    async def report(self, error: DwcpError) -> None:
+    async def send_error(self, error: DwcpError) -> None:
         """Send the peer the reason why this connection ends, at most once and only if it still listens."""
-        if self._reported or error.from_peer or error.code in (ErrorCode.CLOSED, ErrorCode.NOT_DWCP):
+        if self._error_sent or error.from_peer or error.code in (ErrorCode.CLOSED, ErrorCode.NOT_DWCP):
             return
-        self._reported = True
+        self._error_sent = True
         try:
             async with asyncio.timeout(2.0):
-                await self.send(Error.of(error))
+                await self.send(Error.from_error(error))
         except (DwcpError, TimeoutError):
             pass
 
     async def fail(self, error: DwcpError) -> None:
         """Report the error to the peer, and close the connection."""
-        await self.report(error)
-        await self.channel.shut()
+        await self.send_error(error)
+        await self.channel.close_gracefully()
 
 
-async def dial_and_greet(
-    dial: Dial, offer: Offer, plan: SocketPlan | None = None, *, first: Frame | None = None
+async def dial_and_negotiate(
+    dial: Dial, offer: Offer, options: SocketOptions | None = None, *, first: Frame | None = None
 ) -> tuple[Channel, Agreement]:
     """A new connection after HELLO. See `greet`."""
-    channel = await dial(plan or SocketPlan())
+    channel = await dial(options or SocketOptions())
     try:
-        return channel, await greet(channel, offer, initiator=True, first=first)
+        return channel, await negotiate(channel, offer, initiator=True, first=first)
     except BaseException:
         channel.close()
         raise
 
 
-async def greet(
+async def negotiate(
     channel: Channel,
     offer: Offer,
     *,
@@ -177,29 +183,29 @@ async def greet(
     """Preamble and HELLO both ways; an acceptor with a `refusal` says that instead. An initiator's `first`
     frame, of stream 0, goes right behind its HELLO, without a round trip to wait for. DwcpError `not-dwcp`,
     `version`, `malformed`, `timeout`, `closed`, what the peer says, or the refusal."""
-    talk = Handshake(initiator=initiator, offer=offer, refusal=refusal)
-    behind = encode(first, 0) if first is not None else b""
+    handshake = Handshake(initiator=initiator, offer=offer, refusal=refusal)
+    pipelined = encode(first, 0) if first is not None else b""
     try:
         try:
-            async with asyncio.timeout(GREETING_SECONDS):
+            async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
                 while True:
-                    waiting, behind = talk.data_to_send() + behind, b""
-                    if waiting:
-                        await channel.send(waiting)
-                    if talk.agreed is not None:
-                        return talk.agreed
-                    count = await channel.read_some(talk.wanted())
+                    outgoing, pipelined = handshake.data_to_send() + pipelined, b""
+                    if outgoing:
+                        await channel.send(outgoing)
+                    if handshake.agreement is not None:
+                        return handshake.agreement
+                    count = await channel.read_some(handshake.get_buffer())
                     if count:
-                        talk.received(count)
+                        handshake.buffer_updated(count)
                     else:
-                        talk.eof()
+                        handshake.eof()
         except TimeoutError as error:
-            late = DwcpError(
-                ErrorCode.TIMEOUT, f"{channel.peer} did not send HELLO within {GREETING_SECONDS:g} s"
+            timeout_error = DwcpError(
+                ErrorCode.TIMEOUT, f"{channel.peer} did not send HELLO within {HANDSHAKE_TIMEOUT_SECONDS:g} s"
             )
-            talk.give_up(late)
-            raise late from error
+            handshake.abort(timeout_error)
+            raise timeout_error from error
     except DwcpError:
-        if waiting := talk.data_to_send():
-            await channel.send(waiting)
+        if outgoing := handshake.data_to_send():
+            await channel.send(outgoing)
         raise

@@ -22,18 +22,18 @@ def in_thread(threads: Executor, work: Callable[..., T], *arguments: Any) -> asy
     """
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
-    threads.submit(_work, loop, future, work, arguments)
+    threads.submit(_run_in_worker, loop, future, work, arguments)
     return future
 
 
-def drop_failure(ended: asyncio.Future[Any]) -> None:
+def discard_exception(future: asyncio.Future[Any]) -> None:
     """Fetch the exception of a future that has ended, if it has one, and whose caller was cancelled: nobody
     else will, and asyncio logs every exception that was never fetched."""
-    if not ended.cancelled():
-        ended.exception()
+    if not future.cancelled():
+        future.exception()
 
 
-def _work(
+def _run_in_worker(
     loop: asyncio.AbstractEventLoop,
     future: asyncio.Future[T],
     work: Callable[..., T],
@@ -45,9 +45,9 @@ def _work(
         settle = partial(future.set_result, work(*arguments))
     except BaseException as error:
         settle = partial(future.set_exception, error)
-    loop.call_soon_threadsafe(_unless_done, future, settle)
+    loop.call_soon_threadsafe(_settle_unless_done, future, settle)
 
 
-def _unless_done(future: asyncio.Future[T], settle: Callable[[], None]) -> None:
+def _settle_unless_done(future: asyncio.Future[T], settle: Callable[[], None]) -> None:
     if not future.done():
         settle()

@@ -13,23 +13,23 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from dwcp_runtime.process.pending_connections import ConnectionRoom, accepted
+from dwcp_runtime.process.pending_connections import PendingConnectionLimiter, accept_forever
 from dwcp_runtime.process.tls_context import TlsContexts
 from dwcp_runtime.transport.connection import socket_options
-from dwcp_runtime.transport.connection.channel import Channel, PlainChannel, reason, timed_out
-from dwcp_runtime.transport.connection.connection_reports import ConnectionReports, Report
-from dwcp_runtime.transport.connection.proxy import has_spoken, pass_on
-from dwcp_runtime.transport.connection.resolve import Resolved, resolve
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.channel import Channel, PlainChannel, describe_os_error, timeout_error
+from dwcp_runtime.transport.connection.connection_reports import ConnectionReporter, ReportCallback
+from dwcp_runtime.transport.connection.proxy import forward_connection, wait_for_first_byte
+from dwcp_runtime.transport.connection.resolve import ResolvedAddress, resolve
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.connection.tls_channel import TlsChannel
-from dwcp_runtime.transport.connection.tls_identity import authorise, refusal
+from dwcp_runtime.transport.connection.tls_identity import authorise, refusal_error
 from dwcp_runtime.transport.wire import preamble
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.handshake import error_without_handshake
 
 BACKLOG_CONNECTIONS: Final = 1024
 
-_WITHOUT_TLS: Final = DwcpError(
+_TLS_REQUIRED_ERROR: Final = DwcpError(
     ErrorCode.NOT_DWCP, "this side requires TLS: use certificates on both sides or on neither"
 )
 
@@ -38,41 +38,41 @@ _WITHOUT_TLS: Final = DwcpError(
 class ConnectionLimits:
     """How many connections there may be, and how much time those have that are not welcomed yet."""
 
-    strangers: int = 256
+    max_pending: int = 256
     """Most connections whose peers are not known yet: by a certificate, or without TLS by what they want.
-    `ConnectionRoom` shares them among the addresses that they come from."""
-    patience_seconds: float = 2.0
+    `PendingConnectionLimiter` shares them among the addresses that they come from."""
+    evict_after_seconds: float = 2.0
     """Seconds after which a stranger may have to go for another one of the same address. A certificate takes
     three round trips, and 0.3 s is a long one."""
-    total: int = 4096
-    greeting_seconds: float = 10.0
+    max_total: int = 4096
+    handshake_timeout_seconds: float = 10.0
     """Seconds until a stranger has shown a valid certificate, and as many again until it is welcomed."""
-    error_seconds: float = 5.0
+    error_grace_seconds: float = 5.0
     """Seconds more in which a handler may tell a stranger that it took too long."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Arrival:
+class AcceptedConnection:
     """A connection whose peer may come in, by its certificate or because there is no TLS."""
 
     channel: Channel
     name: str | None
     """The allowed name in the peer's certificate; None without TLS."""
-    welcome: Callable[[], None]
+    mark_established: Callable[[], None]
     """Say that the peer speaks the protocol: it is no stranger any more and has all the time it wants.
     Until then the connection counts among the strangers, and is ended when their time is over."""
 
 
-Handler = Callable[[Arrival], Awaitable[None]]
-Refuse = Callable[[Channel, DwcpError], Awaitable[None]]
+Handler = Callable[[AcceptedConnection], Awaitable[None]]
+RefuseCallback = Callable[[Channel, DwcpError], Awaitable[None]]
 
 
 @dataclass(eq=False, kw_only=True)
-class _Visit:
+class _ConnectionState:
     sock: socket.socket
     source: str
     task: asyncio.Task[None] | None = None
-    welcomed: bool = False
+    established: bool = False
     authenticated: tuple[str, Channel] | None = None
     """The allowed name in the peer's certificate, and the connection."""
 
@@ -87,9 +87,9 @@ class Listener:
         *,
         contexts: Callable[[], TlsContexts] | None,
         allowed: Callable[[], Collection[str]],
-        refuse: Refuse | None,
-        report: Report | None,
-        elsewhere: str | None,
+        refuse: RefuseCallback | None,
+        report: ReportCallback | None,
+        proxy_to: str | None,
         limits: ConnectionLimits,
     ) -> None:
         self._sock = sock
@@ -97,12 +97,16 @@ class Listener:
         self._contexts = contexts
         self._allowed = allowed
         self._refuse = refuse
-        self._elsewhere = elsewhere
+        self._proxy_to = proxy_to
         self._limits = limits
-        strangers = f"{limits.strangers} unauthenticated connections"
-        self._reports = ConnectionReports(report, most=f"{strangers} and {limits.total} in total")
-        self._strangers = ConnectionRoom[_Visit](most=limits.strangers, patience=limits.patience_seconds)
-        self._visits: set[_Visit] = set()
+        pending_limit = f"{limits.max_pending} unauthenticated connections"
+        self._reporter = ConnectionReporter(
+            report, limit_description=f"{pending_limit} and {limits.max_total} in total"
+        )
+        self._pending = PendingConnectionLimiter[_ConnectionState](
+            limit=limits.max_pending, grace_seconds=limits.evict_after_seconds
+        )
+        self._connections: set[_ConnectionState] = set()
         self._accepting = asyncio.get_running_loop().create_task(self._accept())
 
     @property
@@ -111,25 +115,25 @@ class Listener:
         return int(self._sock.getsockname()[1])
 
     @property
-    def turned_away(self) -> int:
+    def rejected_count(self) -> int:
         """Connections closed unheard because there were too many."""
-        return self._reports.turned_away
+        return self._reporter.rejected_count
 
     @property
-    def strangers(self) -> int:
-        return len(self._strangers)
+    def pending_count(self) -> int:
+        return len(self._pending)
 
     @property
-    def connections(self) -> int:
-        return len(self._visits)
+    def connection_count(self) -> int:
+        return len(self._connections)
 
     async def close(self, *, grace: float = 0.0) -> None:
         """Accept nothing more, give the connections `grace` seconds to end, then end them."""
         self._accepting.cancel()
         await asyncio.gather(self._accepting, return_exceptions=True)
         self._sock.close()
-        self._reports.close()
-        tasks = [visit.task for visit in self._visits if visit.task is not None]
+        self._reporter.close()
+        tasks = [state.task for state in self._connections if state.task is not None]
         if tasks and grace > 0:
             await asyncio.wait(tasks, timeout=grace)
         for task in tasks:
@@ -140,133 +144,139 @@ class Listener:
         """Close the connections of peers whose names are no longer allowed, and return those names."""
         allowed = {name.lower() for name in self._allowed()}
         removed = set()
-        for name, channel in filter(None, (visit.authenticated for visit in self._visits)):
+        for name, channel in filter(None, (state.authenticated for state in self._connections)):
             if name not in allowed:
                 channel.close()
                 removed.add(name)
         return removed
 
     async def _accept(self) -> None:
-        async for sock, where in accepted(self._sock, failed=self._cannot_accept):
-            visit = _Visit(sock=sock, source=where)
-            if self._has_room(visit):
-                self._begin(visit)
+        async for sock, source in accept_forever(self._sock, on_error=self._report_accept_failure):
+            state = _ConnectionState(sock=sock, source=source)
+            if self._reserve_slot(state):
+                self._start_task(state)
             else:
                 sock.close()
 
-    def _cannot_accept(self, error: OSError) -> None:
+    def _report_accept_failure(self, error: OSError) -> None:
         """Out of file descriptors or of kernel memory: another connection has to end first."""
-        why = f"cannot accept connections: {reason(error)}; retrying"
-        self._reports.ended("the listener", DwcpError(ErrorCode.LIMIT, why))
+        message = f"cannot accept connections: {describe_os_error(error)}; retrying"
+        self._reporter.record_failure("the listener", DwcpError(ErrorCode.LIMIT, message))
 
-    def _has_room(self, visit: _Visit) -> bool:
+    def _reserve_slot(self, state: _ConnectionState) -> bool:
         """Whether this one may stay. Another one may have to go for it."""
-        if self.connections >= self._limits.total:
-            gone: _Visit | None = visit
+        if self.connection_count >= self._limits.max_total:
+            evicted: _ConnectionState | None = state
         else:
-            gone = self._strangers.take_in(visit, visit.source, time.monotonic())
-        if gone is not None:
-            self._reports.note_turned_away(gone.source)
-            if gone.task is not None:
-                gone.task.cancel()
-        return gone is not visit
+            evicted = self._pending.admit(state, state.source, time.monotonic())
+        if evicted is not None:
+            self._reporter.record_rejection(evicted.source)
+            if evicted.task is not None:
+                evicted.task.cancel()
+        return evicted is not state
 
-    def _begin(self, visit: _Visit) -> None:
-        work = self._serve(visit) if self._elsewhere is None else self._pass_on(visit, self._elsewhere)
-        visit.task = asyncio.get_running_loop().create_task(work)
-        self._visits.add(visit)
+    def _start_task(self, state: _ConnectionState) -> None:
+        work = self._serve(state) if self._proxy_to is None else self._proxy(state, self._proxy_to)
+        state.task = asyncio.get_running_loop().create_task(work)
+        self._connections.add(state)
 
         def forget(_: asyncio.Task[None]) -> None:
-            self._visits.discard(visit)
-            self._strangers.leave(visit)
+            self._connections.discard(state)
+            self._pending.release(state)
 
-        visit.task.add_done_callback(forget)
+        state.task.add_done_callback(forget)
 
-    async def _pass_on(self, visit: _Visit, place: str) -> None:
+    async def _proxy(self, state: _ConnectionState, upstream: str) -> None:
         """Who it is is judged there. Only one that speaks gets so far: there all come from this agent."""
         try:
             try:
-                async with asyncio.timeout(self._limits.greeting_seconds):
-                    spoken = await has_spoken(visit.sock)
+                async with asyncio.timeout(self._limits.handshake_timeout_seconds):
+                    has_data = await wait_for_first_byte(state.sock)
             except TimeoutError:
-                self._reports.ended(visit.source, self._silent())
+                self._reporter.record_failure(state.source, self._handshake_timeout_error())
                 return
-            self._strangers.leave(visit)
-            if spoken:
-                await pass_on(visit.sock, place)
+            self._pending.release(state)
+            if has_data:
+                await forward_connection(state.sock, upstream)
         except DwcpError as error:
-            self._reports.ended(place, error)
+            self._reporter.record_failure(upstream, error)
         finally:
-            visit.sock.close()
+            state.sock.close()
 
-    async def _serve(self, visit: _Visit) -> None:
+    async def _serve(self, state: _ConnectionState) -> None:
         try:
-            channel = self._channel(visit.sock)
+            channel = self._create_channel(state.sock)
         except BaseException:
-            visit.sock.close()
+            state.sock.close()
             raise
-        limit = asyncio.timeout(self._limits.greeting_seconds)
+        deadline = asyncio.timeout(self._limits.handshake_timeout_seconds)
         try:
-            async with limit:
-                name = await self._admit(channel)
+            async with deadline:
+                name = await self._authenticate(channel)
                 if name is not None:
-                    visit.authenticated = name, channel
-                    self._strangers.leave(visit)
+                    state.authenticated = name, channel
+                    self._pending.release(state)
                 now = asyncio.get_running_loop().time()
-                limit.reschedule(now + self._limits.greeting_seconds + self._limits.error_seconds)
-                welcome = partial(self._welcome, visit, limit)
-                await self._handler(Arrival(channel=channel, name=name, welcome=welcome))
+                deadline.reschedule(
+                    now + self._limits.handshake_timeout_seconds + self._limits.error_grace_seconds
+                )
+                mark_established = partial(self._mark_established, state, deadline)
+                await self._handler(
+                    AcceptedConnection(channel=channel, name=name, mark_established=mark_established)
+                )
         except DwcpError as error:
-            if visit.welcomed or not _left(error):
-                self._reports.ended(channel.peer, error, welcomed=visit.welcomed)
+            if state.established or not _is_plain_disconnect(error):
+                self._reporter.record_failure(channel.peer, error, established=state.established)
         except Exception as error:
-            if limit.expired():
-                self._reports.ended(channel.peer, self._silent(), welcomed=visit.welcomed)
+            if deadline.expired():
+                self._reporter.record_failure(
+                    channel.peer, self._handshake_timeout_error(), established=state.established
+                )
             else:
                 failure = DwcpError(
                     ErrorCode.INTERNAL, f"a connection failed with an internal error: {error!r}"
                 )
                 failure.__cause__ = error
-                self._reports.ended(channel.peer, failure, welcomed=visit.welcomed)
+                self._reporter.record_failure(channel.peer, failure, established=state.established)
         finally:
             channel.close()
 
-    def _silent(self) -> DwcpError:
+    def _handshake_timeout_error(self) -> DwcpError:
         advice = "reconnect, and start the handshake immediately"
-        return timed_out("the handshake", self._limits.greeting_seconds, advice)
+        return timeout_error("the handshake", self._limits.handshake_timeout_seconds, advice)
 
-    def _welcome(self, visit: _Visit, limit: asyncio.Timeout) -> None:
-        if not visit.welcomed:
-            visit.welcomed = True
-            self._strangers.leave(visit)
-            limit.reschedule(None)
+    def _mark_established(self, state: _ConnectionState, deadline: asyncio.Timeout) -> None:
+        if not state.established:
+            state.established = True
+            self._pending.release(state)
+            deadline.reschedule(None)
 
-    def _channel(self, sock: socket.socket) -> Channel:
-        socket_options.apply(sock, SocketPlan())
+    def _create_channel(self, sock: socket.socket) -> Channel:
+        socket_options.apply(sock, SocketOptions())
         if self._contexts is None:
             return PlainChannel(sock)
         return TlsChannel(sock, self._contexts().server, server_side=True)
 
-    async def _admit(self, channel: Channel) -> str | None:
+    async def _authenticate(self, channel: Channel) -> str | None:
         if not isinstance(channel, TlsChannel):
             return None
         try:
             await channel.handshake()
         except DwcpError as error:
-            if error.code is ErrorCode.NOT_DWCP and preamble.may_be_ours(channel.opening):
+            if error.code is ErrorCode.NOT_DWCP and preamble.could_be_dwcp(channel.first_bytes):
                 # It speaks DWCP without TLS: it would not understand a TLS alert.
                 with contextlib.suppress(DwcpError):
-                    await PlainChannel(channel.sock).send(error_without_handshake(_WITHOUT_TLS))
+                    await PlainChannel(channel.sock).send(error_without_handshake(_TLS_REQUIRED_ERROR))
             # Not closed at once: the TLS alert that tells the peer why is still on its way.
-            await channel.shut(linger=1.0)
+            await channel.close_gracefully(linger=1.0)
             raise
         try:
             return authorise(channel.peer_names, self._allowed(), channel.peer)
         except DwcpError:
             if self._refuse is not None:
                 with contextlib.suppress(DwcpError):
-                    await self._refuse(channel, refusal(channel.peer_names, channel.peer))
-            await channel.shut(linger=1.0)
+                    await self._refuse(channel, refusal_error(channel.peer_names, channel.peer))
+            await channel.close_gracefully(linger=1.0)
             raise
 
 
@@ -277,9 +287,9 @@ async def listen(
     *,
     contexts: Callable[[], TlsContexts] | None,
     allowed: Callable[[], Collection[str]] = frozenset,
-    refuse: Refuse | None = None,
-    report: Report | None = None,
-    elsewhere: str | None = None,
+    refuse: RefuseCallback | None = None,
+    report: ReportCallback | None = None,
+    proxy_to: str | None = None,
     limits: ConnectionLimits = ConnectionLimits(),
 ) -> Listener:
     """Listen on the address `host` (empty for all) and `port` (0 for a free one).
@@ -294,17 +304,17 @@ async def listen(
     reason, one a second is reported; the third argument is how many it stands for. To
     `elsewhere`, a `host:port`, connections are passed on, unopened.
 
-    Beyond the limits a connection is closed unheard: see `ConnectionRoom` for which one. `report` gets the
+    Beyond the limits a connection is closed unheard: see `PendingConnectionLimiter` for which one. `report` gets the
     source that most of them came from, at most every ten seconds. Raises the typed error `io` if the address
     cannot be had.
     """
     try:
-        found = await resolve(host, port, flags=socket.AI_PASSIVE | socket.AI_ADDRCONFIG)
+        addresses = await resolve(host, port, flags=socket.AI_PASSIVE | socket.AI_ADDRCONFIG)
         # An IPv6 socket for every address takes IPv4 too, so one socket is enough.
-        found.sort(key=lambda each: each.family != socket.AF_INET6)
-        sock = _bound(found[0])
+        addresses.sort(key=lambda each: each.family != socket.AF_INET6)
+        sock = _bind(addresses[0])
     except OSError as error:
-        raise cannot_listen(host, port, error) from error
+        raise listen_error(host, port, error) from error
     return Listener(
         sock,
         handler,
@@ -312,12 +322,12 @@ async def listen(
         allowed=allowed,
         refuse=refuse,
         report=report,
-        elsewhere=elsewhere,
+        proxy_to=proxy_to,
         limits=limits,
     )
 
 
-def cannot_listen(host: str, port: int, error: OSError) -> DwcpError:
+def listen_error(host: str, port: int, error: OSError) -> DwcpError:
     """The typed error `io` for an address that cannot be had. `host` is empty for all of them."""
     advice = {
         errno.EADDRINUSE: "use another port, or stop the process that is using this one",
@@ -325,18 +335,18 @@ def cannot_listen(host: str, port: int, error: OSError) -> DwcpError:
     }
     return DwcpError(
         ErrorCode.IO,
-        f"cannot listen on {host or 'any address'}, port {port}: {reason(error)}; "
+        f"cannot listen on {host or 'any address'}, port {port}: {describe_os_error(error)}; "
         + advice.get(error.errno or 0, "use an address of this host"),
     )
 
 
-def _left(error: DwcpError) -> bool:
+def _is_plain_disconnect(error: DwcpError) -> bool:
     """Whether the peer only went away, and TLS found nothing wrong with it."""
     return error.code is ErrorCode.CLOSED and not isinstance(error.__cause__, ssl.SSLError)
 
 
-def _bound(found: Resolved) -> socket.socket:
-    family, kind, protocol, address = found
+def _bind(resolved: ResolvedAddress) -> socket.socket:
+    family, kind, protocol, address = resolved
     sock = socket.socket(family, kind, protocol)
     try:
         sock.setblocking(False)
@@ -344,7 +354,7 @@ def _bound(found: Resolved) -> socket.socket:
         if family == socket.AF_INET6:
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
         # What has to be known before the handshake of TCP is inherited from here.
-        socket_options.apply(sock, SocketPlan())
+        socket_options.apply(sock, SocketOptions())
         sock.bind(address)
         sock.listen(BACKLOG_CONNECTIONS)
     except BaseException:

@@ -7,53 +7,53 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
-from dwcp_runtime.conftest import HERE, THERE
+from dwcp_runtime.conftest import LOCAL_NAME, REMOTE_NAME
 from dwcp_runtime.process.tls_context import load
 from dwcp_runtime.transport.connection import proxy
-from dwcp_runtime.transport.connection.connection_reports import Repeats
+from dwcp_runtime.transport.connection.connection_reports import EventThrottle
 from dwcp_runtime.transport.connection.dial import dial
 from dwcp_runtime.transport.connection.listen import ConnectionLimits, listen
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
-LOOP = "127.0.0.1"
+LOOPBACK = "127.0.0.1"
 
 
-async def echo(arrival):
-    arrival.welcome()
+async def echo(accepted):
+    accepted.mark_established()
     buffer = memoryview(bytearray(1))
-    while await arrival.channel.read_some(buffer):
-        await arrival.channel.send(buffer)
+    while await accepted.channel.read_some(buffer):
+        await accepted.channel.send(buffer)
 
 
-async def ask(channel):
+async def round_trip(channel):
     await channel.send(b"?")
-    answer = bytearray(1)
-    await channel.read_into(memoryview(answer))
-    return bytes(answer)
+    response = bytearray(1)
+    await channel.read_into(memoryview(response))
+    return bytes(response)
 
 
-async def until(holds):
-    while not holds():
+async def until(condition):
+    while not condition():
         await asyncio.sleep(0.01)
 
 
-class Place:
+class ListeningAgent:
     """An agent that listens and lets HERE in. `reports` has what it told, and `connect` is the way to it."""
 
     def __init__(self, tls_folder, stack, *, tls):
         self.stack = stack
         self.reports = []
-        self.contexts = load(tls_folder(THERE)) if tls else None
-        self.client = load(tls_folder(HERE)) if tls else None
+        self.contexts = load(tls_folder(REMOTE_NAME)) if tls else None
+        self.client = load(tls_folder(LOCAL_NAME)) if tls else None
 
-    async def open(self, handler=echo, *, allowed=(HERE,), **options):
+    async def open(self, handler=echo, *, allowed=(LOCAL_NAME,), **options):
         self.listener = await listen(
-            LOOP,
+            LOOPBACK,
             0,
             handler,
             contexts=(lambda: self.contexts) if self.contexts else None,
             allowed=lambda: allowed,
-            **{"report": lambda *told: self.reports.append(told), **options},
+            **{"report": lambda *report: self.reports.append(report), **options},
         )
         self.port = self.listener.port
         self.stack.push_async_callback(self.listener.close)
@@ -64,272 +64,278 @@ class Place:
         return [error.code for _, error, _ in self.reports]
 
     async def connect(self):
-        channel = await dial(LOOP, self.port, contexts=self.client)
+        channel = await dial(LOOPBACK, self.port, contexts=self.client)
         self.stack.callback(channel.close)
         return channel
 
-    def idle(self, count, *, each=1):
+    def open_idle_connections(self, count, *, per_address=1):
         """Connections that say nothing, from `each` ports of so many loopback addresses."""
-        for number in range(count * each):
-            source = f"127.77.0.{number // each + 1}", 0
+        for number in range(count * per_address):
+            source = f"127.77.0.{number // per_address + 1}", 0
             self.stack.enter_context(
-                socket.create_connection((LOOP, self.listener.port), source_address=source)
+                socket.create_connection((LOOPBACK, self.listener.port), source_address=source)
             )
 
 
 @pytest.fixture
-def place(tls_folder):
+def start_agent(tls_dir):
     """Opens places, which end with the test."""
 
     @asynccontextmanager
-    async def places():
+    async def factory():
         async with AsyncExitStack() as stack:
-            yield lambda handler=echo, *, tls=True, **options: Place(tls_folder, stack, tls=tls).open(
+            yield lambda handler=echo, *, tls=True, **options: ListeningAgent(tls_dir, stack, tls=tls).open(
                 handler, **options
             )
 
-    return places()
+    return factory()
 
 
-async def test_an_allowed_agent_is_served_and_known_by_its_name(place):
+async def test_allowed_peer_is_served_and_identified_by_its_certificate_name(start_agent):
     names = []
 
-    async def handler(arrival):
-        names.append(arrival.name)
-        await echo(arrival)
+    async def handler(accepted):
+        names.append(accepted.name)
+        await echo(accepted)
 
-    there = await place(handler)
-    assert await ask(await there.connect()) == b"?"
-    assert names == [HERE]
+    agent = await start_agent(handler)
+    assert await round_trip(await agent.connect()) == b"?"
+    assert names == [LOCAL_NAME]
 
 
-async def test_a_stranger_is_refused_in_the_protocols_words_and_never_reaches_the_handler(place):
+async def test_unauthorized_peer_is_refused_and_never_reaches_the_handler(start_agent):
     reached = []
 
     async def refuse(channel, error):
         await channel.send(b"E")
 
-    there = await place(reached.append, allowed=["somebody.else"], refuse=refuse)
-    channel = await there.connect()
-    assert await ask(channel) == b"E"
+    agent = await start_agent(reached.append, allowed=["somebody.else"], refuse=refuse)
+    channel = await agent.connect()
+    assert await round_trip(channel) == b"E"
     assert await channel.read_some(memoryview(bytearray(1))) == 0
     channel.close()
-    await until(lambda: there.listener.connections == 0)
-    assert (reached, there.codes) == ([], [ErrorCode.UNAUTHORISED])
+    await until(lambda: agent.listener.connection_count == 0)
+    assert (reached, agent.codes) == ([], [ErrorCode.UNAUTHORISED])
 
 
-async def test_the_allow_list_and_the_certificates_are_asked_for_every_connection(place, tls_folder):
+async def test_allow_list_and_certificates_are_reloaded_for_every_connection(start_agent, tls_dir):
     allowed = []
-    there = await place(allowed=allowed)
+    agent = await start_agent(allowed=allowed)
     with pytest.raises(DwcpError):
-        await ask(await there.connect())
-    allowed.append(HERE)
-    assert await ask(await there.connect()) == b"?"
-    there.contexts = load(tls_folder("renamed.test"))
-    assert (await there.connect()).peer_names == {"renamed.test"}
+        await round_trip(await agent.connect())
+    allowed.append(LOCAL_NAME)
+    assert await round_trip(await agent.connect()) == b"?"
+    agent.contexts = load(tls_dir("renamed.test"))
+    assert (await agent.connect()).peer_names == {"renamed.test"}
 
 
-async def test_strangers_beyond_the_bound_are_closed_unheard_and_the_others_live(place):
-    there = await place(limits=ConnectionLimits(strangers=3))
-    listener, loop = there.listener, asyncio.get_running_loop()
-    idle = [socket.create_connection((LOOP, listener.port)) for _ in range(3)]
-    await until(lambda: listener.strangers == 3)
+async def test_pending_connections_over_the_limit_are_closed_and_the_rest_stay_open(start_agent):
+    agent = await start_agent(limits=ConnectionLimits(max_pending=3))
+    listener, loop = agent.listener, asyncio.get_running_loop()
+    idle = [socket.create_connection((LOOPBACK, listener.port)) for _ in range(3)]
+    await until(lambda: listener.pending_count == 3)
     for _ in range(5):
-        with socket.create_connection((LOOP, listener.port)) as more:
+        with socket.create_connection((LOOPBACK, listener.port)) as more:
             more.setblocking(False)
             assert await loop.sock_recv(more, 1) == b""
-    assert (listener.turned_away, listener.strangers) == (5, 3)
+    assert (listener.rejected_count, listener.pending_count) == (5, 3)
     for sock in idle:
         sock.close()
-    await until(lambda: listener.strangers == 0)
-    assert await ask(await there.connect()) == b"?"
+    await until(lambda: listener.pending_count == 0)
+    assert await round_trip(await agent.connect()) == b"?"
 
 
-@pytest.mark.parametrize(("addresses", "each"), [(1, 300), (250, 1), (3, 100)])
-async def test_idle_connections_of_others_keep_no_agent_out(place, addresses, each):
-    there = await place(limits=ConnectionLimits(strangers=200))
-    await asyncio.to_thread(there.idle, addresses, each=each)
-    await until(lambda: there.listener.turned_away == addresses * each - 200)
-    for _ in range(3):
-        assert await ask(await there.connect()) == b"?"
-    assert there.listener.strangers <= 200
-    await there.listener.close()
-    told = [peer for peer, error, _ in there.reports if error.code is ErrorCode.LIMIT]
-    assert len(told) == 2, "the first, and the rest together"
-    assert all(peer.startswith("127.77.0.") for peer in told)
-
-
-async def test_where_all_have_one_address_idle_connections_make_room_after_a_while(place):
-    there = await place(limits=ConnectionLimits(strangers=20, patience_seconds=0.2))
-    there.idle(1, each=30)
-    await until(lambda: there.listener.turned_away == 10)
-    await asyncio.sleep(0.2)
-    assert await ask(await there.connect()) == b"?"
-
-
-async def test_an_agent_that_passes_connections_on_passes_none_on_that_says_nothing(place):
-    store = await place()
-    way = await place(tls=False, elsewhere=f"{LOOP}:{store.port}", limits=ConnectionLimits(strangers=20))
-    await asyncio.to_thread(way.idle, 1, each=30)
-    await until(lambda: way.listener.turned_away == 10)
-    way.client = store.client
-    channel = await way.connect()
-    assert await ask(channel) == b"?"
-    assert store.listener.connections == 1
-    channel.close()
-    await until(lambda: store.listener.connections == 0)
-
-
-async def test_who_was_refused_where_its_connection_is_passed_on_to_takes_no_place_for_long(
-    place, monkeypatch
+@pytest.mark.parametrize(("addresses", "per_address"), [(1, 300), (250, 1), (3, 100)])
+async def test_idle_connections_from_other_addresses_do_not_lock_out_an_agent(
+    start_agent, addresses, per_address
 ):
-    monkeypatch.setattr(proxy, "LEAVE_SECONDS", 0.1)
-    store = await place()
-    way = await place(tls=False, elsewhere=f"{LOOP}:{store.port}", limits=ConnectionLimits(total=20))
+    agent = await start_agent(limits=ConnectionLimits(max_pending=200))
+    await asyncio.to_thread(agent.open_idle_connections, addresses, per_address=per_address)
+    await until(lambda: agent.listener.rejected_count == addresses * per_address - 200)
+    for _ in range(3):
+        assert await round_trip(await agent.connect()) == b"?"
+    assert agent.listener.pending_count <= 200
+    await agent.listener.close()
+    reported_peers = [peer for peer, error, _ in agent.reports if error.code is ErrorCode.LIMIT]
+    assert len(reported_peers) == 2, "the first, and the rest together"
+    assert all(peer.startswith("127.77.0.") for peer in reported_peers)
+
+
+async def test_idle_connections_from_the_same_address_are_evicted_after_a_delay(start_agent):
+    agent = await start_agent(limits=ConnectionLimits(max_pending=20, evict_after_seconds=0.2))
+    agent.open_idle_connections(1, per_address=30)
+    await until(lambda: agent.listener.rejected_count == 10)
+    await asyncio.sleep(0.2)
+    assert await round_trip(await agent.connect()) == b"?"
+
+
+async def test_proxy_does_not_forward_silent_connections(start_agent):
+    store = await start_agent()
+    relay = await start_agent(
+        tls=False, proxy_to=f"{LOOPBACK}:{store.port}", limits=ConnectionLimits(max_pending=20)
+    )
+    await asyncio.to_thread(relay.open_idle_connections, 1, per_address=30)
+    await until(lambda: relay.listener.rejected_count == 10)
+    relay.client = store.client
+    channel = await relay.connect()
+    assert await round_trip(channel) == b"?"
+    assert store.listener.connection_count == 1
+    channel.close()
+    await until(lambda: store.listener.connection_count == 0)
+
+
+async def test_proxy_frees_the_slot_of_a_client_that_the_upstream_refused(start_agent, monkeypatch):
+    monkeypatch.setattr(proxy, "CLIENT_CLOSE_TIMEOUT_SECONDS", 0.1)
+    store = await start_agent()
+    relay = await start_agent(
+        tls=False, proxy_to=f"{LOOPBACK}:{store.port}", limits=ConnectionLimits(max_total=20)
+    )
     for _ in range(20):
-        refused = way.stack.enter_context(socket.create_connection((LOOP, way.port)))
+        refused = relay.stack.enter_context(socket.create_connection((LOOPBACK, relay.port)))
         refused.sendall(b"GET / HTTP/1.1")
     async with asyncio.timeout(20):
-        await until(lambda: len(store.reports) and not way.listener.connections)
-    way.client = store.client
-    assert await ask(await way.connect()) == b"?"
+        await until(lambda: len(store.reports) and not relay.listener.connection_count)
+    relay.client = store.client
+    assert await round_trip(await relay.connect()) == b"?"
 
 
-async def test_a_welcomed_peer_frees_the_place_of_a_stranger_but_counts_in_the_total(place):
-    there = await place(tls=False, limits=ConnectionLimits(strangers=1, total=2))
+async def test_established_connection_frees_its_pending_slot_but_counts_in_the_total(start_agent):
+    agent = await start_agent(tls=False, limits=ConnectionLimits(max_pending=1, max_total=2))
     for _ in range(2):
-        assert await ask(await there.connect()) == b"?"
-    assert (there.listener.strangers, there.listener.connections) == (0, 2)
+        assert await round_trip(await agent.connect()) == b"?"
+    assert (agent.listener.pending_count, agent.listener.connection_count) == (0, 2)
     with pytest.raises(DwcpError):
-        await ask(await there.connect())
+        await round_trip(await agent.connect())
 
 
 @pytest.mark.parametrize("tls", [True, False])
-async def test_who_does_not_speak_in_time_is_dropped_and_who_was_welcomed_is_not(place, tls):
-    async def handler(arrival):
-        await arrival.channel.read_into(memoryview(bytearray(1)))
-        await echo(arrival)
+async def test_handshake_timeout_closes_silent_connections_but_not_established_ones(start_agent, tls):
+    async def handler(accepted):
+        await accepted.channel.read_into(memoryview(bytearray(1)))
+        await echo(accepted)
 
-    there = await place(handler, tls=tls, limits=ConnectionLimits(greeting_seconds=0.3, error_seconds=0.0))
-    welcomed = await there.connect()
-    await welcomed.send(b"!")
-    with socket.create_connection((LOOP, there.port)) as silent:
+    agent = await start_agent(
+        handler, tls=tls, limits=ConnectionLimits(handshake_timeout_seconds=0.3, error_grace_seconds=0.0)
+    )
+    established = await agent.connect()
+    await established.send(b"!")
+    with socket.create_connection((LOOPBACK, agent.port)) as silent:
         silent.setblocking(False)
         with contextlib.suppress(ConnectionResetError):
             assert await asyncio.get_running_loop().sock_recv(silent, 1) == b""
-    assert there.codes == [ErrorCode.TIMEOUT]
+    assert agent.codes == [ErrorCode.TIMEOUT]
     await asyncio.sleep(0.3)
-    assert await ask(welcomed) == b"?"
+    assert await round_trip(established) == b"?"
 
 
-async def test_a_host_that_is_refused_by_each_of_its_connections_is_reported_once(place):
-    async def refuse(arrival):
-        raise DwcpError(ErrorCode.UNAUTHORISED, f"{arrival.channel.peer} is a stranger")
+async def test_repeated_refusals_of_one_host_are_reported_once(start_agent):
+    async def refuse(accepted):
+        raise DwcpError(ErrorCode.UNAUTHORISED, f"{accepted.channel.peer} is a stranger")
 
-    there = await place(refuse, tls=False)
-    there.listener._reports._repeats = Repeats(every=60.0)
+    agent = await start_agent(refuse, tls=False)
+    agent.listener._reporter._throttle = EventThrottle(interval=60.0)
     for _ in range(5):
         # It is closed after it was reported, or not.
         with contextlib.suppress(DwcpError):
-            assert await (await there.connect()).read_some(memoryview(bytearray(1))) == 0
-    assert there.codes == [ErrorCode.UNAUTHORISED]
+            assert await (await agent.connect()).read_some(memoryview(bytearray(1))) == 0
+    assert agent.codes == [ErrorCode.UNAUTHORISED]
 
 
-async def test_a_report_that_cannot_be_written_ends_no_listening(place):
+async def test_failing_report_callback_does_not_stop_the_listener(start_agent):
     codes = []
 
-    def full(peer, error, times):
+    def failing_report(peer, error, times):
         codes.append(error.code)
         raise OSError("no space left on device")
 
-    there = await place(tls=False, report=full)
-    listening, deaf = there.listener._sock, socket.socket()
-    deaf.setblocking(False)
-    there.listener._sock = deaf
+    agent = await start_agent(tls=False, report=failing_report)
+    listening, not_listening = agent.listener._sock, socket.socket()
+    not_listening.setblocking(False)
+    agent.listener._sock = not_listening
     await until(lambda: codes)
     # From now on it listens like the other one.
-    os.dup2(listening.fileno(), deaf.fileno())
+    os.dup2(listening.fileno(), not_listening.fileno())
     listening.close()
-    assert await ask(await there.connect()) == b"?"
+    assert await round_trip(await agent.connect()) == b"?"
     assert set(codes) == {ErrorCode.LIMIT}
 
 
 @pytest.mark.parametrize("tls", [True, False])
-async def test_who_leaves_before_he_was_welcomed_is_not_reported_and_who_leaves_later_is(place, tls):
-    async def handler(arrival):
-        await arrival.channel.read_into(memoryview(bytearray(1)))
-        arrival.welcome()
-        await arrival.channel.read_into(memoryview(bytearray(1)))
+async def test_disconnect_is_reported_only_for_established_connections(start_agent, tls):
+    async def handler(accepted):
+        await accepted.channel.read_into(memoryview(bytearray(1)))
+        accepted.mark_established()
+        await accepted.channel.read_into(memoryview(bytearray(1)))
 
-    there = await place(handler, tls=tls)
-    listener = there.listener
-    socket.create_connection((LOOP, listener.port)).close()
-    (await there.connect()).close()
-    reset = socket.create_connection((LOOP, listener.port))
+    agent = await start_agent(handler, tls=tls)
+    listener = agent.listener
+    socket.create_connection((LOOPBACK, listener.port)).close()
+    (await agent.connect()).close()
+    reset = socket.create_connection((LOOPBACK, listener.port))
     reset.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     reset.close()
-    guest = await there.connect()
-    await guest.send(b"!")
-    await until(lambda: (listener.strangers, listener.connections) == (0, 1))
-    assert there.codes == []
-    guest.close()
-    await until(lambda: listener.connections == 0)
-    assert there.codes == [ErrorCode.CLOSED]
+    client = await agent.connect()
+    await client.send(b"!")
+    await until(lambda: (listener.pending_count, listener.connection_count) == (0, 1))
+    assert agent.codes == []
+    client.close()
+    await until(lambda: listener.connection_count == 0)
+    assert agent.codes == [ErrorCode.CLOSED]
 
 
-async def test_a_stranger_whose_tls_does_not_fit_is_reported(place):
-    there = await place()
-    with socket.create_connection((LOOP, there.port)) as sock:
+async def test_tls_handshake_failure_is_reported(start_agent):
+    agent = await start_agent()
+    with socket.create_connection((LOOPBACK, agent.port)) as sock:
         # A greeting of TLS without anything in it.
         sock.sendall(b"\x16\x03\x03\x00\x04\x01\x00\x00\x00")
-        await until(lambda: bool(there.reports))
-    assert "failed with a TLS error" in there.reports[0][1].message
+        await until(lambda: bool(agent.reports))
+    assert "failed with a TLS error" in agent.reports[0][1].message
 
 
-async def test_a_mistake_of_the_handler_ends_its_connection_and_no_other(place):
-    async def handler(arrival):
-        await echo(arrival)
+async def test_handler_exception_closes_only_its_own_connection(start_agent):
+    async def handler(accepted):
+        await echo(accepted)
         raise KeyError("mistake")
 
-    there = await place(handler, tls=False)
-    first, second = await there.connect(), await there.connect()
-    assert await ask(second) == b"?"
-    await first.shut()
-    await until(lambda: bool(there.reports))
-    assert there.codes == [ErrorCode.INTERNAL]
-    assert await ask(second) == b"?"
+    agent = await start_agent(handler, tls=False)
+    first, second = await agent.connect(), await agent.connect()
+    assert await round_trip(second) == b"?"
+    await first.close_gracefully()
+    await until(lambda: bool(agent.reports))
+    assert agent.codes == [ErrorCode.INTERNAL]
+    assert await round_trip(second) == b"?"
 
 
-async def test_closing_ends_connections_after_their_grace_and_takes_no_more(place):
-    there = await place(tls=False)
-    channel = await there.connect()
-    assert await ask(channel) == b"?"
-    closing = asyncio.create_task(there.listener.close(grace=0.3))
+async def test_close_stops_accepting_and_ends_connections_after_the_grace_period(start_agent):
+    agent = await start_agent(tls=False)
+    channel = await agent.connect()
+    assert await round_trip(channel) == b"?"
+    closing = asyncio.create_task(agent.listener.close(grace=0.3))
     await asyncio.sleep(0.05)
-    assert await ask(channel) == b"?"
+    assert await round_trip(channel) == b"?"
     with pytest.raises(DwcpError, match="cannot be reached"):
-        await there.connect()
+        await agent.connect()
     await closing
     with pytest.raises(DwcpError):
-        await ask(channel)
+        await round_trip(channel)
 
 
-async def test_a_port_that_is_taken_is_a_typed_error(place):
-    there = await place(tls=False)
+async def test_port_in_use_raises_io_error(start_agent):
+    agent = await start_agent(tls=False)
     with pytest.raises(DwcpError, match="already in use; use another port") as caught:
-        await listen(LOOP, there.port, echo, contexts=None)
+        await listen(LOOPBACK, agent.port, echo, contexts=None)
     assert caught.value.code is ErrorCode.IO
 
 
-async def test_an_address_of_no_interface_is_told_as_one():
+async def test_non_local_address_error_suggests_an_address_of_this_host():
     with pytest.raises(DwcpError, match="use an address of this host") as caught:
         await listen("192.0.2.1", 0, echo, contexts=None)
     assert "unknown error" not in caught.value.message
 
 
-async def test_one_socket_takes_every_address():
+async def test_empty_host_listens_on_all_addresses():
     listener = await listen("", 0, echo, contexts=None)
-    channel = await dial(LOOP, listener.port, contexts=None)
-    assert await ask(channel) == b"?"
+    channel = await dial(LOOPBACK, listener.port, contexts=None)
+    assert await round_trip(channel) == b"?"
     channel.close()
     await listener.close()

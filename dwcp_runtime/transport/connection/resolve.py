@@ -7,7 +7,7 @@ import socket
 from typing import Any, NamedTuple
 
 
-class Resolved(NamedTuple):
+class ResolvedAddress(NamedTuple):
     """What a socket is made of, and its address."""
 
     family: int
@@ -16,17 +16,19 @@ class Resolved(NamedTuple):
     address: tuple[Any, ...]
 
 
-async def resolve(host: str, port: int, *, flags: int = 0) -> list[Resolved]:
+async def resolve(host: str, port: int, *, flags: int = 0) -> list[ResolvedAddress]:
     """All of them; without a host those of this machine. OSError, UnicodeError."""
     if "%" in host:
         # No name, so this asks nobody. uvloop forgets the interface of a link-local address, unless that is
         # written into it.
         flags |= socket.AI_NUMERICHOST
-        found: list[Any] = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=flags)
+        numeric_results: list[Any] = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=flags)
         return [
-            Resolved(family, kind, protocol, (f"{address[0]}%{address[3]}", *address[1:]))
-            for family, kind, protocol, _, address in found
+            ResolvedAddress(family, kind, protocol, (f"{address[0]}%{address[3]}", *address[1:]))
+            for family, kind, protocol, _, address in numeric_results
         ]
     loop = asyncio.get_running_loop()
-    answer = await loop.getaddrinfo(host or None, port, type=socket.SOCK_STREAM, flags=flags)
-    return [Resolved(family, kind, protocol, address) for family, kind, protocol, _, address in answer]
+    results = await loop.getaddrinfo(host or None, port, type=socket.SOCK_STREAM, flags=flags)
+    return [
+        ResolvedAddress(family, kind, protocol, address) for family, kind, protocol, _, address in results
+    ]

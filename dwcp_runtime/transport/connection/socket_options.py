@@ -11,10 +11,10 @@ from typing import Final
 SO_MAX_PACING_RATE: Final = 47
 """From Linux's asm-generic/socket.h; Python has no name for it."""
 
-_UNLIMITED: Final = (1 << 64) - 1
+_UNLIMITED_RATE: Final = (1 << 64) - 1
 """The pacing rate that the kernel takes for none."""
 
-UNSENT_BYTES: Final = 1 << 20
+MAX_UNSENT_BYTES: Final = 1 << 20
 """Bytes that the kernel may hold before they are sent (TCP_NOTSENT_LOWAT). It asks for more when half is
 left: 4 ms of a gigabit per second, which covers the event loop's own delays, while a block is still taken
 late."""
@@ -25,7 +25,7 @@ RECEIVE_WINDOW_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, kw_only=True)
-class SocketPlan:
+class SocketOptions:
     nodelay: bool = True
     congestion: str = "bbr"
     """The congestion control. A kernel that lacks it keeps its own."""
@@ -33,7 +33,7 @@ class SocketPlan:
     """Bytes; None leaves them to the kernel's own tuning."""
 
 
-def buffer_for(bytes_per_second: float, rtt: float, ceiling: int) -> int | None:
+def required_buffer_size(bytes_per_second: float, rtt: float, ceiling: int) -> int | None:
     """The size to ask for so that one stream can carry `bytes_per_second` over `rtt` seconds, or None.
 
     Twice the bandwidth-delay product: lost bytes stay in the buffer for another round trip. Asking for a
@@ -43,7 +43,7 @@ def buffer_for(bytes_per_second: float, rtt: float, ceiling: int) -> int | None:
     return product if product > ceiling else None
 
 
-def tuned_send_buffer(file: Path = Path("/proc/sys/net/ipv4/tcp_wmem")) -> int:
+def max_autotuned_send_buffer(file: Path = Path("/proc/sys/net/ipv4/tcp_wmem")) -> int:
     """The most bytes that the kernel's own tuning gives to a socket; 0 where that cannot be read."""
     try:
         return int(file.read_text(encoding="ascii").split()[-1])
@@ -51,28 +51,28 @@ def tuned_send_buffer(file: Path = Path("/proc/sys/net/ipv4/tcp_wmem")) -> int:
         return 0
 
 
-def apply(sock: socket.socket, plan: SocketPlan) -> None:
+def apply(sock: socket.socket, options: SocketOptions) -> None:
     """Ask for everything in `plan`. Never fails for what the kernel does not have.
 
     Buffers count only when asked for before the connection is made: the window's scale is agreed then.
     """
-    _ask(sock, socket.IPPROTO_TCP, socket.TCP_NODELAY, int(plan.nodelay))
+    _try_set(sock, socket.IPPROTO_TCP, socket.TCP_NODELAY, int(options.nodelay))
     if hasattr(socket, "TCP_CONGESTION"):
-        _ask(sock, socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, UNSENT_BYTES)
-        _ask(sock, socket.IPPROTO_TCP, socket.TCP_CONGESTION, plan.congestion.encode())
-    if plan.send_buffer is not None:
-        _ask(sock, socket.SOL_SOCKET, socket.SO_SNDBUF, plan.send_buffer)
+        _try_set(sock, socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, MAX_UNSENT_BYTES)
+        _try_set(sock, socket.IPPROTO_TCP, socket.TCP_CONGESTION, options.congestion.encode())
+    if options.send_buffer is not None:
+        _try_set(sock, socket.SOL_SOCKET, socket.SO_SNDBUF, options.send_buffer)
 
 
-def pace(sock: socket.socket, bytes_per_second: int | None) -> None:
+def set_pacing_rate(sock: socket.socket, bytes_per_second: int | None) -> None:
     """Limit what the kernel sends on a socket, at any time; None lifts it."""
-    rate = _UNLIMITED if bytes_per_second is None else bytes_per_second
+    rate = _UNLIMITED_RATE if bytes_per_second is None else bytes_per_second
     # Kernels before 4.20 take 32 bits, of which the highest value means no limit.
-    if not _ask(sock, socket.SOL_SOCKET, SO_MAX_PACING_RATE, struct.pack("=Q", rate)):
-        _ask(sock, socket.SOL_SOCKET, SO_MAX_PACING_RATE, struct.pack("=I", min(rate, 0xFFFFFFFF)))
+    if not _try_set(sock, socket.SOL_SOCKET, SO_MAX_PACING_RATE, struct.pack("=Q", rate)):
+        _try_set(sock, socket.SOL_SOCKET, SO_MAX_PACING_RATE, struct.pack("=I", min(rate, 0xFFFFFFFF)))
 
 
-def widen(sock: socket.socket, size: int) -> None:
+def widen_receive_window(sock: socket.socket, size: int) -> None:
     """Have the receive window of a connection start at up to `size` bytes, within the kernel's own tuning,
     which goes on from there. Tuning alone doubles the window once in a round trip that it measures itself,
     and a sender that doubles its rate as often waits for it.
@@ -80,11 +80,11 @@ def widen(sock: socket.socket, size: int) -> None:
     Wanting so many bytes at once is how to ask for it (tcp_set_rcvlowat of Linux's net/ipv4/tcp.c makes the
     buffer large enough, and does not shrink it). Asking for a buffer's size would end the tuning.
     """
-    _ask(sock, socket.SOL_SOCKET, socket.SO_RCVLOWAT, size)
-    _ask(sock, socket.SOL_SOCKET, socket.SO_RCVLOWAT, 1)
+    _try_set(sock, socket.SOL_SOCKET, socket.SO_RCVLOWAT, size)
+    _try_set(sock, socket.SOL_SOCKET, socket.SO_RCVLOWAT, 1)
 
 
-def congestion(sock: socket.socket) -> str:
+def congestion_control(sock: socket.socket) -> str:
     """The congestion control that the socket really has; empty where it is unknown."""
     if not hasattr(socket, "TCP_CONGESTION"):
         return ""
@@ -95,7 +95,7 @@ def congestion(sock: socket.socket) -> str:
     return name.split(b"\0", 1)[0].decode("ascii", "replace")
 
 
-def _ask(sock: socket.socket, level: int, option: int, value: int | bytes) -> bool:
+def _try_set(sock: socket.socket, level: int, option: int, value: int | bytes) -> bool:
     try:
         sock.setsockopt(level, option, value)
     except (OSError, OverflowError):

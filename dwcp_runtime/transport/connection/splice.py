@@ -14,43 +14,43 @@ _PIPE_BYTES: Final = 1 << 18
 """Room of a pipe, and so what is moved at once. With Linux's own 64 KiB it took 1.6 times the processor time.
 A user who isn't root gets 256 such pipes (pipe-user-pages-soft), and smaller ones after that."""
 
-_spare: Final[list[tuple[int, int]]] = []
+_idle_pipes: Final[list[tuple[int, int]]] = []
 """Empty pipes. A direction takes one while it moves bytes, and keeps it only where the receiver is slow."""
 
 
-async def ready_to_read(sock: socket.socket) -> None:
+async def wait_readable(sock: socket.socket) -> None:
     """Until something has come from the peer, or its end."""
     loop = asyncio.get_running_loop()
     await _wait(sock, loop.add_reader, loop.remove_reader)
 
 
-async def move(source: socket.socket, target: socket.socket, most: int | None = None) -> int:
+async def splice_bytes(source: socket.socket, target: socket.socket, max_bytes: int | None = None) -> int:
     """Everything from `source` to its end, or `most` bytes. How many. Neither may block. OSError."""
     moved = 0
-    while most is None or moved < most:
-        await ready_to_read(source)
-        out_of, into = _spare.pop() if _spare else _pipe()
-        left = 0
+    while max_bytes is None or moved < max_bytes:
+        await wait_readable(source)
+        read_end, write_end = _idle_pipes.pop() if _idle_pipes else _new_pipe()
+        buffered = 0
         try:
             with contextlib.suppress(BlockingIOError):
-                while most is None or moved < most:
-                    count = _PIPE_BYTES if most is None else min(_PIPE_BYTES, most - moved)
-                    left = os.splice(source.fileno(), into, count)
-                    if not left:
+                while max_bytes is None or moved < max_bytes:
+                    count = _PIPE_BYTES if max_bytes is None else min(_PIPE_BYTES, max_bytes - moved)
+                    buffered = os.splice(source.fileno(), write_end, count)
+                    if not buffered:
                         return moved
-                    moved += left
-                    while left:
-                        left -= await _push(out_of, target, left)
+                    moved += buffered
+                    while buffered:
+                        buffered -= await _drain_pipe(read_end, target, buffered)
         finally:
-            if left:
-                os.close(out_of)
-                os.close(into)
+            if buffered:
+                os.close(read_end)
+                os.close(write_end)
             else:
-                _spare.append((out_of, into))
+                _idle_pipes.append((read_end, write_end))
     return moved
 
 
-def _pipe() -> tuple[int, int]:
+def _new_pipe() -> tuple[int, int]:
     """A new one: the end to read from, and the end to write to."""
     ends = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
     with contextlib.suppress(OSError):
@@ -58,10 +58,10 @@ def _pipe() -> tuple[int, int]:
     return ends
 
 
-async def _push(out_of: int, target: socket.socket, count: int) -> int:
+async def _drain_pipe(read_end: int, target: socket.socket, count: int) -> int:
     while True:
         try:
-            return os.splice(out_of, target.fileno(), count)
+            return os.splice(read_end, target.fileno(), count)
         except BlockingIOError:
             loop = asyncio.get_running_loop()
             await _wait(target, loop.add_writer, loop.remove_writer)

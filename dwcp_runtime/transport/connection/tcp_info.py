@@ -7,18 +7,18 @@ import struct
 from dataclasses import dataclass
 from typing import Final
 
-NEAR_SECONDS: Final = 0.002
+MAX_NEAR_RTT_SECONDS: Final = 0.002
 """Longest round trip of a near path in seconds: one within a rack or a building."""
 
 _LAYOUT: Final = struct.Struct("=16x I 4x I 40x I 28x I 16x Q 16x I I 4x I 8x Q Q Q I 4x Q Q")
 """By Linux's include/uapi/linux/tcp.h, which only ever appends. A shorter struct is that of an older kernel;
 what it lacks is 0."""
 
-_MIN_RTT: Final = 6
-_TIMES: Final = (2, _MIN_RTT, 8, 9, 10)
+_MIN_RTT_INDEX: Final = 6
+_TIME_FIELD_INDEXES: Final = (2, _MIN_RTT_INDEX, 8, 9, 10)
 """The places of fields that are times."""
 
-_SECONDS: Final = 1e-6
+_SECONDS_PER_MICROSECOND: Final = 1e-6
 """The kernel counts microseconds."""
 
 _U32: Final = (1 << 32) - 1
@@ -56,8 +56,8 @@ class TcpInfo:
     bytes_retrans: int
 
     @property
-    def near(self) -> bool:
-        return 0 < self.min_rtt <= NEAR_SECONDS
+    def is_near(self) -> bool:
+        return 0 < self.min_rtt <= MAX_NEAR_RTT_SECONDS
 
     def bytes_delivered_since(self, before: TcpInfo) -> int:
         """Since an earlier look at the same connection, the last segment counted as full."""
@@ -69,11 +69,11 @@ class TcpInfo:
 
 def parse(data: bytes) -> TcpInfo:
     fields = list(_LAYOUT.unpack(data[: _LAYOUT.size].ljust(_LAYOUT.size, b"\0")))
-    if fields[_MIN_RTT] == _U32:
+    if fields[_MIN_RTT_INDEX] == _U32:
         # A kernel that has no sample yet says all ones.
-        fields[_MIN_RTT] = 0
-    for place in _TIMES:
-        fields[place] *= _SECONDS
+        fields[_MIN_RTT_INDEX] = 0
+    for index in _TIME_FIELD_INDEXES:
+        fields[index] *= _SECONDS_PER_MICROSECOND
     return TcpInfo(*fields)
 
 

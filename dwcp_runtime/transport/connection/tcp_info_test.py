@@ -27,7 +27,7 @@ TIMES = {"rtt", "min_rtt", "busy_time", "rwnd_limited", "sndbuf_limited"}
 
 
 @pytest.mark.parametrize("length", [0, 72, 160, 216, 300])
-def test_each_field_is_read_from_its_place_in_its_unit_as_far_as_the_kernel_has_it(length):
+def test_parse_converts_each_field_and_reads_missing_fields_as_zero(length):
     data = bytearray(300)
     for number, (offset, kind) in enumerate(OFFSETS.values(), 1):
         struct.pack_into(f"={kind}", data, offset, number * 1_000_000)
@@ -37,17 +37,17 @@ def test_each_field_is_read_from_its_place_in_its_unit_as_far_as_the_kernel_has_
         assert getattr(info, name) == pytest.approx(value if offset < length else 0)
 
 
-def test_a_kernel_without_a_sample_of_the_least_rtt_says_so_by_all_ones():
+def test_min_rtt_of_all_ones_means_no_sample():
     assert parse(b"\xff" * 300).min_rtt == 0
 
 
-def test_the_kernel_counts_what_a_connection_carried():
+def test_read_reports_bytes_sent_and_returns_none_for_a_closed_socket():
     left, right = tcp_pair()
     with left, right:
         left.sendall(bytes(10_000))
-        have = 0
-        while have < 10_000:
-            have += len(right.recv(65536))
+        received = 0
+        while received < 10_000:
+            received += len(right.recv(65536))
         assert tcp_info.read(left).bytes_sent == 10_000
         assert tcp_info.read(left).mss > 500
     assert tcp_info.read(left) is None

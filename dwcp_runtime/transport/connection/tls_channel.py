@@ -16,8 +16,8 @@ from typing import Final, cast
 
 from dwcp_runtime.encoding.block_digest import Bytes
 from dwcp_runtime.encoding.page_buffer import page_buffer
-from dwcp_runtime.transport.connection.channel import Channel, closed, flat
-from dwcp_runtime.transport.connection.tls_errors import tls_failure
+from dwcp_runtime.transport.connection.channel import Channel, as_byte_views, closed_error
+from dwcp_runtime.transport.connection.tls_errors import from_ssl_error
 from dwcp_runtime.transport.connection.tls_identity import dns_names
 from dwcp_runtime.transport.wire.limits import PREAMBLE
 
@@ -28,7 +28,7 @@ RECEIVE_CHUNK_BYTES: Final = 1 << 19
 """Bytes read from the kernel before they are decrypted: half a block, so that few wakeups are needed for one,
 and little enough to stay in the cache of a core."""
 
-RECORD_BYTES: Final = (1 << 14) + 256
+MAX_RECORD_BYTES: Final = (1 << 14) + 256
 """Bytes of the longest record on the wire, without its header (RFC 8446, section 5.2)."""
 
 
@@ -42,9 +42,9 @@ class TlsChannel(Channel):
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=server_side)
         # OpenSSL's state is for one thread at a time, and a task may read while a thread sends.
         self._tls_lock = threading.Lock()
-        self._writing = asyncio.Lock()
+        self._write_lock = asyncio.Lock()
         self._names: frozenset[str] = frozenset()
-        self.opening = b""
+        self.first_bytes = b""
         """The first bytes that came in the handshake."""
 
     @property
@@ -63,76 +63,76 @@ class TlsChannel(Channel):
                 break
             except ssl.SSLWantReadError:
                 await self._flush()
-                scratch = _scratch()
+                scratch = _scratch_buffer()
                 count = await self._receive(scratch)
-                self.opening = self.opening or bytes(scratch[: min(count, PREAMBLE)])
-                self._bring(scratch, count)
+                self.first_bytes = self.first_bytes or bytes(scratch[: min(count, PREAMBLE)])
+                self._feed_ciphertext(scratch, count)
             except ssl.SSLError as error:
-                raise tls_failure(error, self.peer) from error
+                raise from_ssl_error(error, self.peer) from error
         await self._flush()
         self._names = dns_names(self._tls.getpeercert())
 
     async def read_some(self, view: memoryview) -> int:
-        have = await super().read_some(view)
-        if self._outgoing.pending and self._borrower is None and not self._writing.locked():
+        filled = await super().read_some(view)
+        if self._outgoing.pending and self._borrower is None and not self._write_lock.locked():
             # Such as that OpenSSL has new keys. While somebody sends, that goes with the next record: between
             # two parts of one it would break it. Nothing of what arrives waits for it.
-            async with self._writing:
+            async with self._write_lock:
                 await self._flush()
-        return have
+        return filled
 
     async def send(self, *buffers: Bytes) -> None:
-        async with self._writing:
+        async with self._write_lock:
             await super().send(*buffers)
 
-    def _take(self, view: memoryview, waited: bool) -> int | None:
-        have = self._decrypted(view)
-        if have is None and waited:
-            scratch = _scratch()
-            if (count := self._pull(scratch)) is not None:
-                self._bring(scratch, count)
-                have = self._decrypted(view)
-        return have
+    def _try_read(self, view: memoryview, waited: bool) -> int | None:
+        filled = self._try_decrypt(view)
+        if filled is None and waited:
+            scratch = _scratch_buffer()
+            if (count := self._try_recv(scratch)) is not None:
+                self._feed_ciphertext(scratch, count)
+                filled = self._try_decrypt(view)
+        return filled
 
-    def _pieces(self, buffers: tuple[Bytes, ...]) -> Iterable[list[memoryview]]:
-        for buffer in flat(buffers):
+    def _wire_chunks(self, buffers: tuple[Bytes, ...]) -> Iterable[list[memoryview]]:
+        for buffer in as_byte_views(buffers):
             for start in range(0, len(buffer), SEND_CHUNK_BYTES):
-                yield [self._encrypted(buffer[start : start + SEND_CHUNK_BYTES])]
+                yield [self._encrypt(buffer[start : start + SEND_CHUNK_BYTES])]
 
-    def _decrypted(self, view: memoryview) -> int | None:
+    def _try_decrypt(self, view: memoryview) -> int | None:
         """What can be decrypted now, 0 at the end; None when OpenSSL needs more first."""
         if self._closed:
             # What is left would go into memory that may have another use by now.
-            raise self._gone()
+            raise self._local_close_error()
         try:
             with self._tls_lock:
                 return self._decrypt(view)
         except ssl.SSLWantReadError:
             return None
         except ssl.SSLError as error:
-            raise tls_failure(error, self.peer) from error
+            raise from_ssl_error(error, self.peer) from error
 
-    def _least(self, view: memoryview) -> int:
+    def _min_expected_bytes(self, view: memoryview) -> int:
         """Bytes that are on their way for sure. OpenSSL may have taken a part of a record already."""
-        return max(1, len(view) - RECORD_BYTES - self._incoming.pending)
+        return max(1, len(view) - MAX_RECORD_BYTES - self._incoming.pending)
 
     def _decrypt(self, view: memoryview) -> int:
         """As much as is there: OpenSSL gives a record of 16 KiB at a time."""
         read = cast(Callable[[int, memoryview], int], self._tls.read)
-        have, size = 0, len(view)
-        while have < size:
+        filled, size = 0, len(view)
+        while filled < size:
             try:
-                count = read(size - have, view[have:])
+                count = read(size - filled, view[filled:])
             except ssl.SSLWantReadError:
-                if have:
-                    return have
+                if filled:
+                    return filled
                 raise
             if not count:
-                return have
-            have += count
-        return have
+                return filled
+            filled += count
+        return filled
 
-    def _encrypted(self, view: memoryview) -> memoryview:
+    def _encrypt(self, view: memoryview) -> memoryview:
         """`view` as records, behind what OpenSSL itself had to say."""
         try:
             with self._tls_lock:
@@ -140,18 +140,18 @@ class TlsChannel(Channel):
                     view = view[self._tls.write(view) :]
                 return memoryview(self._outgoing.read())
         except ssl.SSLError as error:
-            raise tls_failure(error, self.peer) from error
+            raise from_ssl_error(error, self.peer) from error
 
-    def _bring(self, scratch: memoryview, count: int) -> None:
+    def _feed_ciphertext(self, scratch: memoryview, count: int) -> None:
         if not count:
-            raise closed(self.peer, "was interrupted by the peer or the network")
+            raise closed_error(self.peer, "was interrupted by the peer or the network")
         self._incoming.write(scratch[:count])
 
     async def _flush(self) -> None:
         if self._outgoing.pending:
             await self._transmit([memoryview(self._outgoing.read())])
 
-    async def _send_end(self) -> None:
+    async def _send_close_notify(self) -> None:
         # `unwrap` says close_notify. After a failed handshake it cannot, but the alert that tells the peer
         # why must still be sent.
         with contextlib.suppress(ssl.SSLError):
@@ -162,7 +162,7 @@ class TlsChannel(Channel):
 _local = threading.local()
 
 
-def _scratch() -> memoryview:
+def _scratch_buffer() -> memoryview:
     """Where bytes from the kernel lie until OpenSSL has copied them, before anything else is waited for: one
     for all channels of a thread."""
     if not hasattr(_local, "scratch"):

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager, closing
 
 import pytest
 
-from dwcp_runtime.conftest import HERE, THERE
+from dwcp_runtime.conftest import LOCAL_NAME, REMOTE_NAME
 from dwcp_runtime.process.tls_context import load
 from dwcp_runtime.transport.conftest import tcp_pair
 from dwcp_runtime.transport.connection.channel import SMALL_READ_BYTES, PlainChannel
@@ -14,7 +14,7 @@ from dwcp_runtime.transport.connection.tls_channel import TlsChannel
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
-async def secure(channel):
+async def handshake_or_error(channel):
     """A handshake, and the first read, in which a dialler learns what the other end thinks of it."""
     try:
         await channel.handshake()
@@ -22,84 +22,89 @@ async def secure(channel):
         await channel.read_into(memoryview(bytearray(1)))
         return channel
     except DwcpError as error:
-        await channel.shut(linger=0.2)
+        await channel.close_gracefully(linger=0.2)
         return error
 
 
-async def meet(client, server_folder):
+async def connect_pair(client, server_dir):
     """What both ends find; `client` is the dialler's context, or the folder that it comes from."""
     left, right = tcp_pair()
     context = client if isinstance(client, ssl.SSLContext) else load(client).client
     return await asyncio.gather(
-        secure(TlsChannel(left, context, server_side=False)),
-        secure(TlsChannel(right, load(server_folder).server, server_side=True)),
+        handshake_or_error(TlsChannel(left, context, server_side=False)),
+        handshake_or_error(TlsChannel(right, load(server_dir).server, server_side=True)),
     )
 
 
 @pytest.fixture
-def pair(tls_folder):
+def pair(tls_dir):
     @asynccontextmanager
     async def connected():
-        left, right = await meet(tls_folder(HERE), tls_folder(THERE))
+        left, right = await connect_pair(tls_dir(LOCAL_NAME), tls_dir(REMOTE_NAME))
         with closing(left), closing(right):
             yield left, right
 
     return connected()
 
 
-async def test_an_orderly_end_is_read_as_the_end_and_a_cut_as_an_error(tls_folder):
-    left, right = await meet(tls_folder(HERE), tls_folder(THERE))
-    shutting = asyncio.create_task(left.shut())
+async def test_close_notify_is_end_of_stream_and_truncation_is_an_error(tls_dir):
+    left, right = await connect_pair(tls_dir(LOCAL_NAME), tls_dir(REMOTE_NAME))
+    closing_task = asyncio.create_task(left.close_gracefully())
     assert await right.read_some(memoryview(bytearray(1))) == 0
     right.close()
-    await shutting
+    await closing_task
 
-    left, right = await meet(tls_folder(HERE), tls_folder(THERE))
+    left, right = await connect_pair(tls_dir(LOCAL_NAME), tls_dir(REMOTE_NAME))
     left.close()
     with pytest.raises(DwcpError, match="closed: "):
         await right.read_some(memoryview(bytearray(1)))
     right.close()
 
 
-async def test_what_was_received_before_a_channel_was_closed_is_read_no_more(pair):
+async def test_buffered_data_cannot_be_read_after_close(pair):
     left, right = pair
     await left.send(bytes(2 * SMALL_READ_BYTES))
     await right.read_into(memoryview(bytearray(10)))
     right.close()
-    for read in (lambda view: right.read_some(view), lambda view: asyncio.to_thread(right.read_now, view, 1)):
+    for read in (
+        lambda view: right.read_some(view),
+        lambda view: asyncio.to_thread(right.read_blocking, view, 1),
+    ):
         with pytest.raises(DwcpError, match="closed: "):
             await read(memoryview(bytearray(10)))
 
 
-async def test_a_dialler_without_a_certificate_is_refused_and_both_ends_say_so(tls_folder):
-    folder = tls_folder(THERE)
-    bare = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    bare.check_hostname = False
-    bare.load_verify_locations(folder / "ca.crt")
-    left, right = await meet(bare, folder)
+async def test_client_without_a_certificate_is_refused_with_an_error_on_both_sides(tls_dir):
+    directory = tls_dir(REMOTE_NAME)
+    without_certificate = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    without_certificate.check_hostname = False
+    without_certificate.load_verify_locations(directory / "ca.crt")
+    left, right = await connect_pair(without_certificate, directory)
     assert left.code is right.code is ErrorCode.UNAUTHORISED
     assert "presented no certificate" in right.message
     assert "because none was presented" in left.message
 
 
-async def test_a_peer_of_tls_1_2_is_refused(tls_folder):
-    folder = tls_folder(THERE)
-    old = load(folder).client
+async def test_tls_1_2_peer_is_refused(tls_dir):
+    directory = tls_dir(REMOTE_NAME)
+    old = load(directory).client
     old.minimum_version = old.maximum_version = ssl.TLSVersion.TLSv1_2
-    left, right = await meet(old, folder)
+    left, right = await connect_pair(old, directory)
     assert left.code is right.code is ErrorCode.VERSION
 
 
-@pytest.mark.parametrize("words", [b"DWCP\1\1\0\0", b"GET / HTTP/1.1\r\n\r\n", bytes(64), b"\xff" * 64])
-async def test_a_plain_peer_gets_a_typed_error_and_no_hang(tls_folder, words):
+@pytest.mark.parametrize("first_bytes", [b"DWCP\1\1\0\0", b"GET / HTTP/1.1\r\n\r\n", bytes(64), b"\xff" * 64])
+async def test_plaintext_peer_fails_the_handshake_without_hanging(tls_dir, first_bytes):
     left, right = tcp_pair()
     with closing(PlainChannel(left)) as plain:
-        await plain.send(words)
-        outcome = await secure(TlsChannel(right, load(tls_folder(THERE)).server, server_side=True))
+        await plain.send(first_bytes)
+        outcome = await handshake_or_error(
+            TlsChannel(right, load(tls_dir(REMOTE_NAME)).server, server_side=True)
+        )
     assert outcome.code in (ErrorCode.NOT_DWCP, ErrorCode.VERSION)
 
 
-async def test_a_byte_changed_on_the_way_is_corrupt_and_ends_sending_too(pair):
+async def test_modified_record_is_corrupt_and_also_fails_later_sends(pair):
     left, right = pair
     left._tls.write(bytes(1000))
     record = bytearray(left._outgoing.read())
@@ -111,13 +116,13 @@ async def test_a_byte_changed_on_the_way_is_corrupt_and_ends_sending_too(pair):
         await right.send(b"?")
 
 
-async def test_channels_of_one_event_loop_do_not_mix_what_they_receive(tls_folder):
-    pairs = [await meet(tls_folder(HERE), tls_folder(THERE)) for _ in range(4)]
+async def test_channels_sharing_a_scratch_buffer_do_not_mix_their_data(tls_dir):
+    pairs = [await connect_pair(tls_dir(LOCAL_NAME), tls_dir(REMOTE_NAME)) for _ in range(4)]
     data = [os.urandom(700_000) for _ in pairs]
-    got = [bytearray(700_000) for _ in pairs]
+    received = [bytearray(700_000) for _ in pairs]
     sending = [left.send(content) for (left, _), content in zip(pairs, data, strict=True)]
-    reading = [right.read_into(memoryview(into)) for (_, right), into in zip(pairs, got, strict=True)]
+    reading = [right.read_into(memoryview(into)) for (_, right), into in zip(pairs, received, strict=True)]
     await asyncio.gather(*sending, *reading)
     for channel in itertools.chain(*pairs):
         channel.close()
-    assert got == data
+    assert received == data

@@ -5,10 +5,10 @@ from __future__ import annotations
 import ssl
 from typing import Final
 
-from dwcp_runtime.transport.connection.channel import closed
+from dwcp_runtime.transport.connection.channel import closed_error
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
-_VERIFY: Final[dict[int, tuple[str, str]]] = {
+_VERIFY_ERRORS: Final[dict[int, tuple[str, str]]] = {
     9: ("is not valid yet", "check the clocks on both sides"),
     10: ("has expired", "renew it, and check the clocks on both sides"),
     18: ("is self-signed", "give the peer a certificate signed by a CA in ca.crt"),
@@ -38,34 +38,43 @@ _ALERTS: Final[dict[str, tuple[str, str]]] = {
 }
 """By the alert's name in RFC 8446, section 6.2: what the peer holds against this side's certificate."""
 
-_VERSION: Final = ("UNSUPPORTED_PROTOCOL", "ALERT_PROTOCOL_VERSION", "NO_PROTOCOLS_AVAILABLE")
-_NO_TLS: Final = ("WRONG_VERSION_NUMBER", "HTTP_REQUEST", "HTTPS_PROXY_REQUEST", "RECORD_LAYER_FAILURE")
-_CORRUPT: Final = ("DECRYPTION_FAILED_OR_BAD_RECORD_MAC", "ALERT_BAD_RECORD_MAC", "BAD_RECORD_TYPE")
+_VERSION_REASONS: Final = ("UNSUPPORTED_PROTOCOL", "ALERT_PROTOCOL_VERSION", "NO_PROTOCOLS_AVAILABLE")
+_NO_TLS_REASONS: Final = (
+    "WRONG_VERSION_NUMBER",
+    "HTTP_REQUEST",
+    "HTTPS_PROXY_REQUEST",
+    "RECORD_LAYER_FAILURE",
+)
+_CORRUPT_REASONS: Final = ("DECRYPTION_FAILED_OR_BAD_RECORD_MAC", "ALERT_BAD_RECORD_MAC", "BAD_RECORD_TYPE")
 
 
-def tls_failure(error: ssl.SSLError, peer: str) -> DwcpError:
+def from_ssl_error(error: ssl.SSLError, peer: str) -> DwcpError:
     if isinstance(error, ssl.SSLCertVerificationError):
-        what, advice = _VERIFY.get(
+        problem, advice = _VERIFY_ERRORS.get(
             error.verify_code, (f"is not acceptable ({error.verify_message})", "reissue it")
         )
-        return _unauthorised(f"the certificate of {peer} {what}: {advice}")
+        return _unauthorised(f"the certificate of {peer} {problem}: {advice}")
     if isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError):
-        return closed(peer, "was interrupted by the peer or the network")
+        return closed_error(peer, "was interrupted by the peer or the network")
     name = error.reason or ""
     if "PEER_DID_NOT_RETURN_A_CERTIFICATE" in name:
         return _unauthorised(f"{peer} presented no certificate: give it one signed by a CA in ca.crt")
-    for alert, (what, advice) in _ALERTS.items():
+    for alert, (problem, advice) in _ALERTS.items():
         if name.endswith(f"ALERT_{alert}"):
-            return _unauthorised(f"{peer} rejected this side's certificate {what}".rstrip() + f": {advice}")
-    if any(word in name for word in _VERSION):
+            return _unauthorised(
+                f"{peer} rejected this side's certificate {problem}".rstrip() + f": {advice}"
+            )
+    if any(marker in name for marker in _VERSION_REASONS):
         return DwcpError(ErrorCode.VERSION, f"{peer} does not support TLS 1.3: upgrade it")
-    if any(word in name for word in _NO_TLS):
+    if any(marker in name for marker in _NO_TLS_REASONS):
         return DwcpError(
             ErrorCode.NOT_DWCP, f"{peer} does not use TLS: use certificates on both sides or on neither"
         )
-    if any(word in name for word in _CORRUPT):
+    if any(marker in name for marker in _CORRUPT_REASONS):
         return DwcpError(ErrorCode.CORRUPT, f"a TLS record from or to {peer} was modified in transit")
-    return closed(peer, f"failed with a TLS error: {name.lower().replace('_', ' ') or 'unknown reason'}")
+    return closed_error(
+        peer, f"failed with a TLS error: {name.lower().replace('_', ' ') or 'unknown reason'}"
+    )
 
 
 def _unauthorised(message: str) -> DwcpError:

@@ -2,14 +2,14 @@ import ssl
 
 import pytest
 
-from dwcp_runtime.transport.connection.tls_errors import tls_failure
+from dwcp_runtime.transport.connection.tls_errors import from_ssl_error
 from dwcp_runtime.transport.wire.errors import ErrorCode
 
 
-def failure(reason):
+def translate(reason):
     error = ssl.SSLError(1, f"[SSL: {reason}] text")
     error.reason = reason
-    return tls_failure(error, "10.0.0.1:9")
+    return from_ssl_error(error, "10.0.0.1:9")
 
 
 @pytest.mark.parametrize(
@@ -31,21 +31,21 @@ def failure(reason):
         (None, ErrorCode.CLOSED),
     ],
 )
-def test_each_reason_of_openssl_has_its_code_and_names_the_peer(reason, code):
-    error = failure(reason)
+def test_openssl_reason_maps_to_an_error_code_and_names_the_peer(reason, code):
+    error = translate(reason)
     assert error.code is code
     assert "10.0.0.1:9" in error.message
 
 
 @pytest.mark.parametrize(
-    ("number", "words"),
+    ("verify_code", "expected_text"),
     [(9, "not valid yet"), (10, "has expired"), (20, "not in ca.crt"), (26, "key usage"), (99, "odd")],
 )
-def test_each_finding_about_a_certificate_says_what_to_do(number, words):
+def test_certificate_verification_error_includes_a_remedy(verify_code, expected_text):
     error = ssl.SSLCertVerificationError(1, "text")
-    error.verify_code, error.verify_message = number, "odd"
-    found = tls_failure(error, "10.0.0.1:9")
-    assert found.code is ErrorCode.UNAUTHORISED
-    assert not found.retryable
-    assert words in found.message
-    assert found.message.rsplit(": ", 1)[1]
+    error.verify_code, error.verify_message = verify_code, "odd"
+    translated = from_ssl_error(error, "10.0.0.1:9")
+    assert translated.code is ErrorCode.UNAUTHORISED
+    assert not translated.retryable
+    assert expected_text in translated.message
+    assert translated.message.rsplit(": ", 1)[1]

@@ -11,7 +11,7 @@ from typing import Any
 
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
-_NAMES_SHOWN = 4
+_MAX_NAMES_SHOWN = 4
 """Names that a message lists before it says how many more there are."""
 
 
@@ -27,41 +27,41 @@ def authorise(names: frozenset[str], allowed: Iterable[str], peer: str) -> str:
     `names` are those of its certificate, `allowed` the names that may, `peer` its address for the message.
     Raises `unauthorised` for a stranger. If several names are allowed, the first in order of `allowed`.
     """
-    wanted = [name.lower() for name in allowed]
-    for name in wanted:
+    allowed_names = [name.lower() for name in allowed]
+    for name in allowed_names:
         if name in names:
             return name
-    raise _not_allowed(names, peer, _shown(wanted))
+    raise _not_allowed_error(names, peer, _format_names(allowed_names))
 
 
-def refusal(names: frozenset[str], peer: str) -> DwcpError:
+def refusal_error(names: frozenset[str], peer: str) -> DwcpError:
     """The error to send to a peer that `authorise` rejected. It does not disclose the allowed names."""
-    return _not_allowed(names, peer, "only other names")
+    return _not_allowed_error(names, peer, "only other names")
 
 
-def _not_allowed(names: frozenset[str], peer: str, allowed: str) -> DwcpError:
+def _not_allowed_error(names: frozenset[str], peer: str, allowed: str) -> DwcpError:
     return DwcpError(
         ErrorCode.UNAUTHORISED,
-        f"{peer} has a valid certificate for {_shown(names)}, but this side allows {allowed}: add "
+        f"{peer} has a valid certificate for {_format_names(names)}, but this side allows {allowed}: add "
         "the peer's region to this agent's peers, allow the name with `dwcp receive --allow`, or give the "
         "peer a certificate with its agent name",
     )
 
 
-def require(names: frozenset[str], expected: Collection[str], peer: str) -> None:
+def require_expected_name(names: frozenset[str], expected: Collection[str], peer: str) -> None:
     """Raise `unauthorised` unless a peer with these names is one of `expected`."""
     if names.isdisjoint(name.lower() for name in expected):
         raise DwcpError(
             ErrorCode.UNAUTHORISED,
-            f"{peer} has a valid certificate for {_shown(names)}, but {_shown(expected)} was expected: the "
+            f"{peer} has a valid certificate for {_format_names(names)}, but {_format_names(expected)} was expected: the "
             "endpoint points to another agent; correct the endpoint or its certificate, or set the "
             "expected name with `dwcp send --peer`",
         )
 
 
-def _shown(names: Iterable[str]) -> str:
+def _format_names(names: Iterable[str]) -> str:
     ordered = sorted(names)
     if not ordered:
         return "no DNS name"
-    more = len(ordered) - _NAMES_SHOWN
-    return ", ".join(ordered[:_NAMES_SHOWN]) + (f" and {more} more" if more > 0 else "")
+    more = len(ordered) - _MAX_NAMES_SHOWN
+    return ", ".join(ordered[:_MAX_NAMES_SHOWN]) + (f" and {more} more" if more > 0 else "")

@@ -1,13 +1,13 @@
 import pytest
 
-from dwcp_runtime.transport.connection.tls_identity import authorise, dns_names, require
+from dwcp_runtime.transport.connection.tls_identity import authorise, dns_names, require_expected_name
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 EAST = "east.production.dwcp.novacron.io"
 WEST = "west.production.dwcp.novacron.io"
 
 
-def test_only_dns_names_count_and_case_does_not():
+def test_dns_names_are_lowercased_and_other_name_types_are_ignored():
     certificate = {
         "subject": ((("commonName", WEST),),),
         "subjectAltName": (("DNS", EAST.upper()), ("IP Address", "10.0.0.1"), ("URI", WEST)),
@@ -16,7 +16,7 @@ def test_only_dns_names_count_and_case_does_not():
     assert dns_names(None) == dns_names({}) == frozenset()
 
 
-def test_a_peer_comes_in_by_an_allowed_name_among_others():
+def test_authorise_accepts_a_certificate_with_one_allowed_name():
     assert authorise(frozenset({EAST, "localhost"}), [WEST, EAST.upper()], "10.0.0.1:9") == EAST
 
 
@@ -33,25 +33,25 @@ def test_a_peer_comes_in_by_an_allowed_name_among_others():
         tuple(f"n{number}.example" for number in range(1000)),
     ],
 )
-def test_anybody_else_is_a_stranger_and_is_told_what_to_do(names):
+def test_authorise_rejects_other_names_with_a_remedy(names):
     with pytest.raises(DwcpError) as caught:
         authorise(frozenset(names), [EAST, WEST], "10.0.0.1:9")
     assert caught.value.code is ErrorCode.UNAUTHORISED
-    for words in ("10.0.0.1:9", EAST, "add the peer's region", "--allow"):
-        assert words in caught.value.message
+    for expected_text in ("10.0.0.1:9", EAST, "add the peer's region", "--allow"):
+        assert expected_text in caught.value.message
     assert len(caught.value.message) < 600
 
 
 @pytest.mark.parametrize("allowed", [[], ["*.production.dwcp.novacron.io"]])
-def test_an_empty_list_lets_nobody_in_and_a_wildcard_only_itself(allowed):
+def test_empty_or_wildcard_allow_list_rejects_the_peer(allowed):
     with pytest.raises(DwcpError, match="this side allows"):
         authorise(frozenset({EAST}), allowed, "10.0.0.1:9")
 
 
-def test_the_dialled_agent_must_be_the_expected_one():
-    require(frozenset({EAST}), [WEST, EAST.upper()], "10.0.0.1:9")
+def test_dialed_agent_must_have_an_expected_name():
+    require_expected_name(frozenset({EAST}), [WEST, EAST.upper()], "10.0.0.1:9")
     with pytest.raises(DwcpError) as caught:
-        require(frozenset({WEST}), [EAST], "10.0.0.1:9")
+        require_expected_name(frozenset({WEST}), [EAST], "10.0.0.1:9")
     assert caught.value.code is ErrorCode.UNAUTHORISED
     assert f"{EAST} was expected" in caught.value.message
     assert "--peer" in caught.value.message

@@ -22,36 +22,36 @@ from dwcp_runtime.encoding.inventory import DEFAULT_MAX_PAGES, Inventory
 from dwcp_runtime.encoding.pages import PAGE
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import Dial
-from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_greet
+from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate
 from dwcp_runtime.transport.get.request import GetRequest
 from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.packed_list import PackedList
-from dwcp_runtime.transport.progress import FINAL, Progress, State
-from dwcp_runtime.transport.query.server import AskServer
+from dwcp_runtime.transport.progress import FINAL_STATES, Progress, State
+from dwcp_runtime.transport.query.server import QueryServer
 from dwcp_runtime.transport.receive.receiver import Receiver
-from dwcp_runtime.transport.receive.staging import INCOMING, stage_of
-from dwcp_runtime.transport.send.combined_progress import added
+from dwcp_runtime.transport.receive.staging import INCOMING, stage_path
+from dwcp_runtime.transport.send.combined_progress import add_progress
 from dwcp_runtime.transport.send.retry import Retry
-from dwcp_runtime.transport.target_name import RECEIVER_FOLDER, components
-from dwcp_runtime.transport.wire.capabilities import ONE_FILE, Capability, Offer
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.target_name import RECEIVER_DIR, components
+from dwcp_runtime.transport.wire.capabilities import SINGLE_FILE, Capability, Offer
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frames import Ask, Call, Frame, Get, Told
+from dwcp_runtime.transport.wire.frames import Ask, Call, Frame, Get, Reply
 
-INDEXES: Final = f"{RECEIVER_FOLDER}/older"
+INDEX_DIR: Final = f"{RECEIVER_DIR}/older"
 """Where the indexes of older versions lie while something is got."""
 
-SPARE_CALLS: Final = 16
+SPARE_CONNECTIONS: Final = 16
 """Connections beside the data connections: that of the transfer, and those that end while others begin."""
 
-LEAVE_SECONDS: Final = 5.0
+CLOSE_TIMEOUT_SECONDS: Final = 5.0
 """Seconds that the sender has to end the connections once all is there."""
 
 
-class Requester(ABC):
+class BaseDownloader(ABC):
     """Asks for something until it is there, as long as the request bears lost connections."""
 
-    what: str
+    description: str
     """What messages call it."""
     is_one_file: bool
     """What ends the transfer of one file is why it did not come; of several the others still do."""
@@ -65,56 +65,58 @@ class Requester(ABC):
         """Transfers that ended."""
         self._channel: Channel | None = None
         """By which it was asked."""
-        self._own_error: DwcpError | None = None
+        self._local_error: DwcpError | None = None
         """What this side ended the last transfer for."""
         self._last_error: DwcpError | None = None
 
     @abstractmethod
-    def _question(self) -> Frame:
+    def _request_frame(self) -> Frame:
         """What a new try begins with."""
 
     @property
     @abstractmethod
     def _is_done(self) -> bool: ...
 
-    def _take_told(self, told: Told) -> None:  # noqa: B027 - who gets one file is told nothing
+    def _on_response(self, response: Reply) -> None:  # noqa: B027 - who gets one file is told nothing
         """What the sender says of what it sends."""
 
-    def _note_ended(self, run: Progress) -> None:
+    def _on_transfer_ended(self, run: Progress) -> None:
         self._runs.append(run)
 
-    async def _get(self, receiver: Receiver) -> None:
+    async def _download(self, receiver: Receiver) -> None:
         """To the end. DwcpError."""
         self._receiver = receiver
-        retry = Retry(self._request.patience, self._loop.time())
+        retry = Retry(self._request.retry_timeout, self._loop.time())
         try:
             while True:
-                before = self._gained
+                before = self._received_bytes
                 try:
-                    await self._ask(receiver)
+                    await self._attempt(receiver)
                     return
                 except DwcpError as error:
                     if self._is_done:
                         return
                     self._last_error = error
-                    pause = retry.after(error, self._loop.time(), progressed=self._gained > before)
-                    await asyncio.sleep(pause)
+                    backoff = retry.next_delay(
+                        error, self._loop.time(), progressed=self._received_bytes > before
+                    )
+                    await asyncio.sleep(backoff)
         finally:
             receiver.drain()
             await receiver.interrupt()
             receiver.close()
 
     @property
-    def _gained(self) -> int:
+    def _received_bytes(self) -> int:
         """Bytes that came in transfers that ended."""
         # One that got nothing may have ended before it knew what it had.
         return sum(run.durable - run.resumed for run in self._runs if run.wire)
 
-    async def _ask(self, receiver: Receiver) -> None:
+    async def _attempt(self, receiver: Receiver) -> None:
         """Ask once. DwcpError unless all is there."""
-        self._own_error = None
+        self._local_error = None
         peer = self._request.peer
-        channel, agreement = await dial_and_greet(self._dial, Offer())
+        channel, agreement = await dial_and_negotiate(self._dial, Offer())
         self._channel = channel
         try:
             if Capability.GET not in agreement.capabilities:
@@ -123,73 +125,75 @@ class Requester(ABC):
                     f"{peer} runs an older version that does not support downloads; upgrade NovaCron "
                     "there, or send the file from there with `dwcp send`",
                 )
-            connection = FrameConnection(channel, agreement, Lane.REQUEST_FROM_SENDER)
-            await connection.send(self._question())
-            await self._answer_calls(connection, receiver)
+            connection = FrameConnection(channel, agreement, ConnectionRole.REQUEST_FROM_SENDER)
+            await connection.send(self._request_frame())
+            await self._handle_calls(connection, receiver)
         finally:
             channel.close()
         if not self._is_done:
-            gone = DwcpError(ErrorCode.CLOSED, f"{peer} disconnected before {self.what} had arrived")
-            raise self._own_error or gone
+            disconnected = DwcpError(
+                ErrorCode.CLOSED, f"{peer} disconnected before {self.description} had arrived"
+            )
+            raise self._local_error or disconnected
 
-    async def _answer_calls(self, connection: FrameConnection, receiver: Receiver) -> None:
+    async def _handle_calls(self, connection: FrameConnection, receiver: Receiver) -> None:
         """Open the connections that the sender wants, until it ends the one by which it was asked."""
-        called: set[asyncio.Task[None]] = set()
+        tasks: set[asyncio.Task[None]] = set()
         try:
             while (frame := await connection.next_frame()) is not None:
                 match frame:
-                    case Call(token=token) if len(called) < self._request.streams[1] + SPARE_CALLS:
-                        task = asyncio.create_task(self._open(token, receiver))
-                        called.add(task)
-                        task.add_done_callback(called.discard)
-                    case Told():
-                        self._take_told(frame)
+                    case Call(token=token) if len(tasks) < self._request.streams[1] + SPARE_CONNECTIONS:
+                        task = asyncio.create_task(self._serve_call(token, receiver))
+                        tasks.add(task)
+                        task.add_done_callback(tasks.discard)
+                    case Reply():
+                        self._on_response(frame)
                     case _:
                         pass
-            if called:
+            if tasks:
                 # The sender has ended them, too. What this side ended them for is known when they are closed.
-                await asyncio.wait(called, timeout=LEAVE_SECONDS)
+                await asyncio.wait(tasks, timeout=CLOSE_TIMEOUT_SECONDS)
         finally:
-            for task in list(called):
+            for task in list(tasks):
                 task.cancel()
-            await asyncio.gather(*called, return_exceptions=True)
+            await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _open(self, token: bytes, receiver: Receiver) -> None:
+    async def _serve_call(self, token: bytes, receiver: Receiver) -> None:
         """One connection that the sender wanted, to its end."""
         with suppress(DwcpError):
-            channel, _ = await dial_and_greet(self._dial, Offer(), first=Call(token=token))
+            channel, _ = await dial_and_negotiate(self._dial, Offer(), first=Call(token=token))
             try:
                 await receiver.serve(channel, self._request.peer)
             except DwcpError as error:
-                ended_transfer = self._runs and self._runs[-1].error == error.told
+                ended_transfer = self._runs and self._runs[-1].error == error.display_message
                 if self.is_one_file and ended_transfer and not error.from_peer:
-                    self._own_error = error
+                    self._local_error = error
             finally:
                 channel.close()
 
 
-def tidy(folder: Path, stored: Iterable[str]) -> None:
+def clean_up(directory: Path, stored: Iterable[str]) -> None:
     """Leave nothing beside the files that were `stored` but what the same command goes on with."""
     for name in stored:
         with suppress(OSError):
-            stage_of(folder, name).with_suffix(".done").unlink(missing_ok=True)
-    for own in (INDEXES, INCOMING, RECEIVER_FOLDER):
+            stage_path(directory, name).with_suffix(".done").unlink(missing_ok=True)
+    for internal_dir in (INDEX_DIR, INCOMING, RECEIVER_DIR):
         with suppress(OSError):
-            (folder / own).rmdir()
+            (directory / internal_dir).rmdir()
 
 
-class Getter(Requester):
+class Downloader(BaseDownloader):
     """One file from one peer. Of an older version under its path only what changed is sent. `run` may be
     called once."""
 
-    what = "the file"
+    description = "the file"
     is_one_file = True
 
     def __init__(self, request: GetRequest, *, dial: Dial) -> None:
         super().__init__(request, dial=dial)
-        self._folder = request.path.parent
-        self._stage = stage_of(self._folder, request.path.name)
-        self._indexes = self._folder / INDEXES / self._stage.name
+        self._directory = request.path.parent
+        self._stage = stage_path(self._directory, request.path.name)
+        self._indexes = self._directory / INDEX_DIR / self._stage.name
         self._lifetime = Lifetime()
         self.compared = 0
         """Bytes of the older version that were read so far, to know what need not be sent."""
@@ -213,154 +217,156 @@ class Getter(Requester):
             components(request.path.name)
             self.comparing = True
             try:
-                inventory = await self._loop.run_in_executor(None, self._compare)
+                inventory = await self._loop.run_in_executor(None, self._index_existing_file)
             finally:
                 self.comparing = False
             receiver = Receiver(
-                self._folder,
+                self._directory,
                 # Nothing but this one file may come by connections to somebody who was only asked for it.
-                offer=Offer(capabilities=ONE_FILE),
+                offer=Offer(capabilities=SINGLE_FILE),
                 streams=request.streams[1],
-                on_ended=self._note_ended,
+                on_ended=self._on_transfer_ended,
                 store_as=request.path.name,
                 inventory=inventory,
             )
-            await self._get(receiver)
+            await self._download(receiver)
         finally:
             if not self._stage.with_suffix(".part").exists():
                 shutil.rmtree(self._indexes, ignore_errors=True)
-            tidy(self._folder, [request.path.name] if self._is_done else [])
+            clean_up(self._directory, [request.path.name] if self._is_done else [])
 
-    def _compare(self) -> Inventory:
+    def _index_existing_file(self) -> Inventory:
         """Know what the older version has, if there is one. Its index is kept."""
-        inventory = Inventory(self._folder, self._indexes)
+        inventory = Inventory(self._directory, self._indexes)
         with suppress(OSError):
             # Of a larger one no page would be known.
             if self._request.path.stat().st_blocks * 512 <= DEFAULT_MAX_PAGES * PAGE:
-                inventory.learn(self._request.path, on_progress=self._note_compared)
+                inventory.ensure_indexed(self._request.path, on_progress=self._on_index_progress)
         return inventory
 
-    def _note_compared(self, read: int) -> None:
+    def _on_index_progress(self, read: int) -> None:
         self.compared = read
         if not self.comparing:
             raise InterruptedError(f"stopped after {read} bytes")
 
-    def _question(self) -> Get:
+    def _request_frame(self) -> Get:
         request = self._request
         return Get(
             name=request.name,
-            least_streams=request.streams[0],
-            most_streams=request.streams[1],
+            min_streams=request.streams[0],
+            max_streams=request.streams[1],
             level=request.level,
             rate=request.rate_limit or 0,
-            patience=math.ceil(request.patience),
+            timeout=math.ceil(request.retry_timeout),
         )
 
     @property
     def _is_done(self) -> bool:
         return any(run.state is State.DONE for run in self._runs)
 
-    def _note_ended(self, run: Progress) -> None:
-        super()._note_ended(run)
+    def _on_transfer_ended(self, run: Progress) -> None:
+        super()._on_transfer_ended(run)
         if run.state is State.DONE and self._channel is not None:
-            self._loop.call_later(LEAVE_SECONDS, self._channel.close)
+            self._loop.call_later(CLOSE_TIMEOUT_SECONDS, self._channel.close)
 
     def progress(self) -> Progress:
-        known = self._receiver.progress() if self._receiver is not None else ()
-        running = [run for run in known if run.state not in FINAL]
+        transfers = self._receiver.progress() if self._receiver is not None else ()
+        running = [run for run in transfers if run.state not in FINAL_STATES]
         ended, elapsed = self._lifetime.ended, self._lifetime.elapsed
-        fields = self._lifetime.fields(None if running else self._last_error)
+        fields = self._lifetime.progress_fields(None if running else self._last_error)
         if running and not ended:
             fields["state"] = State.RUNNING
-        nothing = Progress(transfer="", name="", peer=self._request.peer, direction="in", **fields)
-        seen = as_one([*self._runs, *running] or [nothing])
-        rate = seen.rate
+        empty = Progress(transfer="", name="", peer=self._request.peer, direction="in", **fields)
+        merged = merge_attempts([*self._runs, *running] or [empty])
+        rate = merged.rate
         if ended:
-            rate = (seen.durable - seen.resumed) / elapsed if elapsed else 0.0
-        return replace(seen, name=str(self._request.path), rate=rate, **fields)
+            rate = (merged.durable - merged.resumed) / elapsed if elapsed else 0.0
+        return replace(merged, name=str(self._request.path), rate=rate, **fields)
 
 
-def as_one(runs: list[Progress]) -> Progress:
+def merge_attempts(runs: list[Progress]) -> Progress:
     """The runs of one file. What one had stored is what the next one begins with."""
     # One that got nothing may have ended before it knew what it had.
-    begun = [run.resumed for run in runs if run.resumed or run.wire]
-    return replace(reduce(added, runs), transfer=runs[-1].transfer, resumed=min(begun, default=0))
+    resumed_bytes = [run.resumed for run in runs if run.resumed or run.wire]
+    return replace(
+        reduce(add_progress, runs), transfer=runs[-1].transfer, resumed=min(resumed_bytes, default=0)
+    )
 
 
 @dataclass(kw_only=True)
-class Heard:
+class DirectoryDownloadResult:
     """What the sender said at the end."""
 
     report: dict[str, Any] = field(default_factory=dict)
-    left: list[tuple[str, str]] = field(default_factory=list)
+    skipped: list[tuple[str, str]] = field(default_factory=list)
     """Paths at the sender, and why they didn't come."""
     changes: PackedList[tuple[str, str]] = field(default_factory=PackedList)
     """What became of names in the folder: see `Change`."""
     ended: bool = False
 
 
-class ManyGetter(Requester):
+class DirectoryDownloader(BaseDownloader):
     """What is in one folder there, into `request.path`, which is a folder that is there. `wishes` is how, as
     the question `send` has it; with `deletes` the sender may remove what it doesn't have."""
 
-    what = "all files"
+    description = "all files"
     is_one_file = False
 
-    def __init__(self, request: GetRequest, wishes: dict[str, Any], *, dial: Dial) -> None:
+    def __init__(self, request: GetRequest, options: dict[str, Any], *, dial: Dial) -> None:
         super().__init__(request, dial=dial)
-        self._wishes = wishes
-        self.outcome = Heard()
+        self._options = options
+        self.outcome = DirectoryDownloadResult()
 
-    async def run(self) -> Heard:
+    async def run(self) -> DirectoryDownloadResult:
         """To the end. DwcpError."""
-        folder = self._request.path
+        directory = self._request.path
         receiver = Receiver(
-            folder,
+            directory,
             offer=Offer(),
             streams=self._request.streams[1],
-            on_ended=self._note_ended,
-            inventory=Inventory(folder, folder / INDEXES),
-            super_user=bool(self._wishes.get("super")),
+            on_ended=self._on_transfer_ended,
+            inventory=Inventory(directory, directory / INDEX_DIR),
+            super_user=bool(self._options.get("super")),
         )
-        if self._wishes.get("deletes") is not None:
-            receiver.on_ask = AskServer(folder).serve
+        if self._options.get("deletes") is not None:
+            receiver.on_ask = QueryServer(directory).serve
         try:
-            await self._get(receiver)
+            await self._download(receiver)
         finally:
-            tidy(folder, [run.name for run in self._runs if run.state is State.DONE])
+            clean_up(directory, [run.name for run in self._runs if run.state is State.DONE])
         return self.outcome
 
-    def _question(self) -> Ask:
+    def _request_frame(self) -> Ask:
         # What was told at an earlier try is told again.
-        self.outcome = Heard()
+        self.outcome = DirectoryDownloadResult()
         request = self._request
-        question = {
+        query = {
             "send": [request.name],
             "streams": request.streams,
             "level": request.level,
             "rate": request.rate_limit,
-            "patience": request.patience,
-            **self._wishes,
+            "patience": request.retry_timeout,
+            **self._options,
         }
-        return Ask(words=json.dumps(question))
+        return Ask(body=json.dumps(query))
 
     @property
     def _is_done(self) -> bool:
         return self.outcome.ended
 
-    def _take_told(self, told: Told) -> None:
+    def _on_response(self, response: Reply) -> None:
         try:
-            found = json.loads(told.words)
-            self.outcome.left += [(path, reason) for path, reason in found.get("refused", ())]
-            self.outcome.changes.extend((name, change) for name, change in found.get("changes", ()))
-            self.outcome.report |= found.get("report", {})
-            self.outcome.ended |= bool(found.get("end"))
+            fields = json.loads(response.body)
+            self.outcome.skipped += [(path, reason) for path, reason in fields.get("refused", ())]
+            self.outcome.changes.extend((name, change) for name, change in fields.get("changes", ()))
+            self.outcome.report |= fields.get("report", {})
+            self.outcome.ended |= bool(fields.get("end"))
         except (ValueError, TypeError, AttributeError) as error:
             raise DwcpError(ErrorCode.MALFORMED, f"{self._request.peer} sent an invalid response") from error
 
     @property
-    def arrived(self) -> int:
+    def received_wire_bytes(self) -> int:
         """Bytes that came so far."""
-        known = self._receiver.progress() if self._receiver else ()
-        running = [run for run in known if run.state not in FINAL]
+        transfers = self._receiver.progress() if self._receiver else ()
+        running = [run for run in transfers if run.state not in FINAL_STATES]
         return sum(run.wire for run in [*self._runs, *running])

@@ -6,48 +6,48 @@ import stat
 from pathlib import Path
 
 from dwcp_runtime.transport import path_confinement
-from dwcp_runtime.transport.path_confinement import RefusedError
+from dwcp_runtime.transport.path_confinement import PathRefusedError
 from dwcp_runtime.transport.target_name import components
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
-def readable_file(folder: Path, name: str) -> Path:
+def readable_file(directory: Path, name: str) -> Path:
     """Where the file lies that `name` means in `folder`, without links.
 
     DwcpError `bad-name` for all that is no regular file in it, and for the receiver's own files. Links are
     followed first and judged by where they lead. Whoever sends may make links, and exchange one before the
     file is opened: so it is judged again then, see `SendRequest.within`.
     """
-    path, kind = _readable(folder, name)
-    if stat.S_ISDIR(kind):
+    path, mode = _resolve(directory, name)
+    if stat.S_ISDIR(mode):
         raise _refused(name, "it is a directory; specify a file in it")
-    if not stat.S_ISREG(kind):
+    if not stat.S_ISREG(mode):
         raise _refused(name, "it is not a regular file, so it cannot be downloaded")
     return path
 
 
-def readable_folder(folder: Path, name: str) -> Path:
+def readable_directory(directory: Path, name: str) -> Path:
     """The same for a folder."""
-    path, kind = _readable(folder, name)
-    if not stat.S_ISDIR(kind):
+    path, mode = _resolve(directory, name)
+    if not stat.S_ISDIR(mode):
         raise _refused(name, "it is not a directory")
-    if path == folder.resolve():
+    if path == directory.resolve():
         raise _refused(name, "it resolves to the top-level directory; specify a subdirectory")
     return path
 
 
-def _readable(folder: Path, name: str) -> tuple[Path, int]:
+def _resolve(directory: Path, name: str) -> tuple[Path, int]:
     parts = components(name, stored=True)
-    root = folder.resolve()
+    root = directory.resolve()
     try:
-        kind = root.joinpath(*parts).stat().st_mode
+        mode = root.joinpath(*parts).stat().st_mode
     except OSError:
         raise _refused(name, "the file does not exist or cannot be read") from None
     try:
-        return root.joinpath(*path_confinement.lead(root, parts)), kind
-    except RefusedError as error:
+        return root.joinpath(*path_confinement.resolve_within(root, parts)), mode
+    except PathRefusedError as error:
         raise _refused(name, str(error)) from None
 
 
-def _refused(name: str, why: str) -> DwcpError:
-    return DwcpError(ErrorCode.BAD_NAME, f"{name}: {why}")
+def _refused(name: str, reason: str) -> DwcpError:
+    return DwcpError(ErrorCode.BAD_NAME, f"{name}: {reason}")

@@ -7,35 +7,35 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
 @pytest.fixture
-def folder(tmp_path):
+def root(tmp_path):
     """A folder with files, links and what else may lie there."""
-    folder = tmp_path / "served"
-    (folder / "vm").mkdir(parents=True)
-    (folder / "vm" / "disk.img").write_bytes(b"disk")
-    (folder / "latest").symlink_to("vm/disk.img")
-    (folder / ".dwcp").mkdir()
-    (folder / ".dwcp" / "stage").write_bytes(b"own")
-    (folder / "own").symlink_to(".dwcp/stage")
+    directory = tmp_path / "served"
+    (directory / "vm").mkdir(parents=True)
+    (directory / "vm" / "disk.img").write_bytes(b"disk")
+    (directory / "latest").symlink_to("vm/disk.img")
+    (directory / ".dwcp").mkdir()
+    (directory / ".dwcp" / "stage").write_bytes(b"own")
+    (directory / "own").symlink_to(".dwcp/stage")
     (tmp_path / "secret").write_bytes(b"secret")
-    (folder / "out").symlink_to("../secret")
-    (folder / "outside").symlink_to("..")
-    (folder / "circle").symlink_to("circle")
-    os.mkfifo(folder / "pipe")
-    return folder
+    (directory / "out").symlink_to("../secret")
+    (directory / "outside").symlink_to("..")
+    (directory / "circle").symlink_to("circle")
+    os.mkfifo(directory / "pipe")
+    return directory
 
 
 @pytest.mark.parametrize("name", ["vm/disk.img", "latest"])
-def test_a_file_of_the_folder_may_be_read_also_by_a_link_that_stays_in_it(folder, name):
-    assert readable_file(folder, name) == (folder / "vm" / "disk.img").resolve()
+def test_file_is_readable_directly_or_through_a_symlink_within_the_root(root, name):
+    assert readable_file(root, name) == (root / "vm" / "disk.img").resolve()
 
 
-def test_the_folder_itself_may_be_a_link(folder, tmp_path):
-    (tmp_path / "link").symlink_to(folder)
+def test_root_may_be_a_symlink(root, tmp_path):
+    (tmp_path / "link").symlink_to(root)
     assert readable_file(tmp_path / "link", "latest").read_bytes() == b"disk"
 
 
 @pytest.mark.parametrize(
-    ("name", "why"),
+    ("name", "reason"),
     [
         ("missing", "does not exist"),
         ("vm/disk.img/x", "does not exist"),
@@ -52,7 +52,7 @@ def test_the_folder_itself_may_be_a_link(folder, tmp_path):
         ("vm/", "not a valid destination name"),
     ],
 )
-def test_all_else_is_refused_with_the_reason(folder, name, why):
-    with pytest.raises(DwcpError, match=why) as refused:
-        readable_file(folder, name)
+def test_other_names_are_rejected_with_the_reason(root, name, reason):
+    with pytest.raises(DwcpError, match=reason) as refused:
+        readable_file(root, name)
     assert refused.value.code is ErrorCode.BAD_NAME

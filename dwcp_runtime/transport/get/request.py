@@ -19,4 +19,4 @@ class GetRequest:
     streams: tuple[int, int] = (1, 64)
     level: int = 9
     rate_limit: int | None = None
-    patience: float = 60.0
+    retry_timeout: float = 60.0

@@ -9,15 +9,15 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from dwcp_runtime.transport.connection.dial import Dial
-from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_greet
+from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate
 from dwcp_runtime.transport.removal import Tree
 from dwcp_runtime.transport.send.retry import Retry
 from dwcp_runtime.transport.wire.capabilities import Capability, Offer
-from dwcp_runtime.transport.wire.connection_role import Lane
-from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, LacksError
-from dwcp_runtime.transport.wire.frames import Ask, Told
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
+from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, UnsupportedByPeerError
+from dwcp_runtime.transport.wire.frames import Ask, Reply
 
-_QUESTION_BYTES: Final = 48 * 1024
+_MAX_QUERY_BYTES: Final = 48 * 1024
 """Bytes of the names in one question."""
 
 _DIGEST_BYTES: Final = 20
@@ -25,7 +25,7 @@ _DIGEST_BYTES: Final = 20
 
 
 @dataclass(kw_only=True)
-class Answer:
+class QueryResult:
     entries: list[list[Any]] = field(default_factory=list)
     arriving: list[list[Any]] = field(default_factory=list)
     removed: int = 0
@@ -33,80 +33,82 @@ class Answer:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Asker:
+class QueryClient:
     """Asks a receiver that messages call `peer`. Lost connections are made again for `patience` seconds."""
 
     dial: Dial
     peer: str
-    patience: float = 60.0
+    retry_timeout: float = 60.0
 
-    async def ask(self, kind: str, names: Sequence[str], **more: bool) -> Answer:
+    async def query(self, kind: str, names: Sequence[str], **options: bool) -> QueryResult:
         """Ask to `list` or to `remove` names. DwcpError."""
-        answer = Answer()
-        for some in _portions(names):
-            await self._ask({kind: some, **more}, answer)
-        return answer
+        result = QueryResult()
+        for batch in _batches(names):
+            await self._send_query({kind: batch, **options}, result)
+        return result
 
-    async def remove(self, trees: Iterable[Tree]) -> Answer:
+    async def remove(self, trees: Iterable[Tree]) -> QueryResult:
         """Have exactly these removed, and nothing that has come to them meanwhile. DwcpError."""
-        answer = Answer()
+        result = QueryResult()
         digests = dict(trees)
-        for some in _portions(list(digests), beside=_DIGEST_BYTES):
-            await self._ask({"remove": some, "deep": True, "only": [digests[name] for name in some]}, answer)
-        return answer
+        for batch in _batches(list(digests), extra_bytes=_DIGEST_BYTES):
+            await self._send_query(
+                {"remove": batch, "deep": True, "only": [digests[name] for name in batch]}, result
+            )
+        return result
 
-    async def _ask(self, question: dict[str, Any], answer: Answer) -> None:
+    async def _send_query(self, query: dict[str, Any], result: QueryResult) -> None:
         connection = await self._connect()
         try:
-            await connection.send(Ask(words=json.dumps(question)))
-            await _receive(connection, self.peer, answer)
+            await connection.send(Ask(body=json.dumps(query)))
+            await _receive(connection, self.peer, result)
         finally:
             connection.channel.close()
 
     async def _connect(self) -> FrameConnection:
         loop = asyncio.get_running_loop()
-        retry = Retry(self.patience, loop.time())
+        retry = Retry(self.retry_timeout, loop.time())
         while True:
             try:
-                channel, agreement = await dial_and_greet(self.dial, Offer())
+                channel, agreement = await dial_and_negotiate(self.dial, Offer())
                 break
             except DwcpError as error:
-                await asyncio.sleep(retry.after(error, loop.time()))
+                await asyncio.sleep(retry.next_delay(error, loop.time()))
         if Capability.ASK not in agreement.capabilities:
             channel.close()
-            raise LacksError(
+            raise UnsupportedByPeerError(
                 ErrorCode.VERSION,
                 f"{self.peer} runs an older version that cannot list its files; upgrade NovaCron there",
             )
-        return FrameConnection(channel, agreement, Lane.REQUEST_FROM_SENDER)
+        return FrameConnection(channel, agreement, ConnectionRole.REQUEST_FROM_SENDER)
 
 
-async def _receive(connection: FrameConnection, peer: str, answer: Answer) -> None:
+async def _receive(connection: FrameConnection, peer: str, result: QueryResult) -> None:
     while (frame := await connection.next_frame()) is not None:
-        if not isinstance(frame, Told):
+        if not isinstance(frame, Reply):
             continue
         try:
-            told = json.loads(frame.words)
-            answer.entries += told.get("entries", ())
-            answer.arriving += told.get("arriving", ())
-            answer.removed += told.get("removed", 0)
-            answer.refused += [(name, reason) for name, reason in told.get("refused", ())]
-            if told.get("end"):
+            response = json.loads(frame.body)
+            result.entries += response.get("entries", ())
+            result.arriving += response.get("arriving", ())
+            result.removed += response.get("removed", 0)
+            result.refused += [(name, reason) for name, reason in response.get("refused", ())]
+            if response.get("end"):
                 return
         except (ValueError, TypeError, AttributeError) as error:
             raise DwcpError(ErrorCode.MALFORMED, f"{peer} sent an invalid response") from error
     raise DwcpError(ErrorCode.CLOSED, f"{peer} disconnected before responding")
 
 
-def _portions(names: Sequence[str], *, beside: int = 0) -> list[list[str]]:
+def _batches(names: Sequence[str], *, extra_bytes: int = 0) -> list[list[str]]:
     """As many names as fit a question, each with so many bytes `beside` it."""
-    portions: list[list[str]] = [[]]
+    batches: list[list[str]] = [[]]
     size = 0
     for name in names:
         # A byte that is no UTF-8 takes six.
-        size += 6 * len(name) + 3 + beside
-        if size > _QUESTION_BYTES and portions[-1]:
-            portions.append([])
-            size = 6 * len(name) + 3 + beside
-        portions[-1].append(name)
-    return portions
+        size += 6 * len(name) + 3 + extra_bytes
+        if size > _MAX_QUERY_BYTES and batches[-1]:
+            batches.append([])
+            size = 6 * len(name) + 3 + extra_bytes
+        batches[-1].append(name)
+    return batches

@@ -9,14 +9,14 @@ from typing import NamedTuple
 
 
 class Difference(StrEnum):
-    ONLY_HERE = "only here"
-    ONLY_THERE = "only there"
+    LOCAL_ONLY = "only here"
+    REMOTE_ONLY = "only there"
     KIND = "kind"
     CONTENT = "content"
     ATTRIBUTES = "attributes"
 
 
-class File(NamedTuple):
+class FileSummary(NamedTuple):
     """What is compared of a file, folder or link."""
 
     mode: int
@@ -28,21 +28,23 @@ class File(NamedTuple):
     digest: str | None = None
 
 
-def differences(
-    here: Mapping[str, File], there: Mapping[str, File], *, attributes: bool
+def find_differences(
+    local: Mapping[str, FileSummary], remote: Mapping[str, FileSummary], *, attributes: bool
 ) -> list[tuple[str, Difference]]:
     """By name. Of files that have the same content, `attributes` count or not."""
-    found: list[tuple[str, Difference]] = []
-    for name in sorted(here.keys() | there.keys()):
-        one, other = here.get(name), there.get(name)
-        if one is None or other is None:
-            found.append((name, Difference.ONLY_THERE if one is None else Difference.ONLY_HERE))
-        elif stat.S_IFMT(one.mode) != stat.S_IFMT(other.mode):
-            found.append((name, Difference.KIND))
-        elif (one.size, one.digest, one.link) != (other.size, other.digest, other.link) or (
-            stat.S_ISREG(one.mode) and one.digest is None
-        ):
-            found.append((name, Difference.CONTENT))
-        elif attributes and one != other:
-            found.append((name, Difference.ATTRIBUTES))
-    return found
+    result: list[tuple[str, Difference]] = []
+    for name in sorted(local.keys() | remote.keys()):
+        local_file, remote_file = local.get(name), remote.get(name)
+        if local_file is None or remote_file is None:
+            result.append((name, Difference.REMOTE_ONLY if local_file is None else Difference.LOCAL_ONLY))
+        elif stat.S_IFMT(local_file.mode) != stat.S_IFMT(remote_file.mode):
+            result.append((name, Difference.KIND))
+        elif (local_file.size, local_file.digest, local_file.link) != (
+            remote_file.size,
+            remote_file.digest,
+            remote_file.link,
+        ) or (stat.S_ISREG(local_file.mode) and local_file.digest is None):
+            result.append((name, Difference.CONTENT))
+        elif attributes and local_file != remote_file:
+            result.append((name, Difference.ATTRIBUTES))
+    return result

@@ -1,12 +1,12 @@
 import stat
 
-from dwcp_runtime.transport.query.differences import Difference, File, differences
+from dwcp_runtime.transport.query.differences import Difference, FileSummary, find_differences
 
-PLAIN = File(stat.S_IFREG | 0o644, 3, 1, "me", "us", "", "aa")
+PLAIN = FileSummary(stat.S_IFREG | 0o644, 3, 1, "me", "us", "", "aa")
 
 
-def test_each_difference_is_named_once_by_what_matters_most():
-    here = {
+def test_each_name_is_reported_once_with_its_most_significant_difference():
+    local = {
         "same": PLAIN,
         "mine": PLAIN,
         "kind": PLAIN,
@@ -14,10 +14,10 @@ def test_each_difference_is_named_once_by_what_matters_most():
         "time": PLAIN,
         "unreadable": PLAIN._replace(digest=None),
     }
-    there = {
+    remote = {
         "same": PLAIN,
         "theirs": PLAIN,
-        "kind": File(stat.S_IFDIR | 0o755),
+        "kind": FileSummary(stat.S_IFDIR | 0o755),
         "content": PLAIN._replace(digest="bb"),
         "time": PLAIN._replace(modified=2),
         "unreadable": PLAIN._replace(digest=None),
@@ -25,10 +25,12 @@ def test_each_difference_is_named_once_by_what_matters_most():
     expected = [
         ("content", Difference.CONTENT),
         ("kind", Difference.KIND),
-        ("mine", Difference.ONLY_HERE),
-        ("theirs", Difference.ONLY_THERE),
+        ("mine", Difference.LOCAL_ONLY),
+        ("theirs", Difference.REMOTE_ONLY),
         ("time", Difference.ATTRIBUTES),
         ("unreadable", Difference.CONTENT),
     ]
-    assert differences(here, there, attributes=True) == expected
-    assert differences(here, there, attributes=False) == [each for each in expected if each[0] != "time"]
+    assert find_differences(local, remote, attributes=True) == expected
+    assert find_differences(local, remote, attributes=False) == [
+        each for each in expected if each[0] != "time"
+    ]

@@ -11,15 +11,15 @@ from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.transport import owners
-from dwcp_runtime.transport.path_confinement import Place, RefusedError, is_own
+from dwcp_runtime.transport.path_confinement import PathRefusedError, Place, is_reserved
 from dwcp_runtime.transport.receive import journal, remover
-from dwcp_runtime.transport.receive.bundle_paths import Places
+from dwcp_runtime.transport.receive.bundle_paths import BundlePaths
 from dwcp_runtime.transport.receive.resume import remove_stage
-from dwcp_runtime.transport.receive.staging import INCOMING, STAGED_NAME, stage_of
+from dwcp_runtime.transport.receive.staging import INCOMING, STAGED_NAME_XATTR, stage_path
 from dwcp_runtime.transport.removal import Tree
 from dwcp_runtime.transport.send.file_content import content_digest
 from dwcp_runtime.transport.wire.errors import DwcpError
-from dwcp_runtime.transport.wire.limits import file_time
+from dwcp_runtime.transport.wire.limits import clamp_file_time
 
 Entry = list[object]
 """Name, mode, size, modified, user, group, where a link leads, digest as of SAME_SIZE."""
@@ -27,139 +27,150 @@ Entry = list[object]
 Refusals = list[tuple[str, str]]
 """Names, and why there is no answer for them."""
 
-_FULL_BYTES: Final = 40 * 1024
+_FLUSH_BYTES: Final = 40 * 1024
 """From here on an answer is sent: one more entry still fits."""
 
-_GONE: Final = "no such file or directory"
+_NOT_FOUND: Final = "no such file or directory"
 
 
-def entries(
-    folder: Path, names: Sequence[str], refusals: Refusals, *, deep: bool, digests: bool, itself: bool = False
+def list_entries(
+    root: Path, names: Sequence[str], refusals: Refusals, *, deep: bool, digests: bool, itself: bool = False
 ) -> Iterator[Entry]:
     """What lies under names: files, and what is in folders, or the folder `itself`."""
-    places = Places(folder)
+    places = BundlePaths(root)
     places.is_read_only = True
     try:
         for name in names or [""]:
             try:
-                place = places.real(places.find(os.fsencode(name))) if name else ()
-                path = folder.joinpath(*place)
+                place = places.follow_links(places.resolve(os.fsencode(name))) if name else ()
+                path = root.joinpath(*place)
                 status = path.lstat()
-            except (RefusedError, OSError, ValueError) as error:
-                refusals.append((name, _GONE if isinstance(error, OSError) else str(error)))
+            except (PathRefusedError, OSError, ValueError) as error:
+                refusals.append((name, _NOT_FOUND if isinstance(error, OSError) else str(error)))
                 continue
             if itself or not stat.S_ISDIR(status.st_mode):
-                yield entry(path, name, status, digests=digests)
+                yield describe_entry(path, name, status, digests=digests)
                 continue
-            yield from _members(path, name, place, refusals, deep=deep, digests=digests)
+            yield from _list_members(path, name, place, refusals, deep=deep, digests=digests)
     finally:
         places.close()
 
 
-def _members(
+def _list_members(
     path: Path, name: str, place: Place, refusals: Refusals, *, deep: bool, digests: bool
 ) -> Iterator[Entry]:
     try:
-        with os.scandir(path) as found:
-            listed = sorted(found, key=lambda member: member.name)
+        with os.scandir(path) as scan:
+            listed = sorted(scan, key=lambda member: member.name)
     except OSError as error:
         refusals.append((name, (error.strerror or str(error)).lower()))
         return
     for member in listed:
-        if not place and not member.is_symlink() and is_own(path, (member.name,)):
+        if not place and not member.is_symlink() and is_reserved(path, (member.name,)):
             continue
-        its_name = f"{name}/{member.name}" if name else member.name
+        member_name = f"{name}/{member.name}" if name else member.name
         with suppress(FileNotFoundError):
-            yield entry(Path(member.path), its_name, member.stat(follow_symlinks=False), digests=digests)
+            yield describe_entry(
+                Path(member.path), member_name, member.stat(follow_symlinks=False), digests=digests
+            )
             if deep and member.is_dir(follow_symlinks=False):
-                inner = (*place, member.name)
-                yield from _members(Path(member.path), its_name, inner, refusals, deep=deep, digests=digests)
+                member_place = (*place, member.name)
+                yield from _list_members(
+                    Path(member.path), member_name, member_place, refusals, deep=deep, digests=digests
+                )
 
 
-def entry(path: Path, name: str, status: os.stat_result, *, digests: bool = False) -> Entry:
+def describe_entry(path: Path, name: str, status: os.stat_result, *, digests: bool = False) -> Entry:
     is_file = stat.S_ISREG(status.st_mode)
     digest = content_digest(path, status.st_size, follow=False) if digests and is_file else None
     return [
         name,
         status.st_mode,
         status.st_size if is_file else 0,
-        file_time(status.st_mtime_ns),
-        _owner(status.st_uid, is_user=True),
-        _owner(status.st_gid, is_user=False),
+        clamp_file_time(status.st_mtime_ns),
+        _owner_name(status.st_uid, is_user=True),
+        _owner_name(status.st_gid, is_user=False),
         str(path.readlink()) if stat.S_ISLNK(status.st_mode) else "",
         digest,
     ]
 
 
-def _owner(number: int, *, is_user: bool) -> str:
+def _owner_name(number: int, *, is_user: bool) -> str:
     """The name of a user or group, or its number where it has none."""
     return os.fsdecode(owners.name_of(number, is_user=is_user)) or str(number)
 
 
-def arriving(folder: Path) -> Iterator[list[object]]:
+def partial_transfers(root: Path) -> Iterator[list[object]]:
     """What has half arrived: name or None, size, bytes that are there, seconds since 1970 of the last."""
-    for path in sorted((folder / INCOMING).glob("*.journal")):
+    for path in sorted((root / INCOMING).glob("*.journal")):
         with suppress(OSError):
             data = path.read_bytes()
-            found = journal.read_header(data)
-            if found is None:
+            header = journal.read_header(data)
+            if header is None:
                 continue
             name = None
             with suppress(OSError):
-                name = os.fsdecode(os.getxattr(path, STAGED_NAME))
-            blocks = -(-found.size // found.block_size)
-            there = sum(record.count for record in journal.read_records(data, blocks=blocks))
-            yield [name, found.size, min(found.size, there * found.block_size), path.stat().st_mtime]
+                name = os.fsdecode(os.getxattr(path, STAGED_NAME_XATTR))
+            blocks = -(-header.size // header.block_size)
+            stored_blocks = sum(record.count for record in journal.read_records(data, blocks=blocks))
+            yield [
+                name,
+                header.size,
+                min(header.size, stored_blocks * header.block_size),
+                path.stat().st_mtime,
+            ]
 
 
-def remove(folder: Path, names: Sequence[str], refusals: Refusals, *, deep: bool) -> int:
+def remove(root: Path, names: Sequence[str], refusals: Refusals, *, deep: bool) -> int:
     """Remove files, if it is `deep` folders too, and what has half arrived. How many."""
 
-    def work(places: Places, name: str) -> int:
-        had_stage = _remove_stage(stage_of(folder, name))
-        place = places.find(os.fsencode(name))
-        there = places.lstat(place)
-        if there is None:
+    def remove_one(places: BundlePaths, name: str) -> int:
+        had_stage = _remove_stage(stage_path(root, name))
+        place = places.resolve(os.fsencode(name))
+        status = places.lstat(place)
+        if status is None:
             if not had_stage:
                 raise FileNotFoundError
             return 1
-        if stat.S_ISDIR(there.st_mode) and not deep:
+        if stat.S_ISDIR(status.st_mode) and not deep:
             # Released clients match on this text to suggest `-r`.
-            raise RefusedError("it is a folder")
-        return remover.remove(places, place, there)
+            raise PathRefusedError("it is a folder")
+        return remover.remove(places, place, status)
 
-    return _each(folder, names, refusals, work)
+    return _remove_each(root, names, refusals, remove_one)
 
 
-def remove_only(folder: Path, trees: Iterable[Tree], refusals: Refusals) -> int:
+def remove_only(root: Path, trees: Iterable[Tree], refusals: Refusals) -> int:
     """Remove just what a sender has found, each with its digest. How many files and folders."""
     digests = dict(trees)
 
-    def work(places: Places, name: str) -> int:
-        place, only = places.find(os.fsencode(name)), digests[name]
-        there = places.lstat(place)
-        if there is None:
+    def remove_one(places: BundlePaths, name: str) -> int:
+        place, only = places.resolve(os.fsencode(name)), digests[name]
+        status = places.lstat(place)
+        if status is None:
             return 0
-        if stat.S_ISDIR(there.st_mode) != (only is not None):
-            raise RefusedError("not removed, because it was replaced after it was listed")
-        return remover.remove(places, place, there, only=only)
+        if stat.S_ISDIR(status.st_mode) != (only is not None):
+            raise PathRefusedError("not removed, because it was replaced after it was listed")
+        return remover.remove(places, place, status, expected_digest=only)
 
-    return _each(folder, digests, refusals, work)
+    return _remove_each(root, digests, refusals, remove_one)
 
 
-def _each(folder: Path, names: Iterable[str], refusals: Refusals, work: Callable[[Places, str], int]) -> int:
-    places = Places(folder)
+def _remove_each(
+    root: Path, names: Iterable[str], refusals: Refusals, remove_one: Callable[[BundlePaths, str], int]
+) -> int:
+    places = BundlePaths(root)
     places.is_read_only = True
     count = 0
     try:
         for name in names:
             try:
-                count += work(places, name)
+                count += remove_one(places, name)
             except FileNotFoundError:
-                refusals.append((name, _GONE))
+                refusals.append((name, _NOT_FOUND))
             except OSError as error:
                 refusals.append((name, (error.strerror or str(error)).lower()))
-            except (RefusedError, ValueError) as error:
+            except (PathRefusedError, ValueError) as error:
                 refusals.append((name, str(error)))
     finally:
         places.close()
@@ -173,19 +184,19 @@ def _remove_stage(stage: Path) -> bool:
     try:
         remove_stage(stage)
     except DwcpError:
-        raise RefusedError("the file is still being received; stop its sender first") from None
+        raise PathRefusedError("the file is still being received; stop its sender first") from None
     return True
 
 
-def packed(name: str, entries: Iterable[object]) -> Iterator[str]:
+def json_chunks(key: str, entries: Iterable[object]) -> Iterator[str]:
     """JSON objects that have the entries under a name, as many in each as fit a frame."""
     parts: list[str] = []
     size = 0
     for entry in entries:
         parts.append(json.dumps(entry, separators=(",", ":")))
         size += len(parts[-1]) + 1
-        if size > _FULL_BYTES:
-            yield f'{{"{name}":[{",".join(parts)}]}}'
+        if size > _FLUSH_BYTES:
+            yield f'{{"{key}":[{",".join(parts)}]}}'
             parts, size = [], 0
     if parts:
-        yield f'{{"{name}":[{",".join(parts)}]}}'
+        yield f'{{"{key}":[{",".join(parts)}]}}'

@@ -6,7 +6,7 @@ from dwcp_runtime.transport.query import remote_listing
 
 
 @pytest.fixture
-def folder(tmp_path):
+def root(tmp_path):
     for name in (".dwcp/incoming", "recovery-points/web", "in", "out"):
         (tmp_path / name).mkdir(parents=True)
     for name in (".dwcp/x", "recovery-points/web/x", "in/a", "in/b"):
@@ -15,33 +15,36 @@ def folder(tmp_path):
     return tmp_path.resolve()
 
 
-def listed(folder, *names, deep=True):
+def list_names(directory, *names, deep=True):
     refusals = []
-    found = [entry[0] for entry in remote_listing.entries(folder, names, refusals, deep=deep, digests=False)]
-    return found, refusals
+    listed = [
+        entry[0]
+        for entry in remote_listing.list_entries(directory, names, refusals, deep=deep, digests=False)
+    ]
+    return listed, refusals
 
 
-def test_what_belongs_to_the_receiver_is_neither_listed_nor_removed(folder):
-    assert listed(folder) == (["in", "in/a", "in/b", "in/link", "out"], [])
-    own = [".dwcp/x", ".dwcp", "recovery-points", "recovery-points/web/x", "", "in/../.dwcp"]
-    found, refused = listed(folder, *own[:-2])
-    assert (found, len(refused)) == ([], 4)
+def test_reserved_directories_are_neither_listed_nor_removed(root):
+    assert list_names(root) == (["in", "in/a", "in/b", "in/link", "out"], [])
+    reserved = [".dwcp/x", ".dwcp", "recovery-points", "recovery-points/web/x", "", "in/../.dwcp"]
+    listed, refused = list_names(root, *reserved[:-2])
+    assert (listed, len(refused)) == ([], 4)
     refusals = []
-    assert remote_listing.remove(folder, own, refusals, deep=True) == 0
-    assert [name for name, _ in refusals] == own
-    assert (folder / ".dwcp/x").exists()
-    assert (folder / "recovery-points/web/x").exists()
+    assert remote_listing.remove(root, reserved, refusals, deep=True) == 0
+    assert [name for name, _ in refusals] == reserved
+    assert (root / ".dwcp/x").exists()
+    assert (root / "recovery-points/web/x").exists()
 
 
-def test_a_link_out_of_the_folder_is_removed_and_never_followed(folder):
-    found, refused = listed(folder, "in/link", "in/link/other")
-    assert (found, len(refused)) == ([], 2)
-    assert remote_listing.remove(folder, ["in/link"], [], deep=True) == 1
-    assert not os.path.lexists(folder / "in/link")
-    assert folder.exists()
+def test_symlink_out_of_the_root_is_removed_but_never_followed(root):
+    listed, refused = list_names(root, "in/link", "in/link/other")
+    assert (listed, len(refused)) == ([], 2)
+    assert remote_listing.remove(root, ["in/link"], [], deep=True) == 1
+    assert not os.path.lexists(root / "in/link")
+    assert root.exists()
 
 
-def test_names_that_are_no_text_are_listed_and_removed(folder):
-    (folder / os.fsdecode(b"out/caf\xe9")).touch()
-    (name,), _ = listed(folder, "out")
-    assert (remote_listing.remove(folder, [name], [], deep=False), listed(folder, "out")) == (1, ([], []))
+def test_non_utf8_names_are_listed_and_removed(root):
+    (root / os.fsdecode(b"out/caf\xe9")).touch()
+    (name,), _ = list_names(root, "out")
+    assert (remote_listing.remove(root, [name], [], deep=False), list_names(root, "out")) == (1, ([], []))

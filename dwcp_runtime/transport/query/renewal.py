@@ -7,11 +7,11 @@ import json
 from charts_py.contract import names
 from dwcp_runtime.process.tls_files import TlsFiles
 from dwcp_runtime.transport.connection.dial import Dial
-from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_greet
+from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate
 from dwcp_runtime.transport.wire.capabilities import Capability, Offer
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frames import Ask, Told
+from dwcp_runtime.transport.wire.frames import Ask, Reply
 
 _KEY = "renew"
 
@@ -20,49 +20,49 @@ class CannotRenewError(Exception):
     """The receiver has no certificates for hosts."""
 
 
-async def ask(dial: Dial, present: TlsFiles, peer: str) -> TlsFiles | None:
+async def request_certificate(dial: Dial, current: TlsFiles, peer: str) -> TlsFiles | None:
     """What the receiver, which messages call `peer`, has for this host; None where that is what the host has.
     Raises DwcpError and CannotRenewError."""
-    channel, agreement = await dial_and_greet(dial, Offer())
+    channel, agreement = await dial_and_negotiate(dial, Offer())
     try:
         if Capability.RENEWAL not in agreement.capabilities:
             raise CannotRenewError
-        connection = FrameConnection(channel, agreement, Lane.REQUEST_FROM_SENDER)
-        await connection.send(Ask(words=json.dumps({_KEY: present.digest})))
+        connection = FrameConnection(channel, agreement, ConnectionRole.REQUEST_FROM_SENDER)
+        await connection.send(Ask(body=json.dumps({_KEY: current.digest})))
         while (frame := await connection.next_frame()) is not None:
-            if isinstance(frame, Told):
-                return _files(frame.words, peer)
+            if isinstance(frame, Reply):
+                return _parse_response(frame.body, peer)
     finally:
         channel.close()
     raise DwcpError(ErrorCode.CLOSED, f"{peer} disconnected before responding")
 
 
-def is_question(ask: Ask) -> bool:
-    return _digest(ask) is not None
+def is_renewal_request(ask: Ask) -> bool:
+    return _current_digest(ask) is not None
 
 
-def answer(ask: Ask, newest: TlsFiles | None) -> Told:
+def build_response(ask: Ask, newest: TlsFiles | None) -> Reply:
     """newest: what there is for the host that asks."""
-    found: dict[str, object] = {"end": True}
-    if newest is not None and newest.digest != _digest(ask):
+    response: dict[str, object] = {"end": True}
+    if newest is not None and newest.digest != _current_digest(ask):
         contents = (newest.certificate, newest.key, newest.authorities)
-        found |= {name: each.decode() for name, each in zip(names.TLS_FILES, contents, strict=True)}
-    return Told(words=json.dumps(found))
+        response |= {name: each.decode() for name, each in zip(names.TLS_FILES, contents, strict=True)}
+    return Reply(body=json.dumps(response))
 
 
-def _digest(ask: Ask) -> str | None:
+def _current_digest(ask: Ask) -> str | None:
     try:
-        found = json.loads(ask.words)[_KEY]
+        digest = json.loads(ask.body)[_KEY]
     except (ValueError, KeyError, TypeError):
         return None
-    return found if isinstance(found, str) else None
+    return digest if isinstance(digest, str) else None
 
 
-def _files(words: str, peer: str) -> TlsFiles | None:
+def _parse_response(text: str, peer: str) -> TlsFiles | None:
     try:
-        told = json.loads(words)
-        if names.TLS_FILES[0] not in told:
+        response = json.loads(text)
+        if names.TLS_FILES[0] not in response:
             return None
-        return TlsFiles(*(told[name].encode() for name in names.TLS_FILES))
+        return TlsFiles(*(response[name].encode() for name in names.TLS_FILES))
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise DwcpError(ErrorCode.MALFORMED, f"{peer} sent an invalid response") from error

@@ -11,77 +11,77 @@ from typing import Any
 
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
 from dwcp_runtime.transport.query import remote_listing
-from dwcp_runtime.transport.query.remote_listing import packed
+from dwcp_runtime.transport.query.remote_listing import json_chunks
 from dwcp_runtime.transport.removal import Tree
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frames import Ask, Told
+from dwcp_runtime.transport.wire.frames import Ask, Reply
 
 SendMany = Callable[[FrameConnection, dict[str, Any], str], Awaitable[None]]
 """Sends what is in a folder to the peer of that name, by connections that it opens."""
 
 
-class AskServer:
+class QueryServer:
     """Answers questions about `folder`. Without `send_many` no folder is sent."""
 
-    def __init__(self, folder: Path, *, send_many: SendMany | None = None) -> None:
-        self._folder = folder.resolve()
+    def __init__(self, root: Path, *, send_many: SendMany | None = None) -> None:
+        self._root = root.resolve()
         self._send_many = send_many
 
     async def serve(self, connection: FrameConnection, ask: Ask, peer: str) -> None:
         """See `OnAsk`. DwcpError `malformed` for no question."""
-        question = _question(ask.words)
-        if "send" in question and self._send_many is not None:
-            await self._send_many(connection, question, peer)
+        query = _parse_query(ask.body)
+        if "send" in query and self._send_many is not None:
+            await self._send_many(connection, query, peer)
             return
-        answers = self._answers(question)
+        responses = self._responses(query)
         loop = asyncio.get_running_loop()
         while True:
-            reading = loop.run_in_executor(None, lambda: list(islice(answers, 1)))
-            if not (some := await connection.with_pings(reading)):
+            reading = loop.run_in_executor(None, lambda: list(islice(responses, 1)))
+            if not (chunks := await connection.with_pings(reading)):
                 return
-            await connection.send(Told(words=some[0]))
+            await connection.send(Reply(body=chunks[0]))
 
-    def _answers(self, question: dict[str, Any]) -> Iterator[str]:
+    def _responses(self, query: dict[str, Any]) -> Iterator[str]:
         """Runs in threads, one after another."""
         refusals: remote_listing.Refusals = []
-        deep = bool(question.get("deep"))
-        if (names := question.get("remove")) is not None:
-            only = question.get("only")
+        deep = bool(query.get("deep"))
+        if (names := query.get("remove")) is not None:
+            only = query.get("only")
             removed = (
-                remote_listing.remove(self._folder, names, refusals, deep=deep)
+                remote_listing.remove(self._root, names, refusals, deep=deep)
                 if only is None
-                else remote_listing.remove_only(self._folder, map(Tree, names, only), refusals)
+                else remote_listing.remove_only(self._root, map(Tree, names, only), refusals)
             )
             yield json.dumps({"removed": removed})
         else:
-            found = remote_listing.entries(
-                self._folder,
-                question.get("list", ()),
+            entries = remote_listing.list_entries(
+                self._root,
+                query.get("list", ()),
                 refusals,
                 deep=deep,
-                digests=bool(question.get("digests")),
-                itself=bool(question.get("itself")),
+                digests=bool(query.get("digests")),
+                itself=bool(query.get("itself")),
             )
-            yield from packed("entries", found)
-            if question.get("arriving"):
-                yield from packed("arriving", remote_listing.arriving(self._folder))
-        yield from packed("refused", refusals)
+            yield from json_chunks("entries", entries)
+            if query.get("arriving"):
+                yield from json_chunks("arriving", remote_listing.partial_transfers(self._root))
+        yield from json_chunks("refused", refusals)
         yield '{"end":true}'
 
 
-def _question(words: str) -> dict[str, Any]:
+def _parse_query(text: str) -> dict[str, Any]:
     """DwcpError `malformed`."""
     try:
-        found = json.loads(words)
-        names = found.get("remove", found.get("list", found.get("send")))
-        only = found.get("only", names)
+        query = json.loads(text)
+        names = query.get("remove", query.get("list", query.get("send")))
+        only = query.get("only", names)
         if (
             isinstance(names, list)
             and all(isinstance(name, str) for name in names)
             and len(only) == len(names)
             and all(digest is None or isinstance(digest, str) for digest in only)
         ):
-            return dict(found)
+            return dict(query)
     except (ValueError, AttributeError, TypeError):
         pass
     raise DwcpError(

@@ -19,6 +19,6 @@
    its name (`target_file`), with its attributes, and the folder is synced. Only then comes FINISHED.
 
 A bundle of small files arrives the same way, and is unpacked at the end instead of renamed (`unpack`).
-`KnownImages` keeps the list of pages that the folder's images have. Nothing is ever visible half, and what
+`ImageIndexer` keeps the list of pages that the folder's images have. Nothing is ever visible half, and what
 nobody goes on with is removed (`earlier_run`).
 """

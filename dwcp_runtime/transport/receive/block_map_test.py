@@ -4,56 +4,56 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 ZEROS, OTHER = b"0" * 16, b"x" * 16
 
 
-def map_of(blocks):
+def make_map(blocks):
     return BlockMap(size=blocks * MIN_BLOCK, block_size=MIN_BLOCK)
 
 
-def note(block_map, start, count, content):
-    for run in block_map.unlike(start, count, content):
-        block_map.note(*run, content, 0)
+def store(block_map, start, count, digest):
+    for run in block_map.differing_runs(start, count, digest):
+        block_map.mark_stored(*run, digest, 0)
 
 
-def settled(block_map):
+def sync(block_map):
     return block_map.mark_durable(block_map.take_unsynced())
 
 
-def test_of_a_run_that_overlaps_what_is_there_the_rest_is_news():
-    block_map = map_of(5)
-    note(block_map, 1, 2, ZEROS)
-    assert settled(block_map) == [(1, 2)]
-    note(block_map, 0, 5, ZEROS)
-    assert settled(block_map) == [(0, 1), (3, 2)]
+def test_overlapping_run_reports_only_new_blocks_as_durable():
+    block_map = make_map(5)
+    store(block_map, 1, 2, ZEROS)
+    assert sync(block_map) == [(1, 2)]
+    store(block_map, 0, 5, ZEROS)
+    assert sync(block_map) == [(0, 1), (3, 2)]
 
 
-def test_a_long_run_is_not_looked_at_block_by_block_for_one_that_differs(monkeypatch):
-    block_map = map_of(4096)
-    note(block_map, 0, 4096, ZEROS)
-    settled(block_map)
-    block_map.write_over(100)
-    block_map.note(100, 1, OTHER, MIN_BLOCK)
-    has, asked = BlockMap.has, []
-    monkeypatch.setattr(BlockMap, "has", lambda self, *run: asked.append(run) or has(self, *run))
-    assert list(block_map.unlike(0, 4096, ZEROS)) == [(100, 1)]
-    block_map.write_over(100)
-    block_map.note(0, 4096, ZEROS, MIN_BLOCK)
-    assert settled(block_map) == [(100, 1)]
-    assert len(asked) < 50
+def test_long_run_with_one_differing_block_is_bisected_not_scanned(monkeypatch):
+    block_map = make_map(4096)
+    store(block_map, 0, 4096, ZEROS)
+    sync(block_map)
+    block_map.begin_overwrite(100)
+    block_map.mark_stored(100, 1, OTHER, MIN_BLOCK)
+    has, calls = BlockMap.has, []
+    monkeypatch.setattr(BlockMap, "has", lambda self, *run: calls.append(run) or has(self, *run))
+    assert list(block_map.differing_runs(0, 4096, ZEROS)) == [(100, 1)]
+    block_map.begin_overwrite(100)
+    block_map.mark_stored(0, 4096, ZEROS, MIN_BLOCK)
+    assert sync(block_map) == [(100, 1)]
+    assert len(calls) < 50
 
 
-def test_what_a_later_record_of_an_earlier_run_says_of_a_block_replaces_what_was_there():
-    block_map = map_of(3)
-    block_map.take_up(0, b"\x01\x01\x00", ZEROS)
+def test_later_journal_record_overrides_an_earlier_one_on_restore():
+    block_map = make_map(3)
+    block_map.restore(0, b"\x01\x01\x00", ZEROS)
     assert (block_map.missing, block_map.durable_blocks) == (1, 2)
-    block_map.take_up(1, b"\x00\x01", OTHER)
+    block_map.restore(1, b"\x00\x01", OTHER)
     assert (block_map.missing, block_map.durable_blocks) == (1, 2)
     assert list(block_map.durable()) == [(0, ZEROS), (2, OTHER)]
 
 
-def test_a_short_last_block_counts_by_its_bytes_once_it_is_there():
+def test_durable_bytes_counts_the_actual_size_of_a_short_last_block():
     block_map = BlockMap(size=2 * MIN_BLOCK + 1, block_size=MIN_BLOCK)
-    note(block_map, 0, 1, ZEROS)
-    settled(block_map)
+    store(block_map, 0, 1, ZEROS)
+    sync(block_map)
     assert block_map.durable_bytes == MIN_BLOCK
-    note(block_map, 2, 1, ZEROS)
-    settled(block_map)
+    store(block_map, 2, 1, ZEROS)
+    sync(block_map)
     assert block_map.durable_bytes == MIN_BLOCK + 1

@@ -17,7 +17,7 @@ from dwcp_runtime.transport.receive.staging import Staging
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import BlockHeader, Zeros
 from dwcp_runtime.transport.wire.frames import Codec as WireCodec
-from dwcp_runtime.transport.wire.limits import BLOCK_HEADER, HEADER, MAX_ANSWERED
+from dwcp_runtime.transport.wire.limits import BLOCK_HEADER, HEADER, MAX_ANSWERED_PAGES
 
 _ZEROS_FRAME_BYTES: Final = HEADER + 16
 
@@ -25,18 +25,18 @@ _scratch: Final = ThreadBuffer()
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
-class Stored:
+class StoreResult:
     """What became of `count` blocks from `index` on."""
 
     index: int
     count: int
     codec: str
     """The label of their codec, such as `zstd`."""
-    file: int
+    file_bytes: int
     """Their bytes in the file."""
-    wire: int
+    wire_bytes: int
     """Their bytes on the wire."""
-    refused: ResendReason | None = None
+    resend_reason: ResendReason | None = None
     """Why the block was not stored and must come again; None when it was stored."""
 
 
@@ -48,9 +48,9 @@ class BlockSink:
         self.decode_seconds = 0.0
         self.disk_seconds = 0.0
         self._staging = staging
-        self._wanted = staging.wanted
+        self._request = staging.request
         self._baseline = baseline
-        self._answers: OrderedDict[int, ResolveKnown] = OrderedDict()
+        self._page_readers: OrderedDict[int, ResolveKnown] = OrderedDict()
         """By block: how to read the pages that the sender was told are known."""
 
     def check(self, header: BlockHeader) -> None:
@@ -75,9 +75,9 @@ class BlockSink:
                 f"{self._staging.blocks} blocks",
             )
 
-    def store(self, header: BlockHeader, body: memoryview) -> Stored:
-        begin = time.perf_counter()
-        refused: ResendReason | None = None
+    def store(self, header: BlockHeader, body: memoryview) -> StoreResult:
+        started = time.perf_counter()
+        resend_reason: ResendReason | None = None
         content = body
         try:
             if header.codec is not WireCodec.RAW:
@@ -87,41 +87,43 @@ class BlockSink:
                     body,
                     content,
                     digest=header.digest,
-                    offset=header.index * self._wanted.block_size,
+                    offset=header.index * self._request.block_size,
                     baseline=self._baseline,
-                    resolve_known=self._answers.get(header.index),
+                    resolve_known=self._page_readers.get(header.index),
                 )
             elif digest(body) != header.digest:
-                refused = ResendReason.DIGEST_MISMATCH
+                resend_reason = ResendReason.DIGEST_MISMATCH
         except DecodeError as error:
-            refused = error.reason
-        middle = time.perf_counter()
-        self.decode_seconds += middle - begin
-        if refused is None:
+            resend_reason = error.reason
+        decoded_at = time.perf_counter()
+        self.decode_seconds += decoded_at - started
+        if resend_reason is None:
             self._staging.store(header.index, content, header.digest)
-            self.disk_seconds += time.perf_counter() - middle
-        return Stored(
+            self.disk_seconds += time.perf_counter() - decoded_at
+        return StoreResult(
             index=header.index,
             count=1,
             codec=header.codec.name.lower(),
-            file=header.raw_length,
-            wire=HEADER + BLOCK_HEADER + len(body),
-            refused=refused,
+            file_bytes=header.raw_length,
+            wire_bytes=HEADER + BLOCK_HEADER + len(body),
+            resend_reason=resend_reason,
         )
 
-    def store_zeros(self, zeros: Zeros) -> Stored:
+    def store_zeros(self, zeros: Zeros) -> StoreResult:
         """Note a run of zeros, and write it where something else was. DwcpError `no-space` or `io`."""
         self._staging.store_zeros(zeros.start, zeros.count)
-        wanted = self._wanted
-        size = min(wanted.size - zeros.start * wanted.block_size, zeros.count * wanted.block_size)
-        return Stored(index=zeros.start, count=zeros.count, codec="zero", file=size, wire=_ZEROS_FRAME_BYTES)
+        request = self._request
+        size = min(request.size - zeros.start * request.block_size, zeros.count * request.block_size)
+        return StoreResult(
+            index=zeros.start, count=zeros.count, codec="zero", file_bytes=size, wire_bytes=_ZEROS_FRAME_BYTES
+        )
 
-    def remember(self, index: int, read: ResolveKnown) -> None:
+    def add_page_reader(self, index: int, read: ResolveKnown) -> None:
         """How to read the pages that the sender was told are known, until their block has come."""
-        self._answers[index] = read
-        pages = -(-self._wanted.block_size // PAGE)
-        while len(self._answers) * pages > MAX_ANSWERED:
-            self._answers.popitem(last=False)
+        self._page_readers[index] = read
+        pages = -(-self._request.block_size // PAGE)
+        while len(self._page_readers) * pages > MAX_ANSWERED_PAGES:
+            self._page_readers.popitem(last=False)
 
-    def forget(self, index: int) -> None:
-        self._answers.pop(index, None)
+    def remove_page_reader(self, index: int) -> None:
+        self._page_readers.pop(index, None)

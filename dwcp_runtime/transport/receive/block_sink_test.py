@@ -17,26 +17,26 @@ def header(index, length=MIN_BLOCK):
 
 
 @pytest.mark.parametrize(
-    ("block", "says"),
+    ("block", "expected_text"),
     [(header(4), "block 4 is out of range"), (header(3), "expected 100"), (header(0, 7), "7 bytes")],
 )
-def test_a_block_that_the_file_does_not_have_is_malformed(sink, block, says):
-    with pytest.raises(DwcpError, match=says) as caught:
+def test_block_with_an_invalid_index_or_length_is_malformed(sink, block, expected_text):
+    with pytest.raises(DwcpError, match=expected_text) as caught:
         sink.check(block)
     assert caught.value.code is ErrorCode.MALFORMED
 
 
-def test_zeros_beyond_the_end_are_malformed(sink):
+def test_zeros_beyond_the_end_of_the_file_are_malformed(sink):
     sink.check_zeros(Zeros(start=0, count=4))
     with pytest.raises(DwcpError, match="ZEROS extends to block 5, but the file has 4"):
         sink.check_zeros(Zeros(start=3, count=2))
 
 
-def test_of_answers_that_no_block_follows_only_the_latest_are_remembered(sink, monkeypatch):
+def test_oldest_page_readers_are_evicted_beyond_the_limit(sink, monkeypatch):
     pages = MIN_BLOCK // block_sink.PAGE
-    monkeypatch.setattr(block_sink, "MAX_ANSWERED", 2 * pages)
+    monkeypatch.setattr(block_sink, "MAX_ANSWERED_PAGES", 2 * pages)
     for index in range(3):
-        sink.remember(index, object())
-    sink.forget(2)
+        sink.add_page_reader(index, object())
+    sink.remove_page_reader(2)
 
-    assert list(sink._answers) == [1]
+    assert list(sink._page_readers) == [1]

@@ -21,27 +21,27 @@ class MemoryBudget:
     def __init__(self, total: Callable[[], int], *, transfers: int) -> None:
         self._total = total
         self._transfers = transfers
-        self._taken = 0
+        self._allocated = 0
 
     @property
-    def taken(self) -> int:
-        return self._taken
+    def allocated(self) -> int:
+        return self._allocated
 
-    def join(self, size: int) -> BufferQuota | None:
+    def admit(self, size: int) -> BufferQuota | None:
         """The share of a transfer whose buffers have `size` bytes; None when there is not even one."""
-        if self._taken + size > self._total():
+        if self._allocated + size > self._total():
             return None
-        self._taken += size
+        self._allocated += size
         return BufferQuota(self, size)
 
-    def _more(self, size: int, count: int) -> int:
-        kept = min(self._transfers * size, self._total() // 2)
-        granted = max(0, min(count, (self._total() - kept - self._taken) // size))
-        self._taken += granted * size
+    def _grant(self, size: int, count: int) -> int:
+        reserved = min(self._transfers * size, self._total() // 2)
+        granted = max(0, min(count, (self._total() - reserved - self._allocated) // size))
+        self._allocated += granted * size
         return granted
 
-    def _back(self, size: int) -> None:
-        self._taken -= size
+    def _release(self, size: int) -> None:
+        self._allocated -= size
 
 
 class BufferQuota:
@@ -53,37 +53,39 @@ class BufferQuota:
     def grow(self, count: int) -> int:
         """Have up to `count` buffers from now on; how many there are."""
         if count > self.count:
-            self.count += self._budget._more(self._size, count - self.count)
+            self.count += self._budget._grant(self._size, count - self.count)
         return self.count
 
     def close(self) -> None:
-        self._budget._back(self.count * self._size)
+        self._budget._release(self.count * self._size)
         self.count = 0
 
 
 class DiskSpace:
     """The free space of the file system that `folder` lies on, and what running transfers will take of it."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self._claims: dict[bytes, Callable[[], int]] = {}
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._reservations: dict[bytes, Callable[[], int]] = {}
 
-    def claim(self, transfer: bytes, name: str, left: Callable[[], int]) -> None:
+    def reserve(self, transfer: bytes, name: str, remaining: Callable[[], int]) -> None:
         """`left` tells the bytes that a transfer still needs, until `release`. DwcpError `no-space` if they
         don't fit beside those of the others."""
-        needed = left()
-        claimed = sum(claim() for key, claim in self._claims.items() if key != transfer)
-        found = os.statvfs(self._folder)
-        free = found.f_bavail * found.f_frsize
-        if needed > free - claimed:
-            others = f", of which other transfers still need {claimed}" if claimed else ""
+        needed = remaining()
+        reserved = sum(
+            other_remaining() for key, other_remaining in self._reservations.items() if key != transfer
+        )
+        status = os.statvfs(self._directory)
+        free = status.f_bavail * status.f_frsize
+        if needed > free - reserved:
+            others = f", of which other transfers still need {reserved}" if reserved else ""
             raise DwcpError(
                 ErrorCode.NO_SPACE,
                 f"no space for {name}: it needs {needed} more bytes, but the receiver's disk has {free} "
                 f"free{others}. {no_space_advice(name)}. Partial transfers are stored in "
-                f"{self._folder}",
+                f"{self._directory}",
             )
-        self._claims[transfer] = left
+        self._reservations[transfer] = remaining
 
     def release(self, transfer: bytes) -> None:
-        self._claims.pop(transfer, None)
+        self._reservations.pop(transfer, None)

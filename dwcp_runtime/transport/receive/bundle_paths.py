@@ -8,76 +8,84 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from dwcp_runtime.transport import path_confinement
-from dwcp_runtime.transport.path_confinement import Place, RefusedError
-from dwcp_runtime.transport.receive.file_system import mount_id, open_folder
-from dwcp_runtime.transport.target_name import POINTS, RECEIVER_FOLDER
+from dwcp_runtime.transport.path_confinement import PathRefusedError, Place
+from dwcp_runtime.transport.receive.file_system import mount_id, open_directory
+from dwcp_runtime.transport.target_name import RECEIVER_DIR, RECOVERY_POINTS_DIR
 
 
-class Places:
+class BundlePaths:
     """One folder is open at a time, until `close`: entries of one folder follow each other."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self._mount = mount_id(folder)
-        self._open: tuple[Place, int] | None = None
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._mount = mount_id(directory)
+        self._open_parent: tuple[Place, int] | None = None
         self.is_read_only = False
         """Whether a folder that is missing stays so: asking for it is then a FileNotFoundError."""
 
-    def find(self, name: bytes) -> Place:
+    def resolve(self, name: bytes) -> Place:
         """The place of a name, links to folders followed that stay in the folder: only the last part may be
         one. Raises RefusedError."""
         parts = tuple(os.fsdecode(name).split("/"))
         if "" in parts or "." in parts or ".." in parts or b"\0" in name:
-            raise RefusedError("the destination name is not valid")
-        if parts[0] == RECEIVER_FOLDER:
-            raise RefusedError(f"{RECEIVER_FOLDER} is reserved for the receiver")
-        if parts[0] == POINTS:
-            raise RefusedError(f"{POINTS} is reserved for VM recovery points sent by `dwcp protect`")
-        if len(parts) > 1 and self._open is not None and self._open[0] == parts[:-1]:
+            raise PathRefusedError("the destination name is not valid")
+        if parts[0] == RECEIVER_DIR:
+            raise PathRefusedError(f"{RECEIVER_DIR} is reserved for the receiver")
+        if parts[0] == RECOVERY_POINTS_DIR:
+            raise PathRefusedError(
+                f"{RECOVERY_POINTS_DIR} is reserved for VM recovery points sent by `dwcp protect`"
+            )
+        if len(parts) > 1 and self._open_parent is not None and self._open_parent[0] == parts[:-1]:
             return parts
-        place = (*self.real(parts[:-1]), parts[-1])
-        if len(place) == 1 and not self._is_link(place) and path_confinement.is_own(self._folder, place):
-            raise RefusedError("the name is an alias for the receiver's internal files")
-        return place
+        resolved = (*self.follow_links(parts[:-1]), parts[-1])
+        if (
+            len(resolved) == 1
+            and not self._is_link(resolved)
+            and path_confinement.is_reserved(self._directory, resolved)
+        ):
+            raise PathRefusedError("the name is an alias for the receiver's internal files")
+        return resolved
 
-    def real(self, parts: Place) -> Place:
+    def follow_links(self, parts: Place) -> Place:
         """The same without links. Raises RefusedError."""
-        return path_confinement.lead(self._folder, parts)
+        return path_confinement.resolve_within(self._directory, parts)
 
-    def _is_link(self, place: Place) -> bool:
-        return self._folder.joinpath(*place).is_symlink()
+    def _is_link(self, parts: Place) -> bool:
+        return self._directory.joinpath(*parts).is_symlink()
 
-    def parent(self, place: Place) -> int:
+    def parent(self, parts: Place) -> int:
         """The folder that a place lies in, made if it is missing, and open until the next one is asked for.
         RefusedError, OSError."""
-        folder = place[:-1]
-        if self._open is None or self._open[0] != folder:
+        parent = parts[:-1]
+        if self._open_parent is None or self._open_parent[0] != parent:
             self.close()
-            self._open = folder, open_folder(self._folder, folder, make=not self.is_read_only)
-            if mount_id(self._open[1]) != self._mount:
+            self._open_parent = parent, open_directory(self._directory, parent, create=not self.is_read_only)
+            if mount_id(self._open_parent[1]) != self._mount:
                 self.close()
-                raise RefusedError("its directory is on a separate mount; start a receiver for that mount")
-        return self._open[1]
+                raise PathRefusedError(
+                    "its directory is on a separate mount; start a receiver for that mount"
+                )
+        return self._open_parent[1]
 
-    def lstat(self, place: Place) -> os.stat_result | None:
-        if not place:
-            return self._folder.lstat()
+    def lstat(self, parts: Place) -> os.stat_result | None:
+        if not parts:
+            return self._directory.lstat()
         try:
-            return os.stat(place[-1], dir_fd=self.parent(place), follow_symlinks=False)
+            return os.stat(parts[-1], dir_fd=self.parent(parts), follow_symlinks=False)
         except FileNotFoundError:
             return None
 
     @contextmanager
-    def held(self, place: Place) -> Iterator[int]:
+    def pin(self, parts: Place) -> Iterator[int]:
         """A descriptor of what is there, whatever its name means by then; good for a path in /proc only."""
         flags = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
-        file = os.open(place[-1], flags, dir_fd=self.parent(place))
+        file = os.open(parts[-1], flags, dir_fd=self.parent(parts))
         try:
             yield file
         finally:
             os.close(file)
 
     def close(self) -> None:
-        if self._open is not None:
-            os.close(self._open[1])
-        self._open = None
+        if self._open_parent is not None:
+            os.close(self._open_parent[1])
+        self._open_parent = None

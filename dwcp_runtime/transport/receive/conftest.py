@@ -17,6 +17,6 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 def stage(tmp_path: Path) -> Iterator[Staging]:
     """That of a file of three blocks and 100 bytes."""
     size = 3 * MIN_BLOCK + 100
-    wanted = Open(transfer=b"t" * 16, name="f", size=size, block_size=MIN_BLOCK, mode=0o600)
-    with closing(Staging.open(tmp_path, wanted)) as opened:
+    request = Open(transfer=b"t" * 16, name="f", size=size, block_size=MIN_BLOCK, mode=0o600)
+    with closing(Staging.open(tmp_path, request)) as opened:
         yield opened

@@ -15,12 +15,12 @@ from typing import Final
 
 from dwcp_runtime.encoding.page_buffer import ThreadBuffer
 from dwcp_runtime.encoding.pages import PAGE, may_have_zero_pages, zero_pages
-from dwcp_runtime.transport.extended_attributes import keep_acl
+from dwcp_runtime.transport.extended_attributes import copy_acl
 from dwcp_runtime.transport.target_name import no_space_advice
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 _LIBC: Final = ctypes.CDLL(None, use_errno=True)
-_FOLDER: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+_DIRECTORY_FLAGS: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 _PUNCH_HOLE: Final = 0x01 | 0x02
 """FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE: see fallocate(2)."""
@@ -28,18 +28,18 @@ _PUNCH_HOLE: Final = 0x01 | 0x02
 _old_content: Final = ThreadBuffer()
 
 
-def write_all(file: int, data: bytes | memoryview, at: int) -> None:
+def write_all(file: int, data: bytes | memoryview, offset: int) -> None:
     """Write all of `data` from offset `at` on, also where the disk takes a part at a time."""
     written = 0
     while written < len(data):
-        written += os.pwrite(file, data[written:], at + written)
+        written += os.pwrite(file, data[written:], offset + written)
 
 
-def write_around_zeros(file: int, data: memoryview, at: int) -> None:
+def write_sparse(file: int, data: memoryview, offset: int) -> None:
     """Where the file has a hole, pages of zeros stay one: an image takes no more room than where it came
     from."""
     if not may_have_zero_pages(data):
-        write_all(file, data, at)
+        write_all(file, data, offset)
         return
     import numpy as np
 
@@ -47,22 +47,22 @@ def write_around_zeros(file: int, data: memoryview, at: int) -> None:
     content = np.concatenate(([False], ~zero_pages(data), [len(data) % PAGE > 0, False]))
     edges = np.flatnonzero(content[1:] != content[:-1]) * PAGE
     for begin, end in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
-        write_all(file, data[begin:end], at + begin)
+        write_all(file, data[begin:end], offset + begin)
 
 
-def write_changed_pages(file: int, data: memoryview, at: int) -> None:
+def write_changed_pages(file: int, data: memoryview, file_offset: int) -> None:
     """Write only the pages of `data` that differ from the file's, and deallocate those that became zeros.
 
     In a cloned file, the other pages keep sharing their disk space with the original.
     """
     old = _old_content.view(len(data))
     try:
-        is_readable = os.preadv(file, [old], at) == len(data)
+        is_readable = os.preadv(file, [old], file_offset) == len(data)
     except OSError:
         # Overwriting is the repair for an unreadable sector.
         is_readable = False
     if not is_readable:
-        write_all(file, data, at)
+        write_all(file, data, file_offset)
         return
     zeros = bytes(PAGE)
 
@@ -72,22 +72,22 @@ def write_changed_pages(file: int, data: memoryview, at: int) -> None:
 
     for (has_changed, is_zero), pages in groupby(range(0, len(data), PAGE), compare):
         offsets = list(pages)
-        run, start = data[offsets[0] : offsets[-1] + PAGE], at + offsets[0]
+        run, start = data[offsets[0] : offsets[-1] + PAGE], file_offset + offsets[0]
         if has_changed and not (is_zero and punch_hole(file, start, len(run))):
             write_all(file, run, start)
 
 
-def punch_hole(file: int, at: int, length: int) -> bool:
+def punch_hole(file: int, offset: int, length: int) -> bool:
     """Deallocate a range, which then reads as zeros. Returns False if the file system cannot.
 
     Raises OSError for any other failure.
     """
-    while _LIBC.fallocate(file, _PUNCH_HOLE, ctypes.c_int64(at), ctypes.c_int64(length)):
-        number = ctypes.get_errno()
-        if number in (errno.EOPNOTSUPP, errno.ENOSYS):
+    while _LIBC.fallocate(file, _PUNCH_HOLE, ctypes.c_int64(offset), ctypes.c_int64(length)):
+        error_number = ctypes.get_errno()
+        if error_number in (errno.EOPNOTSUPP, errno.ENOSYS):
             return False
-        if number != errno.EINTR:
-            raise OSError(number, os.strerror(number))
+        if error_number != errno.EINTR:
+            raise OSError(error_number, os.strerror(error_number))
     return True
 
 
@@ -96,8 +96,8 @@ def sync_file_system(path: Path) -> None:
     file = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
         if _LIBC.syncfs(file):
-            number = ctypes.get_errno()
-            raise OSError(number, os.strerror(number), os.fspath(path))
+            error_number = ctypes.get_errno()
+            raise OSError(error_number, os.strerror(error_number), os.fspath(path))
     finally:
         os.close(file)
 
@@ -106,53 +106,57 @@ def set_mode(file: int | str, mode: int) -> None:
     os.chmod(file, mode)  # noqa: PTH101 - a descriptor is no Path
 
 
-def give_access(file: int | str, before: os.stat_result | None, mode: int, folder: int, name: str) -> None:
+def set_owner_and_mode(
+    file: int | str, replaced: os.stat_result | None, mode: int, dir_fd: int, name: str
+) -> None:
     """What takes the place of `name` in an open folder gets the owner and the permissions of the file that
     was there `before`. A new one gets `mode`."""
-    if before is None:
-        around = os.fstat(folder)
-        if around.st_mode & stat.S_ISGID:
-            os.chown(file, -1, around.st_gid)
+    if replaced is None:
+        parent = os.fstat(dir_fd)
+        if parent.st_mode & stat.S_ISGID:
+            os.chown(file, -1, parent.st_gid)
         set_mode(file, mode & 0o777)
         return
-    os.chown(file, before.st_uid, before.st_gid)
+    os.chown(file, replaced.st_uid, replaced.st_gid)
     # Without the bits that let a program run as its owner: the content is a stranger's.
-    set_mode(file, before.st_mode & 0o777)
-    keep_acl(f"/proc/self/fd/{folder}/{name}", file)
+    set_mode(file, replaced.st_mode & 0o777)
+    copy_acl(f"/proc/self/fd/{dir_fd}/{name}", file)
 
 
 def mount_id(path: Path | int) -> int:
     """Two mounts of one file system have the same device, so that doesn't tell: proc_pid_fdinfo(5)."""
-    folder = os.open(path, os.O_PATH | os.O_CLOEXEC) if isinstance(path, Path) else os.dup(path)
+    descriptor = os.open(path, os.O_PATH | os.O_CLOEXEC) if isinstance(path, Path) else os.dup(path)
     try:
-        found = re.search(r"^mnt_id:\s*(\d+)$", Path(f"/proc/self/fdinfo/{folder}").read_text(), re.MULTILINE)
+        match = re.search(
+            r"^mnt_id:\s*(\d+)$", Path(f"/proc/self/fdinfo/{descriptor}").read_text(), re.MULTILINE
+        )
     finally:
-        os.close(folder)
-    return int(found[1]) if found else -1
+        os.close(descriptor)
+    return int(match[1]) if match else -1
 
 
 def process_umask() -> int:
     """The process's, read without changing it, as other threads make files: proc_pid_status(5)."""
-    found = re.search(r"^Umask:\s*([0-7]+)$", Path("/proc/self/status").read_text(), re.MULTILINE)
-    return int(found[1], 8) if found else 0o022
+    match = re.search(r"^Umask:\s*([0-7]+)$", Path("/proc/self/status").read_text(), re.MULTILINE)
+    return int(match[1], 8) if match else 0o022
 
 
-def open_folder(base: Path, folders: Iterable[str], *, make: bool = True) -> int:
+def open_directory(base: Path, components: Iterable[str], *, create: bool = True) -> int:
     """For the caller to close, and made if it is missing. Links are not followed: those that may be are
     resolved by now."""
-    here = os.open(base, _FOLDER)
-    for folder in folders:
-        outer = here
+    current = os.open(base, _DIRECTORY_FLAGS)
+    for component in components:
+        parent = current
         # A name may have hundreds of folders: one is open at a time.
         try:
-            if make:
+            if create:
                 with suppress(FileExistsError):
-                    os.mkdir(folder, 0o755, dir_fd=outer)
-                    os.fsync(outer)
-            here = os.open(folder, _FOLDER, dir_fd=outer)
+                    os.mkdir(component, 0o755, dir_fd=parent)
+                    os.fsync(parent)
+            current = os.open(component, _DIRECTORY_FLAGS, dir_fd=parent)
         finally:
-            os.close(outer)
-    return here
+            os.close(parent)
+    return current
 
 
 def disk_error(error: OSError, name: str) -> DwcpError:
@@ -170,11 +174,11 @@ def disk_error(error: OSError, name: str) -> DwcpError:
                 f"{name}: a parent in the path is a symlink or a file instead of a directory",
             )
         case errno.EISDIR:
-            why = "a directory with that name exists; use another name"
-            return DwcpError(ErrorCode.BAD_NAME, f"{name}: {why}")
+            reason = "a directory with that name exists; use another name"
+            return DwcpError(ErrorCode.BAD_NAME, f"{name}: {reason}")
         case errno.EBUSY:
-            why = "the device is in use, for example because it is mounted; nothing was written to it"
-            return DwcpError(ErrorCode.IO, f"{name}: {why}")
+            reason = "the device is in use, for example because it is mounted; nothing was written to it"
+            return DwcpError(ErrorCode.IO, f"{name}: {reason}")
     return DwcpError(
         ErrorCode.IO,
         f"cannot store {name}: {(error.strerror or str(error)).lower()}; check the disk and the "

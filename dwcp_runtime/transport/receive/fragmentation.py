@@ -28,13 +28,15 @@ def is_too_fragmented(block_extents: int, *, block_bytes: int, file_bytes: int) 
     return block_extents > 1 and block_extents * file_bytes >= 2 * EXTENT_BUDGET * block_bytes
 
 
-def count_extents(file: int, at: int, length: int) -> int:
+def count_extents(file: int, offset: int, length: int) -> int:
     """The number of extents in a range of an open file, or 0 if the file system does not report them."""
     try:
-        found: int = _FIEMAP.unpack(fcntl.ioctl(file, FS_IOC_FIEMAP, _FIEMAP.pack(at, length, 0, 0, 0, 0)))[3]
+        extents: int = _FIEMAP.unpack(
+            fcntl.ioctl(file, FS_IOC_FIEMAP, _FIEMAP.pack(offset, length, 0, 0, 0, 0))
+        )[3]
     except OSError:
         return 0
-    return found
+    return extents
 
 
 class Fragmentation:
@@ -46,7 +48,7 @@ class Fragmentation:
         self._stored_bytes = status.st_blocks * 512
         self._is_over_budget = count_extents(file, 0, status.st_size) > EXTENT_BUDGET
 
-    def should_rewrite(self, at: int, length: int) -> bool:
+    def should_rewrite(self, offset: int, length: int) -> bool:
         return self._is_over_budget and is_too_fragmented(
-            count_extents(self._file, at, length), block_bytes=length, file_bytes=self._stored_bytes
+            count_extents(self._file, offset, length), block_bytes=length, file_bytes=self._stored_bytes
         )

@@ -23,10 +23,10 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 _MAGIC: Final = b"DWCPJRN1"
 _HEADER: Final = struct.Struct(">8s16sQI32s")
 _RECORD: Final = struct.Struct(">QQ16s")
-_CHECK: Final = 8
+_CHECKSUM_BYTES: Final = 8
 """Bytes of the hash behind each."""
-HEADER_SIZE: Final = _HEADER.size + _CHECK
-RECORD_SIZE: Final = _RECORD.size + _CHECK
+HEADER_SIZE: Final = _HEADER.size + _CHECKSUM_BYTES
+RECORD_SIZE: Final = _RECORD.size + _CHECKSUM_BYTES
 
 
 class StageIdentity(NamedTuple):
@@ -46,36 +46,40 @@ class Record:
     digest: bytes
 
 
-def header(identity: StageIdentity) -> bytes:
-    return _checked(_HEADER.pack(_MAGIC, *identity))
+def encode_header(identity: StageIdentity) -> bytes:
+    return _with_checksum(_HEADER.pack(_MAGIC, *identity))
 
 
-def record(entry: Record) -> bytes:
-    return _checked(_RECORD.pack(entry.start, entry.count, entry.digest))
+def encode_record(record: Record) -> bytes:
+    return _with_checksum(_RECORD.pack(record.start, record.count, record.digest))
 
 
-def _checked(body: bytes) -> bytes:
+def _with_checksum(body: bytes) -> bytes:
     return body + xxhash.xxh3_64_digest(body)
 
 
 def read_header(data: bytes) -> StageIdentity | None:
     """What a journal is of; None if it was never completely written or is damaged."""
-    found = data[:HEADER_SIZE]
-    if len(found) < HEADER_SIZE or found[:8] != _MAGIC or found != _checked(found[:-_CHECK]):
+    header = data[:HEADER_SIZE]
+    if (
+        len(header) < HEADER_SIZE
+        or header[:8] != _MAGIC
+        or header != _with_checksum(header[:-_CHECKSUM_BYTES])
+    ):
         return None
-    return StageIdentity(*_HEADER.unpack_from(found)[1:])
+    return StageIdentity(*_HEADER.unpack_from(header)[1:])
 
 
 def read_records(data: bytes, *, blocks: int) -> Iterator[Record]:
     """The records after the header, up to the first that is cut, damaged or not within `blocks`."""
     for offset in range(HEADER_SIZE, len(data) - RECORD_SIZE + 1, RECORD_SIZE):
-        whole = data[offset : offset + RECORD_SIZE]
-        if whole != _checked(whole[:-_CHECK]):
+        encoded = data[offset : offset + RECORD_SIZE]
+        if encoded != _with_checksum(encoded[:-_CHECKSUM_BYTES]):
             return
-        found = Record(*_RECORD.unpack_from(whole))
-        if found.count == 0 or found.start + found.count > blocks:
+        record = Record(*_RECORD.unpack_from(encoded))
+        if record.count == 0 or record.start + record.count > blocks:
             return
-        yield found
+        yield record
 
 
 class Journal:
@@ -86,26 +90,26 @@ class Journal:
         self._path = path
         self._file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
         self._end = 0
-        with ExitStack() as opened:
-            opened.callback(self.close)
+        with ExitStack() as cleanup:
+            cleanup.callback(self.close)
             try:
                 fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 # Whoever held it before may have removed it on leaving.
-                free = os.fstat(self._file).st_nlink > 0
+                acquired = os.fstat(self._file).st_nlink > 0
             except BlockingIOError:
-                free = False
-            if not free:
+                acquired = False
+            if not acquired:
                 raise DwcpError(ErrorCode.BUSY, f"{name} is already being received", retryable=True)
-            opened.pop_all()
+            cleanup.pop_all()
 
     def read(self) -> bytes:
         return self._path.read_bytes()
 
-    def begin(self, header: bytes) -> None:
+    def write_header(self, header: bytes) -> None:
         """Put another header in the place of the one that is there."""
         write_all(self._file, header, 0)
 
-    def cut(self, length: int) -> None:
+    def truncate(self, length: int) -> None:
         """Keep the first `length` bytes; what is appended follows them."""
         os.ftruncate(self._file, length)
         self._end = length
@@ -118,11 +122,11 @@ class Journal:
     def sync(self) -> None:
         os.fdatasync(self._file)
 
-    def copy(self, to: Path) -> None:
+    def copy_to(self, destination: Path) -> None:
         """Have the same in another file, whole or not at all."""
-        fresh = to.with_suffix(".new")
-        fresh.write_bytes(os.pread(self._file, self._end, 0))
-        fresh.replace(to)
+        temporary = destination.with_suffix(".new")
+        temporary.write_bytes(os.pread(self._file, self._end, 0))
+        temporary.replace(destination)
 
     def remove(self) -> None:
         """Leave nothing for the next run. It is held until `close` all the same."""

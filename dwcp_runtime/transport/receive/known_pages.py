@@ -33,26 +33,26 @@ class KnownPages:
     @property
     def count(self) -> int:
         """How many pages questions could find."""
-        if self._staging.own_pages(0) is not None:
+        if self._staging.inherited_pages(0) is not None:
             return self._staging.block_map.durable_bytes // PAGE
         return self._inventory.pages if self._inventory else 0
 
     def look_up(self, query: Query) -> tuple[bytes, ResolveKnown | None]:
         """The answer, and how to read the pages that are known. Blocks. DwcpError `malformed` for pages that
         the file does not have."""
-        asked, pages = query.fingerprints, -(-self._staging.wanted.block_size // PAGE)
-        if query.index >= self._staging.blocks or len(asked) > pages:
+        queried, pages = query.fingerprints, -(-self._staging.request.block_size // PAGE)
+        if query.index >= self._staging.blocks or len(queried) > pages:
             raise DwcpError(
                 ErrorCode.MALFORMED,
-                f"the query for {len(asked)} pages of block {query.index} is out of range; the file has "
+                f"the query for {len(queried)} pages of block {query.index} is out of range; the file has "
                 f"{self._staging.blocks} blocks of {pages} pages",
             )
-        if (own := self._staging.own_pages(query.index)) is not None:
-            return own.known(asked), own.read
+        if (inherited := self._staging.inherited_pages(query.index)) is not None:
+            return inherited.known(queried), inherited.read
         if self._inventory is None:
-            return bytes(-(-len(asked) // 8)), None
-        known, places = self._inventory.lookup(asked)
-        return known, partial(self._inventory.read, places)
+            return bytes(-(-len(queried) // 8)), None
+        known, locations = self._inventory.lookup(queried)
+        return known, partial(self._inventory.read, locations)
 
     def close(self) -> None:
         if self.baseline is not None:

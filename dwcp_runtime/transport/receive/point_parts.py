@@ -4,46 +4,46 @@ from __future__ import annotations
 
 import asyncio
 
-from dwcp_runtime.transport.connection.frame_connection import GREETING_SECONDS, FrameConnection
-from dwcp_runtime.transport.receive.staging import Since
-from dwcp_runtime.transport.target_name import POINTS
+from dwcp_runtime.transport.connection.frame_connection import HANDSHAKE_TIMEOUT_SECONDS, FrameConnection
+from dwcp_runtime.transport.receive.staging import BaselineChanges
+from dwcp_runtime.transport.target_name import RECOVERY_POINTS_DIR
 from dwcp_runtime.transport.wire.capabilities import Capability
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.frames import Changes, Open, Ping, Pong
 
 
-def is_part(connection: FrameConnection, opening: Open) -> bool:
+def is_part(connection: FrameConnection, request: Open) -> bool:
     """Whether a part of a recovery point is opened."""
-    known = Capability.POINTS in connection.agreement.capabilities
-    return known and type(opening) is Open and opening.name.startswith(f"{POINTS}/")
+    is_supported = Capability.POINTS in connection.agreement.capabilities
+    return is_supported and type(request) is Open and request.name.startswith(f"{RECOVERY_POINTS_DIR}/")
 
 
-async def begin(connection: FrameConnection, opening: Open) -> Since | None:
+async def begin(connection: FrameConnection, request: Open) -> BaselineChanges | None:
     """Read the connection as that of a part from now on. What the sender knows of the disk, if it does."""
-    connection.decoder.enter(Lane.POINT_FROM_SENDER)
+    connection.decoder.set_role(ConnectionRole.POINT_FROM_SENDER)
     connection.decoder.max_block = connection.agreement.max_block
-    if opening.baseline is None:
+    if request.baseline is None:
         return None
     try:
-        async with asyncio.timeout(GREETING_SECONDS):
+        async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
             changes = await connection.expect(Changes)
     except TimeoutError as error:
         raise DwcpError(
-            ErrorCode.TIMEOUT, f"no CHANGES frame arrived within {GREETING_SECONDS:g} s"
+            ErrorCode.TIMEOUT, f"no CHANGES frame arrived within {HANDSHAKE_TIMEOUT_SECONDS:g} s"
         ) from error
-    return Since(root=opening.baseline, changes=changes.runs)
+    return BaselineChanges(root=request.baseline, runs=changes.runs)
 
 
-async def following(connection: FrameConnection) -> Open | None:
+async def wait_for_next(connection: FrameConnection) -> Open | None:
     """What opens the next part; None when none comes."""
     try:
-        async with asyncio.timeout(GREETING_SECONDS):
+        async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
             while (event := await connection.receive()) is not None:
                 match event:
-                    case FrameArrived(frame=Open() as opening) if is_part(connection, opening):
-                        return opening
+                    case FrameArrived(frame=Open() as request) if is_part(connection, request):
+                        return request
                     case FrameArrived(frame=Ping(nonce=nonce)):
                         await connection.send(Pong(nonce=nonce))
                     case FrameArrived(frame=frame) if not isinstance(frame, Open):

@@ -5,15 +5,15 @@ import pytest
 from dwcp_runtime.encoding.block_digest import digest, root
 from dwcp_runtime.transport.connection.channel import PlainChannel
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
-from dwcp_runtime.transport.receive.point_parts import following
+from dwcp_runtime.transport.receive.point_parts import wait_for_next
 from dwcp_runtime.transport.wire.capabilities import ALL, Agreement
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frames import Changes, Finish, Finished, Open, Opened, Ping
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import random_bytes
-from tests.fakes.transfer_peer import TRANSFER, connect, heard, send
+from tests.fakes.transfer_peer import TRANSFER, connect, next_frame, send
 
 NEXT = "recovery-points/web-1/next"
 
@@ -33,41 +33,41 @@ def root_of(*blocks):
     return root(len(blocks) * MIN_BLOCK, MIN_BLOCK, b"".join(map(digest, blocks)))
 
 
-async def bring(connection, *blocks):
+async def send_blocks_and_finish(connection, *blocks):
     """All blocks by the control connection."""
     for index, content in enumerate(blocks):
         await send(connection, index, content)
     await connection.send(Finish(root=root_of(*blocks)))
-    await heard(connection, Finished)
+    await next_frame(connection, Finished)
 
 
-async def test_disks_follow_one_another_by_one_connection_with_their_blocks(ends):
+async def test_disks_and_their_blocks_are_received_in_sequence_over_one_connection(ends):
     one, two, three = (random_bytes(MIN_BLOCK, seed=seed) for seed in (1, 2, 3))
-    connection = await connect(ends, Lane.CONTROL_FROM_RECEIVER, part("vda", 2))
-    await heard(connection, Opened)
-    await bring(connection, one, two)
+    connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, part("vda", 2))
+    await next_frame(connection, Opened)
+    await send_blocks_and_finish(connection, one, two)
     # What was on its way is no harm.
     await connection.send(Ping(nonce=1))
     await connection.send(part("vdb", 1))
-    await heard(connection, Opened)
-    await bring(connection, three)
-    there = ends.folder / NEXT / "vda.raw"
-    assert there.read_bytes() == one + two
-    assert there.with_name("vdb.raw").read_bytes() == three
+    await next_frame(connection, Opened)
+    await send_blocks_and_finish(connection, three)
+    stored_disk = ends.directory / NEXT / "vda.raw"
+    assert stored_disk.read_bytes() == one + two
+    assert stored_disk.with_name("vdb.raw").read_bytes() == three
 
     # Only what the sender names is to come, where the receiver has the rest.
     await connection.send(part("vda", 2, baseline=root_of(one, two)))
     await connection.send(Changes(runs=((1, 1),)))
-    opened = await heard(connection, Opened)
+    opened = await next_frame(connection, Opened)
     assert (opened.baseline_known, opened.have) == (True, 0)
     await send(connection, 1, three)
     await connection.send(Finish(root=root_of(one, three)))
-    await heard(connection, Finished)
-    assert there.read_bytes() == one + three
+    await next_frame(connection, Finished)
+    assert stored_disk.read_bytes() == one + three
 
     await connection.send(part("vda", 2, baseline=root_of(one, two)))
     await connection.send(Changes(runs=()))
-    opened = await heard(connection, Opened)
+    opened = await next_frame(connection, Opened)
     assert (opened.baseline_known, opened.have) == (False, 2)
 
 
@@ -80,39 +80,39 @@ async def test_disks_follow_one_another_by_one_connection_with_their_blocks(ends
     ],
     ids=["a part within another", "a baseline without changes", "changes too late"],
 )
-async def test_what_comes_out_of_turn_ends_the_connection(ends, frames):
+async def test_out_of_order_frame_is_malformed(ends, frames):
     first, *rest = frames
-    connection = await connect(ends, Lane.CONTROL_FROM_RECEIVER, first)
+    connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, first)
     for frame in rest:
         await connection.send(frame)
     with pytest.raises(DwcpError, match="malformed: "):
-        await heard(connection, Finished)
+        await next_frame(connection, Finished)
 
 
-async def test_changes_beyond_the_end_of_a_disk_are_refused(ends):
+async def test_changes_beyond_the_end_of_the_disk_are_refused(ends):
     content = random_bytes(MIN_BLOCK)
-    connection = await connect(ends, Lane.CONTROL_FROM_RECEIVER, part("vda", 1))
-    await heard(connection, Opened)
-    await bring(connection, content)
+    connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, part("vda", 1))
+    await next_frame(connection, Opened)
+    await send_blocks_and_finish(connection, content)
     await connection.send(part("vda", 1, baseline=root_of(content)))
     await connection.send(Changes(runs=((1, 1),)))
     with pytest.raises(DwcpError, match="CHANGES extends to block 2, but the file has 1"):
-        await heard(connection, Opened)
+        await next_frame(connection, Opened)
 
 
-async def test_an_ordinary_file_takes_no_blocks_by_its_control_connection(ends):
-    connection = await connect(ends, Lane.CONTROL_FROM_RECEIVER, part(None, 1, name="disk.img"))
-    await heard(connection, Opened)
+async def test_ordinary_file_rejects_blocks_on_its_control_connection(ends):
+    connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, part(None, 1, name="disk.img"))
+    await next_frame(connection, Opened)
     await send(connection, 0, random_bytes(MIN_BLOCK))
     with pytest.raises(DwcpError, match="malformed: "):
-        await heard(connection, Finished)
+        await next_frame(connection, Finished)
 
 
-async def test_a_connection_that_breaks_between_two_parts_is_no_failure():
+async def test_connection_lost_between_two_parts_is_not_an_error():
     left, right = socket.socketpair()
     agreement = Agreement(capabilities=ALL, max_block=MIN_BLOCK, max_streams=1)
-    connection = FrameConnection(PlainChannel(left), agreement, Lane.POINT_FROM_SENDER)
+    connection = FrameConnection(PlainChannel(left), agreement, ConnectionRole.POINT_FROM_SENDER)
     right.sendall(encode(part("vda", 1))[:20])
     right.close()
-    assert await following(connection) is None
+    assert await wait_for_next(connection) is None
     connection.channel.close()

@@ -18,34 +18,38 @@ from dwcp_runtime.encoding.inventory import DEFAULT_MAX_PAGES, Inventory
 from dwcp_runtime.process import processors
 from dwcp_runtime.transport import spans
 from dwcp_runtime.transport.connection.channel import Channel
-from dwcp_runtime.transport.connection.frame_connection import GREETING_SECONDS, FrameConnection, greet
+from dwcp_runtime.transport.connection.frame_connection import (
+    HANDSHAKE_TIMEOUT_SECONDS,
+    FrameConnection,
+    negotiate,
+)
 from dwcp_runtime.transport.first_error import as_dwcp_error
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.query import renewal
 from dwcp_runtime.transport.receive import point_parts
 from dwcp_runtime.transport.receive.budgets import DiskSpace, MemoryBudget
 from dwcp_runtime.transport.receive.file_system import disk_error
-from dwcp_runtime.transport.receive.image_indexer import KnownImages
-from dwcp_runtime.transport.receive.incoming import IncomingTransfer, Shared
-from dwcp_runtime.transport.receive.point_handler import Keeper, keeper_of
+from dwcp_runtime.transport.receive.image_indexer import ImageIndexer
+from dwcp_runtime.transport.receive.incoming import IncomingTransfer, SharedResources
+from dwcp_runtime.transport.receive.point_handler import PointHandler, handler_for
 from dwcp_runtime.transport.receive.resume import remove_stale
-from dwcp_runtime.transport.receive.staging import INCOMING, Since
+from dwcp_runtime.transport.receive.staging import INCOMING, BaselineChanges
 from dwcp_runtime.transport.receive.streams import WORKING_BUFFERS
-from dwcp_runtime.transport.target_name import POINTS, components
+from dwcp_runtime.transport.target_name import RECOVERY_POINTS_DIR, components
 from dwcp_runtime.transport.wire.capabilities import Capability, Offer
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.frames import Ask, Attach, Call, Drain, Frame, Get, Open, Unpack
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
 
-MOST_TRANSFERS: Final = 64
+MAX_TRANSFERS: Final = 64
 """Transfers that one receiver runs at a time; more are told to come back."""
 
-_MOST_REMEMBERED: Final = 256
+_MAX_FINISHED_TRANSFERS: Final = 256
 """Ended transfers whose progress can still be asked for."""
 
-_CLEAN_SECONDS: Final = 3600.0
+_CLEANUP_INTERVAL_SECONDS: Final = 3600.0
 
 OnGet = Callable[[FrameConnection, Get | Call, str], Awaitable[None]]
 """Serves a connection, to its end, by which the peer of that name wants to get a file."""
@@ -54,16 +58,16 @@ OnGet = Callable[[FrameConnection, Get | Call, str], Awaitable[None]]
 OnAsk = Callable[[FrameConnection, Ask, str], Awaitable[None]]
 """Answers a question by which a connection begins."""
 
-_NOT_READABLE: Final = (
+_READ_DISABLED_MESSAGE: Final = (
     "read access is disabled; enable it with `dwcp receive --readable` (node agents never allow it)"
 )
 
 
 async def _refuse_ask(connection: FrameConnection, ask: Ask, peer: str) -> None:
-    raise DwcpError(ErrorCode.UNAUTHORISED, _NOT_READABLE)
+    raise DwcpError(ErrorCode.UNAUTHORISED, _READ_DISABLED_MESSAGE)
 
 
-async def _refuse_get(connection: FrameConnection, wish: Get | Call, peer: str) -> None:
+async def _refuse_get(connection: FrameConnection, request: Get | Call, peer: str) -> None:
     raise DwcpError(
         ErrorCode.UNAUTHORISED,
         "downloads are disabled; enable them with `dwcp receive --readable` (node agents send files only "
@@ -71,9 +75,9 @@ async def _refuse_get(connection: FrameConnection, wish: Get | Call, peer: str) 
     )
 
 
-def _may_bring_points(frame: Frame) -> bool:
+def _is_recovery_point_frame(frame: Frame) -> bool:
     if isinstance(frame, Open) and not isinstance(frame, Unpack):
-        return frame.name.startswith(f"{POINTS}/")
+        return frame.name.startswith(f"{RECOVERY_POINTS_DIR}/")
     return isinstance(frame, Attach)
 
 
@@ -88,7 +92,7 @@ class Receiver:
 
     def __init__(
         self,
-        folder: Path,
+        directory: Path,
         *,
         offer: Offer | None = None,
         store_as: str | None = None,
@@ -100,7 +104,7 @@ class Receiver:
         super_user: bool = False,
     ) -> None:
         # Below it no link is followed; the folder itself may be one.
-        folder = folder.resolve()
+        directory = directory.resolve()
         self._offer = offer or Offer()
         self._store_as = store_as
         self.streams = streams
@@ -112,28 +116,28 @@ class Receiver:
         self.on_renewal: OnAsk | None = None
         """Answers hosts that ask for their next certificate, with `only_points`; set before anybody comes."""
         self._running: dict[bytes, IncomingTransfer] = {}
-        self._ended: deque[Progress] = deque(maxlen=_MOST_REMEMBERED)
+        self._ended: deque[Progress] = deque(maxlen=_MAX_FINISHED_TRANSFERS)
         self._draining = False
         self._idle = asyncio.Event()
         self._idle.set()
         self._budget = MemoryBudget(
-            lambda: (self.streams + WORKING_BUFFERS) * DEFAULT_BLOCK, transfers=MOST_TRANSFERS
+            lambda: (self.streams + WORKING_BUFFERS) * DEFAULT_BLOCK, transfers=MAX_TRANSFERS
         )
         self._threads = ThreadPoolExecutor(max_workers=processors.usable() + 2, thread_name_prefix="receive")
-        self._images = KnownImages(
-            folder, max_pages=max_pages, busy=lambda: bool(self._running), inventory=inventory
+        self._images = ImageIndexer(
+            directory, max_pages=max_pages, busy=lambda: bool(self._running), inventory=inventory
         )
-        self._shared = Shared(
-            folder=folder,
+        self._shared = SharedResources(
+            directory=directory,
             threads=self._threads,
             # There are more threads than bursts: the others store what comes by other streams.
             bursts=asyncio.Semaphore(processors.usable()),
             images=self._images,
-            space=DiskSpace(folder),
+            space=DiskSpace(directory),
             write_devices=write_devices,
             super_user=super_user,
         )
-        self._cleaning = asyncio.get_running_loop().create_task(self._clean())
+        self._cleanup_task = asyncio.get_running_loop().create_task(self._cleanup_loop())
 
     def progress(self) -> Sequence[Progress]:
         return [incoming.progress() for incoming in self._running.values()] + list(self._ended)
@@ -143,20 +147,27 @@ class Receiver:
         channel: Channel,
         peer: str,
         *,
-        welcomed: Callable[[], None] = lambda: None,
+        on_established: Callable[[], None] = lambda: None,
         only_points: bool = False,
-        keeper: Keeper | None = None,
+        point_handler: PointHandler | None = None,
     ) -> None:
         """One connection to its end. With `only_points` it may bring recovery points of machines and nothing
         else. `keeper` keeps those; without one none may come. Raises the DwcpError that ended it, after
         the peer was told."""
         connection: FrameConnection | None = None
-        until = asyncio.get_running_loop().time() + GREETING_SECONDS
+        deadline = asyncio.get_running_loop().time() + HANDSHAKE_TIMEOUT_SECONDS
         try:
-            agreement = await greet(channel, self._offered(only_points), initiator=False)
-            connection = FrameConnection(channel, agreement, Lane.UNDECIDED)
-            await self._dispatch(connection, peer, welcomed, until, only_points=only_points, keeper=keeper)
-            await channel.shut()
+            agreement = await negotiate(channel, self._offer_for(only_points), initiator=False)
+            connection = FrameConnection(channel, agreement, ConnectionRole.UNDECIDED)
+            await self._dispatch(
+                connection,
+                peer,
+                on_established,
+                deadline,
+                only_points=only_points,
+                point_handler=point_handler,
+            )
+            await channel.close_gracefully()
         except Exception as raised:
             error = as_dwcp_error(raised)
             if connection is not None:
@@ -164,12 +175,12 @@ class Receiver:
             else:
                 # Not closed at once: for bytes that nobody has read the kernel would reset the connection,
                 # and the peer would not read why it ended.
-                await channel.shut()
+                await channel.close_gracefully()
             raise error from error.__cause__
         finally:
             channel.close()
 
-    def _offered(self, is_host: bool) -> Offer:
+    def _offer_for(self, is_host: bool) -> Offer:
         if is_host and self.on_renewal is not None:
             return self._offer
         return replace(self._offer, capabilities=self._offer.capabilities & ~Capability.RENEWAL)
@@ -177,79 +188,79 @@ class Receiver:
     async def refuse(self, channel: Channel, error: DwcpError) -> None:
         """Tell a peer that may not come in why, in the protocol's words, and nothing else."""
         with suppress(DwcpError):
-            await greet(channel, self._offer, initiator=False, refusal=error)
-        await channel.shut()
+            await negotiate(channel, self._offer, initiator=False, refusal=error)
+        await channel.close_gracefully()
 
     async def _dispatch(
         self,
         connection: FrameConnection,
         peer: str,
-        welcomed: Callable[[], None],
-        until: float,
+        on_established: Callable[[], None],
+        deadline: float,
         *,
         only_points: bool,
-        keeper: Keeper | None,
+        point_handler: PointHandler | None,
     ) -> None:
         try:
-            async with asyncio.timeout_at(until):
+            async with asyncio.timeout_at(deadline):
                 event = await connection.receive()
         except TimeoutError as error:
             raise DwcpError(
-                ErrorCode.TIMEOUT, f"neither OPEN nor ATTACH arrived within {GREETING_SECONDS:g} s"
+                ErrorCode.TIMEOUT, f"neither OPEN nor ATTACH arrived within {HANDSHAKE_TIMEOUT_SECONDS:g} s"
             ) from error
         if event is None:
             return
-        welcomed()
+        on_established()
         match event:
             case FrameArrived(frame=Ask() as ask) if (
-                only_points and self.on_renewal is not None and renewal.is_question(ask)
+                only_points and self.on_renewal is not None and renewal.is_renewal_request(ask)
             ):
                 await self.on_renewal(connection, ask, peer)
-            case FrameArrived(frame=frame) if only_points and not _may_bring_points(frame):
+            case FrameArrived(frame=frame) if only_points and not _is_recovery_point_frame(frame):
                 raise DwcpError(
                     ErrorCode.UNAUTHORISED,
                     f"{peer} is authorized only to replicate its VMs with `dwcp protect`",
                 )
-            case FrameArrived(frame=Open() as wanted) if self._store_as is None and point_parts.is_part(
-                connection, wanted
+            case FrameArrived(frame=Open() as request) if self._store_as is None and point_parts.is_part(
+                connection, request
             ):
-                part: Open | None = wanted
+                part: Open | None = request
                 while part is not None:
-                    since = await point_parts.begin(connection, part)
-                    await self._open(connection, part, peer, keeper, since)
-                    part = await point_parts.following(connection)
-            case FrameArrived(frame=Open() as wanted):
-                await self._open(connection, wanted, peer, keeper)
-            case FrameArrived(stream=number, frame=Attach() as attach):
-                connection.stream = number
+                    changes = await point_parts.begin(connection, part)
+                    await self._run_transfer(connection, part, peer, point_handler, changes)
+                    part = await point_parts.wait_for_next(connection)
+            case FrameArrived(frame=Open() as request):
+                await self._run_transfer(connection, request, peer, point_handler)
+            case FrameArrived(stream=stream, frame=Attach() as attach):
+                connection.stream = stream
                 await self._attach(connection, attach)
-            case FrameArrived(frame=Get() | Call() as wish):
-                await self.on_get(connection, wish, peer)
+            case FrameArrived(frame=Get() | Call() as download):
+                await self.on_get(connection, download, peer)
             case FrameArrived(frame=Ask() as ask):
                 await self.on_ask(connection, ask, peer)
             case _:
                 raise DwcpError(ErrorCode.MALFORMED, "the first frame after HELLO must be OPEN or ATTACH")
 
-    async def _open(
+    async def _run_transfer(
         self,
         connection: FrameConnection,
-        wanted: Open,
+        request: Open,
         peer: str,
-        keeper: Keeper | None,
-        since: Since | None = None,
+        point_handler: PointHandler | None,
+        changes: BaselineChanges | None = None,
     ) -> None:
         if self._store_as is not None:
-            wanted = replace(wanted, name=self._store_as)
+            request = replace(request, name=self._store_as)
         # Before it is in any list: a name may be made to do harm where it is shown.
-        components(wanted.name)
-        if kept_by := keeper_of(wanted, keeper):
-            kept_by.check_size(wanted.name, wanted.size)
+        components(request.name)
+        if handler := handler_for(request, point_handler):
+            handler.check_size(request.name, request.size)
             try:
-                name = await asyncio.to_thread(kept_by.name, self._shared.folder, wanted.name)
+                name = await asyncio.to_thread(handler.name, self._shared.directory, request.name)
             except OSError as error:
-                raise disk_error(error, wanted.name) from error
-            wanted = replace(wanted, name=name)
-        while (old := self._running.get(wanted.transfer)) is not None:
+                raise disk_error(error, request.name) from error
+            request = replace(request, name=name)
+        while (old := self._running.get(request.transfer)) is not None:
             # The sender has come back by a new connection, before this side has noticed that the old one is
             # lost. If several connections wait here, the one that came last gets the transfer.
             old.supersede()
@@ -258,11 +269,9 @@ class Receiver:
         if self._draining:
             await connection.send(Drain())
             return
-        if len(self._running) >= MOST_TRANSFERS:
-            raise DwcpError(
-                ErrorCode.BUSY, f"{MOST_TRANSFERS} transfers are already running; try again later"
-            )
-        quota = self._budget.join(wanted.block_size)
+        if len(self._running) >= MAX_TRANSFERS:
+            raise DwcpError(ErrorCode.BUSY, f"{MAX_TRANSFERS} transfers are already running; try again later")
+        quota = self._budget.admit(request.block_size)
         if quota is None:
             raise DwcpError(
                 ErrorCode.BUSY, "running transfers are using all of the receiver's memory; try again later"
@@ -271,25 +280,25 @@ class Receiver:
         incoming = IncomingTransfer(
             self._shared,
             connection,
-            wanted,
+            request,
             peer=peer,
             streams=streams,
             quota=quota,
-            since=since,
-            keeper=keeper,
+            changes=changes,
+            point_handler=point_handler,
         )
-        self._running[wanted.transfer] = incoming
+        self._running[request.transfer] = incoming
         self._idle.clear()
         try:
             await incoming.run()
         finally:
-            if self._running.get(wanted.transfer) is incoming:
-                del self._running[wanted.transfer]
+            if self._running.get(request.transfer) is incoming:
+                del self._running[request.transfer]
             if incoming.published is not None:
-                self._images.arrived(incoming.published)
+                self._images.enqueue_received(incoming.published)
             final = incoming.progress()
             self._ended.append(final)
-            spans.received(final, incoming.sender)
+            spans.record_received(final, incoming.trace_context)
             if not self._running:
                 self._idle.set()
             # The transfer has ended as it has, also where `on_ended` fails, as with a full disk.
@@ -300,7 +309,7 @@ class Receiver:
         incoming = self._running.get(attach.transfer)
         if incoming is None or not hmac.compare_digest(incoming.token, attach.token):
             raise DwcpError(ErrorCode.UNKNOWN_TRANSFER, "no running transfer has this ID and token")
-        await incoming.stream(connection)
+        await incoming.serve_stream(connection)
 
     def drain(self) -> None:
         """Begin nothing new; what runs goes on to its end."""
@@ -315,14 +324,14 @@ class Receiver:
             await incoming.interrupt()
         await self._idle.wait()
 
-    async def _clean(self) -> None:
+    async def _cleanup_loop(self) -> None:
         """Now and every hour, remove what nobody goes on with."""
         while True:
             with suppress(OSError):
-                await asyncio.to_thread(remove_stale, self._shared.folder / INCOMING, time.time())
-            await asyncio.sleep(_CLEAN_SECONDS)
+                await asyncio.to_thread(remove_stale, self._shared.directory / INCOMING, time.time())
+            await asyncio.sleep(_CLEANUP_INTERVAL_SECONDS)
 
     def close(self) -> None:
         self._images.close()
-        self._cleaning.cancel()
+        self._cleanup_task.cancel()
         self._threads.shutdown(wait=False)

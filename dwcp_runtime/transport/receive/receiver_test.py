@@ -10,7 +10,7 @@ import pytest
 from dwcp_runtime.encoding import file_blocks, page_index
 from dwcp_runtime.encoding.inventory import Inventory
 from dwcp_runtime.transport.connection import frame_connection
-from dwcp_runtime.transport.connection.frame_connection import FrameConnection, greet
+from dwcp_runtime.transport.connection.frame_connection import FrameConnection, negotiate
 from dwcp_runtime.transport.connection.listen import ConnectionLimits
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive import receiver as receiver_module
@@ -19,7 +19,7 @@ from dwcp_runtime.transport.receive.staging import INCOMING, Staging
 from dwcp_runtime.transport.wire import preamble
 from dwcp_runtime.transport.wire.capabilities import Offer
 from dwcp_runtime.transport.wire.conftest import feed
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frame_decoder import FrameDecoder
@@ -28,52 +28,54 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import image, random_bytes, receiving, until
 from tests.fakes.transfer_peer import (
     TRANSFER,
+    blocks_and_root,
     connect,
     control,
     data,
     finished,
-    heard,
-    opening,
+    next_frame,
+    open_frame,
     send,
-    whole_of,
 )
 
 
-async def test_a_receiver_that_ends_reads_no_image_to_its_end(tmp_path, halted):
-    folder = tmp_path / "there"
-    folder.mkdir()
-    source = image(folder / "large.img", 8 * page_index.ROOT_BLOCK_BYTES)
-    reads, go_on = halted(file_blocks, "read_into")
-    async with receiving(folder):
+async def test_closing_the_receiver_aborts_indexing(tmp_path, block_calls):
+    directory = tmp_path / "there"
+    directory.mkdir()
+    source = image(directory / "large.img", 8 * page_index.ROOT_BLOCK_BYTES)
+    reads, resume = block_calls(file_blocks, "read_into")
+    async with receiving(directory):
         await until(lambda: bool(reads))
-    go_on.set()
+    resume.set()
     await asyncio.get_running_loop().shutdown_default_executor()
     assert [offset for _, offset, _ in reads] == [0]
-    assert list(Inventory(folder, folder / ".dwcp" / "inventory").missing()) == [source]
+    assert list(Inventory(directory, directory / ".dwcp" / "inventory").unindexed()) == [source]
 
 
-async def test_what_has_just_arrived_is_known_before_old_images(tmp_path, halted):
-    folder = tmp_path / "there"
-    folder.mkdir()
+async def test_received_image_is_indexed_before_existing_images(tmp_path, block_calls):
+    directory = tmp_path / "there"
+    directory.mkdir()
     for name in ("old", "older"):
-        image(folder / name, page_index.ROOT_BLOCK_BYTES)
+        image(directory / name, page_index.ROOT_BLOCK_BYTES)
     source = image(tmp_path / "new", page_index.ROOT_BLOCK_BYTES)
-    learned, go_on = halted(Inventory, "add")
-    async with receiving(folder) as ends:
-        await until(lambda: bool(learned))
+    indexed, resume = block_calls(Inventory, "add")
+    async with receiving(directory) as ends:
+        await until(lambda: bool(indexed))
         await ends.send(source)
-        go_on.set()
-        await until(lambda: len(learned) == 3)
-    assert learned[1][1].name == "new"
+        resume.set()
+        await until(lambda: len(indexed) == 3)
+    assert indexed[1][1].name == "new"
 
 
-async def test_of_senders_that_come_back_while_the_old_connection_ends_one_stays_and_is_found(ends):
+async def test_one_of_several_concurrent_reconnects_takes_over_the_transfer(ends):
     content = random_bytes(MIN_BLOCK)
-    _, expected = whole_of(content)
+    _, expected = blocks_and_root(content)
     await control(ends, len(content))
-    back = await asyncio.gather(*(control(ends, len(content)) for _ in range(4)), return_exceptions=True)
-    assert {each.code for each in back if isinstance(each, DwcpError)} <= {ErrorCode.BUSY}
-    connections = dict(reversed(each) for each in back if not isinstance(each, DwcpError))
+    reconnects = await asyncio.gather(
+        *(control(ends, len(content)) for _ in range(4)), return_exceptions=True
+    )
+    assert {each.code for each in reconnects if isinstance(each, DwcpError)} <= {ErrorCode.BUSY}
+    connections = dict(reversed(each) for each in reconnects if not isinstance(each, DwcpError))
     (token,) = (incoming.token for incoming in ends.receiver._running.values())
     stream = await data(ends, token)
     await send(stream, 0, content)
@@ -82,33 +84,31 @@ async def test_of_senders_that_come_back_while_the_old_connection_ends_one_stays
     assert ends.published() == {"disk.img": content}
 
 
-async def test_a_sender_that_comes_back_hears_that_it_is_waited_for_while_the_disk_is_slow(
-    ends, monkeypatch, halted
-):
+async def test_reconnecting_sender_gets_pings_while_the_old_session_syncs(ends, monkeypatch, block_calls):
     await control(ends, MIN_BLOCK)
-    monkeypatch.setattr(frame_connection, "PING_SECONDS", 0.05)
-    _, go_on = halted(Staging, "sync")
-    back = await connect(ends, Lane.CONTROL_FROM_RECEIVER, opening(MIN_BLOCK))
-    await heard(back, Ping)
-    go_on.set()
-    await heard(back, Opened)
+    monkeypatch.setattr(frame_connection, "PING_INTERVAL_SECONDS", 0.05)
+    _, resume = block_calls(Staging, "sync")
+    reconnected = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, open_frame(MIN_BLOCK))
+    await next_frame(reconnected, Ping)
+    resume.set()
+    await next_frame(reconnected, Opened)
 
 
-async def test_an_open_that_waited_for_the_old_connection_begins_nothing_when_no_more_shall_begin(ends):
+async def test_reconnect_gets_drain_if_draining_began_while_it_waited(ends):
     await control(ends, MIN_BLOCK)
     (running,) = ends.receiver._running.values()
     supersede = running.supersede
 
-    def and_drain():
+    def supersede_and_drain():
         supersede()
         ends.receiver.drain()
 
-    running.supersede = and_drain
-    connection = await connect(ends, Lane.CONTROL_FROM_RECEIVER, opening(MIN_BLOCK))
-    await heard(connection, Drain)
+    running.supersede = supersede_and_drain
+    connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, open_frame(MIN_BLOCK))
+    await next_frame(connection, Drain)
 
 
-async def test_the_folder_of_a_receiver_may_be_a_link(tmp_path):
+async def test_receiver_directory_may_be_a_symlink(tmp_path):
     (tmp_path / "elsewhere").mkdir()
     (tmp_path / "there").symlink_to(tmp_path / "elsewhere")
     async with receiving(tmp_path / "there") as ends:
@@ -117,7 +117,7 @@ async def test_the_folder_of_a_receiver_may_be_a_link(tmp_path):
         assert (tmp_path / "elsewhere" / "disk.img").read_bytes() == source.read_bytes()
 
 
-async def test_news_that_nobody_takes_hold_up_no_end(ends, tmp_path):
+async def test_failing_on_ended_callback_does_not_fail_the_transfer(ends, tmp_path):
     ends.receiver._on_ended = Mock(side_effect=OSError("no space left on device"))
     sent = await ends.send(image(tmp_path / "disk.img", MIN_BLOCK))
     assert sent.state is State.DONE
@@ -126,21 +126,21 @@ async def test_news_that_nobody_takes_hold_up_no_end(ends, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("said", "answer"),
+    ("first_bytes", "expected_prefix"),
     [
-        (b"DWCP\x02\x02\0\0" + bytes(300), preamble.OURS),
-        (b"DWCP\x01\x01\0\0" + bytes(300), preamble.OURS),
+        (b"DWCP\x02\x02\0\0" + bytes(300), preamble.LOCAL_PREAMBLE),
+        (b"DWCP\x01\x01\0\0" + bytes(300), preamble.LOCAL_PREAMBLE),
         (b"GET / HTTP/1.1\r\n\r\n", b""),
     ],
 )
-async def test_a_greeting_that_is_refused_gets_its_whole_answer_and_an_end_not_a_reset(ends, said, answer):
+async def test_rejected_handshake_gets_the_full_response_and_no_reset(ends, first_bytes, expected_prefix):
     channel = await ends.dial()
-    await channel.send(said)
-    heard = bytearray()
-    part = memoryview(bytearray(100))
-    while count := await channel.read_some(part):
-        heard += part[:count]
-    assert heard.startswith(answer)
+    await channel.send(first_bytes)
+    received = bytearray()
+    buffer = memoryview(bytearray(100))
+    while count := await channel.read_some(buffer):
+        received += buffer[:count]
+    assert received.startswith(expected_prefix)
 
 
 @pytest.mark.parametrize(
@@ -148,48 +148,48 @@ async def test_a_greeting_that_is_refused_gets_its_whole_answer_and_an_end_not_a
     [b"", encode(Hello(capabilities=0, max_block=MIN_BLOCK, max_streams=1))],
     ids=["before hello", "after it"],
 )
-async def test_a_peer_that_stops_in_its_greeting_is_told_that_its_time_is_over(tmp_path, monkeypatch, hello):
-    monkeypatch.setattr(frame_connection, "GREETING_SECONDS", 0.3)
-    monkeypatch.setattr(receiver_module, "GREETING_SECONDS", 0.3)
-    async with receiving(tmp_path / "there", limits=ConnectionLimits(greeting_seconds=0.3)) as ends:
+async def test_stalled_handshake_gets_a_timeout_error_frame(tmp_path, monkeypatch, hello):
+    monkeypatch.setattr(frame_connection, "HANDSHAKE_TIMEOUT_SECONDS", 0.3)
+    monkeypatch.setattr(receiver_module, "HANDSHAKE_TIMEOUT_SECONDS", 0.3)
+    async with receiving(tmp_path / "there", limits=ConnectionLimits(handshake_timeout_seconds=0.3)) as ends:
         channel = await ends.dial()
         # Neither half of its time is too long.
         await asyncio.sleep(0.2)
-        await channel.send(preamble.OURS + hello)
-        said = bytearray()
-        part = memoryview(bytearray(100))
-        while count := await channel.read_some(part):
-            said += part[:count]
-        decoder = FrameDecoder(lane=Lane.HELLO, max_block=MIN_BLOCK)
-        assert said.startswith(preamble.OURS)
-        frames = feed(decoder, bytes(said[len(preamble.OURS) :]))
+        await channel.send(preamble.LOCAL_PREAMBLE + hello)
+        received = bytearray()
+        buffer = memoryview(bytearray(100))
+        while count := await channel.read_some(buffer):
+            received += buffer[:count]
+        decoder = FrameDecoder(role=ConnectionRole.HELLO, max_block=MIN_BLOCK)
+        assert received.startswith(preamble.LOCAL_PREAMBLE)
+        frames = feed(decoder, bytes(received[len(preamble.LOCAL_PREAMBLE) :]))
         assert [type(event.frame) for event in frames] == [Hello, Error]
         assert frames[-1].frame.to_error().code is ErrorCode.TIMEOUT
         channel.close()
 
 
-async def test_of_two_commands_that_send_the_same_file_one_goes_on_and_the_other_is_told(ends, tmp_path):
+async def test_second_sender_of_the_same_file_supersedes_the_first_with_busy(ends, tmp_path):
     source = image(tmp_path / "disk.img", 64 * MIN_BLOCK)
     slow = {"rate_limit": 8 * len(source.read_bytes()), "patience": 60.0}
     first, second = ends.sender(source, **slow), ends.sender(source, **slow)
     running = asyncio.ensure_future(first.run())
     await until(lambda: first.progress().durable > 0)
     assert (await second.run()).state is State.DONE
-    lost = await running
-    assert (lost.state, lost.code) == (State.FAILED, "busy")
-    assert "two commands" in lost.error
+    superseded = await running
+    assert (superseded.state, superseded.code) == (State.FAILED, "busy")
+    assert "two commands" in superseded.error
     # The receiver can't know: one sender that lost its connection looks the same.
     assert "the sender reconnected, or" in ends.ended[0].error
 
 
-async def test_a_receiver_lets_in_no_more_streams_than_the_sender_offers(ends):
+async def test_receiver_allows_no_more_streams_than_the_sender_offers(ends):
     channel = await ends.dial()
-    agreement = await greet(channel, Offer(max_streams=3), initiator=True, first=opening(MIN_BLOCK))
-    connection = FrameConnection(channel, agreement, Lane.CONTROL_FROM_RECEIVER)
+    agreement = await negotiate(channel, Offer(max_streams=3), initiator=True, first=open_frame(MIN_BLOCK))
+    connection = FrameConnection(channel, agreement, ConnectionRole.CONTROL_FROM_RECEIVER)
     assert (await connection.expect(Opened)).streams == 3
 
 
-async def test_a_stream_with_a_guessed_token_or_one_more_than_is_allowed_is_not_let_in(ends):
+async def test_attach_with_a_wrong_token_or_stream_number_is_refused(ends):
     _, token = await control(ends, MIN_BLOCK)
     for secret, number, code in ((bytes(16), 1, ErrorCode.UNKNOWN_TRANSFER), (token, 513, ErrorCode.LIMIT)):
         with pytest.raises(DwcpError) as refused:
@@ -197,71 +197,71 @@ async def test_a_stream_with_a_guessed_token_or_one_more_than_is_allowed_is_not_
         assert refused.value.code is code
 
 
-async def test_a_receiver_without_room_for_another_transfer_is_busy(ends, monkeypatch):
-    for no_room in ((receiver_module, "MOST_TRANSFERS", 0), (MemoryBudget, "join", lambda *_: None)):
+async def test_receiver_at_its_transfer_or_memory_limit_is_busy(ends, monkeypatch):
+    for patch_args in ((receiver_module, "MOST_TRANSFERS", 0), (MemoryBudget, "join", lambda *_: None)):
         with monkeypatch.context() as patched:
-            patched.setattr(*no_room)
+            patched.setattr(*patch_args)
             with pytest.raises(DwcpError) as refused:
                 await control(ends, MIN_BLOCK)
         assert (refused.value.code, refused.value.retryable) == (ErrorCode.BUSY, True)
 
 
-async def test_a_sender_whose_place_is_taken_while_its_stage_is_verified_is_told_so(ends, monkeypatch):
+async def test_sender_superseded_during_stage_verification_gets_busy(ends, monkeypatch):
     verifying = threading.Event()
     open_stage = Staging.open
 
-    def slowly(folder, wanted, *, on_progress, **options):
+    def slow_open(directory, request, *, on_progress, **options):
         while not verifying.is_set():
             verifying.set()
             while True:
                 on_progress(1)
-        return open_stage(folder, wanted, on_progress=on_progress, **options)
+        return open_stage(directory, request, on_progress=on_progress, **options)
 
-    monkeypatch.setattr(Staging, "open", slowly)
-    first = await connect(ends, Lane.CONTROL_FROM_RECEIVER, opening(MIN_BLOCK))
+    monkeypatch.setattr(Staging, "open", slow_open)
+    first = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, open_frame(MIN_BLOCK))
     await until(verifying.is_set)
     await control(ends, MIN_BLOCK)
-    with pytest.raises(DwcpError) as told:
-        await heard(first, Opened)
-    assert (told.value.code, told.value.retryable) == (ErrorCode.BUSY, False)
+    with pytest.raises(DwcpError) as caught:
+        await next_frame(first, Opened)
+    assert (caught.value.code, caught.value.retryable) == (ErrorCode.BUSY, False)
 
 
-async def test_a_stage_that_is_verified_holds_up_no_other_transfer(tmp_path, monkeypatch):
-    verifying, go_on, waited = threading.Event(), threading.Event(), []
+async def test_stage_verification_does_not_block_other_transfers(tmp_path, monkeypatch):
+    verifying, resume, waited = threading.Event(), threading.Event(), []
     open_stage = Staging.open
 
-    def slowly(folder, wanted, **options):
-        if wanted.transfer == TRANSFER:
+    def slow_open(directory, request, **options):
+        if request.transfer == TRANSFER:
             verifying.set()
-            waited.append(go_on.wait(10))
-        return open_stage(folder, wanted, **options)
+            waited.append(resume.wait(10))
+        return open_stage(directory, request, **options)
 
-    monkeypatch.setattr(Staging, "open", slowly)
+    monkeypatch.setattr(Staging, "open", slow_open)
     # However many threads the loop has, as many stages may be verified.
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(max_workers=1))
     async with receiving(tmp_path / "there") as ends:
-        connection = await connect(ends, Lane.CONTROL_FROM_RECEIVER, opening(MIN_BLOCK))
+        connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, open_frame(MIN_BLOCK))
         await until(verifying.is_set)
         sent = await ends.send(image(tmp_path / "other.img", MIN_BLOCK))
         assert (sent.state, waited) == (State.DONE, [])
-        go_on.set()
-        await heard(connection, Opened)
+        resume.set()
+        await next_frame(connection, Opened)
         connection.channel.close()
 
 
-async def test_a_transfer_that_ends_by_a_mistake_in_its_opening_gives_its_memory_back(ends, monkeypatch):
+async def test_internal_error_while_opening_releases_the_memory_quota(ends, monkeypatch):
     monkeypatch.setattr(Staging, "open", Mock(side_effect=ValueError("a name that cannot be spelt")))
-    connection = await connect(ends, Lane.CONTROL_FROM_RECEIVER, opening(MIN_BLOCK))
+    connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, open_frame(MIN_BLOCK))
     with pytest.raises(DwcpError, match="internal: "):
-        await heard(connection, Opened)
-    assert ends.receiver._budget.taken == 0
+        await next_frame(connection, Opened)
+    assert ends.receiver._budget.allocated == 0
 
 
-async def test_a_name_that_is_no_name_is_shown_to_nobody(ends, tmp_path):
-    wanted = replace(opening(MIN_BLOCK), name="a\n\x1b]0;done")
-    connection = await connect(ends, Lane.CONTROL_FROM_RECEIVER, wanted)
+async def test_invalid_name_is_refused_before_it_appears_in_progress(ends, tmp_path):
+    request = replace(open_frame(MIN_BLOCK), name="a\n\x1b]0;done")
+    connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, request)
     with pytest.raises(DwcpError, match="bad-name: "):
-        await heard(connection, Opened)
+        await next_frame(connection, Opened)
     connection.channel.close()
     await until(lambda: bool(ends.reported))
     assert not ends.ended
@@ -269,10 +269,10 @@ async def test_a_name_that_is_no_name_is_shown_to_nobody(ends, tmp_path):
     assert not (tmp_path / "there" / INCOMING).exists()
 
 
-async def test_a_receiver_that_starts_removes_what_nobody_goes_on_with(tmp_path):
-    left = tmp_path / "there" / INCOMING / "a.part"
-    left.parent.mkdir(parents=True)
-    left.write_bytes(b"x")
-    os.utime(left, (0, 0))
+async def test_receiver_removes_stale_stages_at_startup(tmp_path):
+    leftover = tmp_path / "there" / INCOMING / "a.part"
+    leftover.parent.mkdir(parents=True)
+    leftover.write_bytes(b"x")
+    os.utime(leftover, (0, 0))
     async with receiving(tmp_path / "there"):
-        await until(lambda: not left.exists())
+        await until(lambda: not leftover.exists())

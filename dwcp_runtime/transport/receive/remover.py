@@ -10,83 +10,87 @@ from collections.abc import Container, Iterator
 from typing import Final
 
 from dwcp_runtime.transport import removal
-from dwcp_runtime.transport.path_confinement import Place, RefusedError
-from dwcp_runtime.transport.receive.bundle_paths import Places
+from dwcp_runtime.transport.path_confinement import PathRefusedError, Place
+from dwcp_runtime.transport.receive.bundle_paths import BundlePaths
 from dwcp_runtime.transport.receive.file_system import mount_id
-from dwcp_runtime.transport.receive.replace_guard import PLACING
+from dwcp_runtime.transport.receive.replace_guard import RENAME_LOCK
 
-_FOLDER: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+_DIRECTORY_FLAGS: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
-def give_way(places: Places, place: Place, there: os.stat_result) -> None:
+def remove_single(paths: BundlePaths, parts: Place, existing: os.stat_result) -> None:
     """Remove a single thing: a folder only if it is empty. OSError."""
-    remove = os.rmdir if stat.S_ISDIR(there.st_mode) else os.unlink
-    parent = places.parent(place)
-    with PLACING:
-        remove(place[-1], dir_fd=parent)
+    remove = os.rmdir if stat.S_ISDIR(existing.st_mode) else os.unlink
+    parent = paths.parent(parts)
+    with RENAME_LOCK:
+        remove(parts[-1], dir_fd=parent)
 
 
-def give_name(new: str | os.PathLike[str], name: str, folder: int, *, of: int | None = None) -> None:
+def rename_into_place(
+    source: str | os.PathLike[str], name: str, dir_fd: int, *, source_dir_fd: int | None = None
+) -> None:
     """Let `new`, a path or a name in the open folder `of`, have a name in an open folder. A file, link or
     device that has it goes, a folder never does: rename(2). OSError."""
-    with PLACING:
-        os.rename(new, name, src_dir_fd=of, dst_dir_fd=folder)
+    with RENAME_LOCK:
+        os.rename(source, name, src_dir_fd=source_dir_fd, dst_dir_fd=dir_fd)
 
 
-def remove(places: Places, place: Place, there: os.stat_result, *, only: str | None = None) -> int:
+def remove(
+    paths: BundlePaths, parts: Place, existing: os.stat_result, *, expected_digest: str | None = None
+) -> int:
     """Remove what is there with all in it. How many files and folders. With `only` a folder goes if that is
     the digest of what is in it. RefusedError, OSError; where something is mounted in it, before anything is
     removed."""
-    parent, name = places.parent(place), place[-1]
-    if not stat.S_ISDIR(there.st_mode):
+    parent, name = paths.parent(parts), parts[-1]
+    if not stat.S_ISDIR(existing.st_mode):
         os.unlink(name, dir_fd=parent)
         return 1
-    names = frozenset(_names(parent, name, mount_id(parent)))
-    if only is not None and removal.digest(names) != only:
-        raise RefusedError("its contents changed after it was listed; nothing in it was removed")
-    _remove(parent, name, "", names)
+    names = frozenset(_walk(parent, name, mount_id(parent)))
+    if expected_digest is not None and removal.digest(names) != expected_digest:
+        raise PathRefusedError("its contents changed after it was listed; nothing in it was removed")
+    _remove_listed(parent, name, "", names)
     return len(names) + 1
 
 
-def inside(places: Places, place: Place) -> list[str]:
+def list_names(paths: BundlePaths, parts: Place) -> list[str]:
     """The names in a folder. OSError."""
-    folder = os.open(place[-1], _FOLDER, dir_fd=places.parent(place))
+    dir_fd = os.open(parts[-1], _DIRECTORY_FLAGS, dir_fd=paths.parent(parts))
     try:
-        return sorted(each.name for each in _listed(folder))
+        return sorted(entry.name for entry in _scan(dir_fd))
     finally:
-        os.close(folder)
+        os.close(dir_fd)
 
 
-def _names(outer: int, name: str, mount: int, before: str = "") -> Iterator[str]:
+def _walk(parent_fd: int, name: str, mount: int, prefix: str = "") -> Iterator[str]:
     """What is in a folder and in those below, relative to the first."""
-    folder = os.open(name, _FOLDER, dir_fd=outer)
+    dir_fd = os.open(name, _DIRECTORY_FLAGS, dir_fd=parent_fd)
     try:
-        if mount_id(folder) != mount:
-            raise OSError(errno.EBUSY, f"a file system is mounted at {before or name}")
-        for each in _listed(folder):
-            yield before + each.name
-            if each.is_dir(follow_symlinks=False):
-                yield from _names(folder, each.name, mount, f"{before}{each.name}/")
+        if mount_id(dir_fd) != mount:
+            raise OSError(errno.EBUSY, f"a file system is mounted at {prefix or name}")
+        for entry in _scan(dir_fd):
+            yield prefix + entry.name
+            if entry.is_dir(follow_symlinks=False):
+                yield from _walk(dir_fd, entry.name, mount, f"{prefix}{entry.name}/")
     finally:
-        os.close(folder)
+        os.close(dir_fd)
 
 
-def _remove(outer: int, name: str, before: str, names: Container[str]) -> None:
+def _remove_listed(parent_fd: int, name: str, prefix: str, names: Container[str]) -> None:
     """What has come since `names` were read stays, and so do the folders around it: OSError."""
-    folder = os.open(name, _FOLDER, dir_fd=outer)
+    dir_fd = os.open(name, _DIRECTORY_FLAGS, dir_fd=parent_fd)
     try:
-        for each in _listed(folder):
-            if before + each.name not in names:
+        for entry in _scan(dir_fd):
+            if prefix + entry.name not in names:
                 continue
-            if each.is_dir(follow_symlinks=False):
-                _remove(folder, each.name, f"{before}{each.name}/", names)
+            if entry.is_dir(follow_symlinks=False):
+                _remove_listed(dir_fd, entry.name, f"{prefix}{entry.name}/", names)
             else:
-                os.unlink(each.name, dir_fd=folder)
+                os.unlink(entry.name, dir_fd=dir_fd)
     finally:
-        os.close(folder)
-    os.rmdir(name, dir_fd=outer)
+        os.close(dir_fd)
+    os.rmdir(name, dir_fd=parent_fd)
 
 
-def _listed(folder: int) -> list[os.DirEntry[str]]:
-    with os.scandir(folder) as found:
-        return list(found)
+def _scan(dir_fd: int) -> list[os.DirEntry[str]]:
+    with os.scandir(dir_fd) as entries:
+        return list(entries)

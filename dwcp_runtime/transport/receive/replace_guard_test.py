@@ -14,15 +14,15 @@ SIZE = 3 * MIN_BLOCK + 5
 LONG_AGO, LATER = 1_700_000_000, 1_800_000_000
 
 
-def at(path, seconds):
+def set_mtime(path, seconds):
     os.utime(path, (seconds, seconds))
     return path
 
 
-async def sent(ends, source, replaces=OLDER, **request):
+async def send_and_wait(ends, source, replaces=OLDER, **request):
     """How the transfer of a file ended, as both ends tell it."""
     before = len(ends.ended)
-    progress = await ends.send(source, own_name="disk.img", replaces=replaces, **request)
+    progress = await ends.send(source, source_name="disk.img", replaces=replaces, **request)
     await until(lambda: len(ends.ended) > before)
     assert ends.ended[-1].state == progress.state
     return progress
@@ -30,98 +30,96 @@ async def sent(ends, source, replaces=OLDER, **request):
 
 @pytest.fixture
 def source(tmp_path):
-    return at(image(tmp_path / "disk.img", SIZE), LONG_AGO)
+    return set_mtime(image(tmp_path / "disk.img", SIZE), LONG_AGO)
 
 
-async def test_an_old_copy_does_not_take_the_place_of_a_newer_original(ends, source):
-    original = at(image(ends.folder / "disk.img", SIZE - 1, seed=2), LATER)
-    refused = await sent(ends, source)
+async def test_older_file_does_not_replace_a_newer_original(ends, source):
+    original = set_mtime(image(ends.directory / "disk.img", SIZE - 1, seed=2), LATER)
+    refused = await send_and_wait(ends, source)
     assert (refused.state, refused.code) == (State.FAILED, "precondition")
     assert "newer than the one being sent" in refused.error
     assert original.read_bytes() == random_bytes(SIZE - 1, seed=2)
 
 
-async def test_an_original_of_the_same_size_is_compared_before_it_is_replaced(ends, source):
-    original = at(image(ends.folder / "disk.img", SIZE, seed=2), LATER)
-    assert (await sent(ends, source)).code == "precondition"
+async def test_newer_original_of_the_same_size_is_replaced_only_if_identical(ends, source):
+    original = set_mtime(image(ends.directory / "disk.img", SIZE, seed=2), LATER)
+    assert (await send_and_wait(ends, source)).code == "precondition"
     original.write_bytes(source.read_bytes())
-    at(original, LATER)
-    assert (await sent(ends, source)).state is State.DONE
+    set_mtime(original, LATER)
+    assert (await send_and_wait(ends, source)).state is State.DONE
 
 
-async def test_an_older_original_and_any_copy_are_replaced(ends, source, tmp_path):
-    at(image(ends.folder / "disk.img", SIZE, seed=2), LONG_AGO - 1)
-    assert (await sent(ends, source)).state is State.DONE
+async def test_older_original_and_any_unmodified_replica_are_replaced(ends, source, tmp_path):
+    set_mtime(image(ends.directory / "disk.img", SIZE, seed=2), LONG_AGO - 1)
+    assert (await send_and_wait(ends, source)).state is State.DONE
     # A snapshot from before: what lies there now is only a copy.
-    older = at(image(tmp_path / "before.img", SIZE, seed=3), LONG_AGO - 5)
-    assert (await sent(ends, older, name="disk.img")).state is State.DONE
-    assert (ends.folder / "disk.img").read_bytes() == older.read_bytes()
+    older = set_mtime(image(tmp_path / "before.img", SIZE, seed=3), LONG_AGO - 5)
+    assert (await send_and_wait(ends, older, name="disk.img")).state is State.DONE
+    assert (ends.directory / "disk.img").read_bytes() == older.read_bytes()
 
 
-async def test_a_copy_from_a_sender_that_does_not_say_where_it_comes_from_is_no_original(
-    ends, source, tmp_path
-):
+async def test_file_from_a_sender_without_origin_counts_as_a_replica(ends, source, tmp_path):
     assert (await ends.send(source)).state is State.DONE
-    assert replace_guard.source(ends.folder / "disk.img") is None
-    other = at(image(tmp_path / "other.img", SIZE, seed=3), LONG_AGO - 5)
-    assert (await sent(ends, other, name="disk.img")).state is State.DONE
+    assert replace_guard.read_provenance(ends.directory / "disk.img") is None
+    other = set_mtime(image(tmp_path / "other.img", SIZE, seed=3), LONG_AGO - 5)
+    assert (await send_and_wait(ends, other, name="disk.img")).state is State.DONE
 
 
-async def test_a_copy_that_was_changed_where_it_lies_is_an_original(ends, source, tmp_path):
-    assert (await sent(ends, source)).state is State.DONE
-    with (ends.folder / "disk.img").open("ab") as file:
+async def test_locally_modified_replica_counts_as_an_original(ends, source, tmp_path):
+    assert (await send_and_wait(ends, source)).state is State.DONE
+    with (ends.directory / "disk.img").open("ab") as file:
         file.write(b"and more")
-    assert replace_guard.source(ends.folder / "disk.img") is None
-    assert (await sent(ends, source)).code == "precondition"
+    assert replace_guard.read_provenance(ends.directory / "disk.img") is None
+    assert (await send_and_wait(ends, source)).code == "precondition"
 
 
 @pytest.mark.parametrize(
-    ("replaces", "words"),
+    ("replaces", "expected_text"),
     [(NOTHING, "a file with that name already exists"), ("1-2-3", "no longer has the expected version")],
 )
-async def test_a_guard_that_does_not_hold_leaves_what_is_there(ends, source, replaces, words):
-    original = at(image(ends.folder / "disk.img", 70, seed=2), LONG_AGO - 9)
-    refused = await sent(ends, source, replaces)
-    assert refused.code == "precondition" and words in refused.error
+async def test_failed_precondition_leaves_the_existing_file_unchanged(ends, source, replaces, expected_text):
+    original = set_mtime(image(ends.directory / "disk.img", 70, seed=2), LONG_AGO - 9)
+    refused = await send_and_wait(ends, source, replaces)
+    assert refused.code == "precondition" and expected_text in refused.error
     assert original.read_bytes() == random_bytes(70, seed=2)
 
 
-async def test_a_guard_that_holds_lets_the_file_have_its_name(ends, source):
-    assert (await sent(ends, source, ANYTHING)).code == "precondition"
+async def test_file_is_published_when_its_precondition_is_met(ends, source):
+    assert (await send_and_wait(ends, source, ANYTHING)).code == "precondition"
     for _ in range(2):
         # The second time it finds its own file.
-        assert (await sent(ends, source, NOTHING)).state is State.DONE
-    other = at(image(ends.folder / "disk.img", 70, seed=2), LATER)
-    assert (await sent(ends, source, tag(other.stat()))).state is State.DONE
-    at(image(ends.folder / "disk.img", 70, seed=2), LATER)
-    assert (await sent(ends, source, ANYTHING)).state is State.DONE
-    assert (ends.folder / "disk.img").read_bytes() == source.read_bytes()
+        assert (await send_and_wait(ends, source, NOTHING)).state is State.DONE
+    other = set_mtime(image(ends.directory / "disk.img", 70, seed=2), LATER)
+    assert (await send_and_wait(ends, source, tag(other.stat()))).state is State.DONE
+    set_mtime(image(ends.directory / "disk.img", 70, seed=2), LATER)
+    assert (await send_and_wait(ends, source, ANYTHING)).state is State.DONE
+    assert (ends.directory / "disk.img").read_bytes() == source.read_bytes()
 
 
-async def test_the_guard_holds_when_the_file_gets_its_name_and_not_only_when_it_begins(ends, tmp_path):
+async def test_precondition_is_checked_again_when_the_file_is_published(ends, tmp_path):
     slow = {"level": 0, "rate_limit": 8_000_000, "streams": (1, 1)}
     large = image(tmp_path / "disk.img", 40 * MIN_BLOCK)
-    sender = ends.sender(large, own_name="disk.img", replaces=NOTHING, **slow)
+    sender = ends.sender(large, source_name="disk.img", replaces=NOTHING, **slow)
     sending = asyncio.ensure_future(sender.run())
     await until(lambda: sender.progress().durable > 0)
-    image(ends.folder / "disk.img", 70, seed=2)
+    image(ends.directory / "disk.img", 70, seed=2)
     assert (await sending).code == "precondition"
-    assert (ends.folder / "disk.img").read_bytes() == random_bytes(70, seed=2)
+    assert (ends.directory / "disk.img").read_bytes() == random_bytes(70, seed=2)
 
 
-async def test_a_file_keeps_where_it_was_copied_from(ends, source):
-    done = await sent(ends, source, name="vm/copy.img")
-    version = Version.of("disk.img", source.stat())
+async def test_received_file_records_its_provenance(ends, source):
+    done = await send_and_wait(ends, source, name="vm/copy.img")
+    version = Version.from_stat("disk.img", source.stat())
     assert done.version == version and done.begun < done.ended
-    kept = replace_guard.source(ends.folder / "vm" / "copy.img")
-    assert kept.peer.startswith("127.0.0.1") and kept.version == version
+    provenance = replace_guard.read_provenance(ends.directory / "vm" / "copy.img")
+    assert provenance.peer.startswith("127.0.0.1") and provenance.version == version
 
 
-async def test_a_receiver_of_an_older_version_replaces_as_it_did_unless_that_is_not_wanted(tmp_path, source):
+async def test_receiver_without_origin_support_replaces_unless_the_sender_requires_it(tmp_path, source):
     older = Offer(capabilities=ALL & ~Capability.ORIGIN)
     async with receiving(tmp_path / "there", offer=older) as ends:
-        image(ends.folder / "disk.img", 70, seed=2)
+        image(ends.directory / "disk.img", 70, seed=2)
         # It ends before the receiver hears of a transfer.
-        refused = await ends.send(source, own_name="disk.img", replaces=NOTHING, needs=Capability.ORIGIN)
+        refused = await ends.send(source, source_name="disk.img", replaces=NOTHING, needs=Capability.ORIGIN)
         assert refused.code == "version" and "upgrade it" in refused.error
-        assert (await sent(ends, source)).state is State.DONE
+        assert (await send_and_wait(ends, source)).state is State.DONE

@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import Executor
 from typing import Any, TypeVar
 
-from dwcp_runtime.transport.connection.in_thread import drop_failure, in_thread
+from dwcp_runtime.transport.connection.in_thread import discard_exception, in_thread
 from dwcp_runtime.transport.wire.errors import DwcpError
 
 T = TypeVar("T")
@@ -29,20 +29,20 @@ class StageWork:
         else:
             running = in_thread(threads, work, *arguments)
         self._running.add(running)
-        running.add_done_callback(self._ran)
+        running.add_done_callback(self._on_done)
         return await asyncio.shield(running)
 
-    def _ran(self, running: asyncio.Future[Any]) -> None:
+    def _on_done(self, running: asyncio.Future[Any]) -> None:
         self._running.discard(running)
-        drop_failure(running)
+        discard_exception(running)
 
-    def begin(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def start_task(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = self._loop.create_task(work)
         self._running.add(task)
         task.add_done_callback(self._running.discard)
         return task
 
-    async def idle(self) -> None:
+    async def wait_idle(self) -> None:
         while self._running:
             await asyncio.wait(self._running)
 
@@ -51,17 +51,17 @@ class StageWork:
         if not self.stopped:
             self._stop.set_exception(error)
             # The transfer may be ending anyway, and then nobody waits for this.
-            drop_failure(self._stop)
+            discard_exception(self._stop)
 
     @property
     def stopped(self) -> bool:
         """Whether the transfer ends. For any thread."""
         return self._stop.done()
 
-    def check(self) -> None:
+    def raise_if_stopped(self) -> None:
         """Raise the error that the transfer ends with, if it does. For any thread."""
         if self.stopped:
             self._stop.result()
 
-    async def until_stopped(self) -> None:
+    async def wait_stopped(self) -> None:
         await asyncio.shield(self._stop)

@@ -23,7 +23,7 @@ from typing import Final
 from blake3 import blake3
 
 from dwcp_runtime.encoding.block_digest import zero_digest
-from dwcp_runtime.encoding.file_blocks import next_block
+from dwcp_runtime.encoding.file_blocks import next_data_block
 from dwcp_runtime.encoding.page_buffer import page_buffer
 from dwcp_runtime.encoding.pages import PAGE, fingerprints
 from dwcp_runtime.transport.file_version import Origin
@@ -32,48 +32,48 @@ from dwcp_runtime.transport.receive.file_system import (
     disk_error,
     punch_hole,
     write_all,
-    write_around_zeros,
     write_changed_pages,
+    write_sparse,
 )
 from dwcp_runtime.transport.receive.fragmentation import Fragmentation
 from dwcp_runtime.transport.receive.journal import Journal, StageIdentity
-from dwcp_runtime.transport.receive.point_handler import Keeper, keeper_of
+from dwcp_runtime.transport.receive.point_handler import PointHandler, handler_for
 from dwcp_runtime.transport.receive.resume import OpenedStage, StageFiles
 from dwcp_runtime.transport.receive.target_file import TargetFile
 from dwcp_runtime.transport.receive.unpack import BundleTarget
-from dwcp_runtime.transport.target_name import RECEIVER_FOLDER, check_size, components
+from dwcp_runtime.transport.target_name import RECEIVER_DIR, check_size, components
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frames import NO_WISHES, Open, Put, Unpack, Wish
+from dwcp_runtime.transport.wire.frames import NO_STORE_FLAGS, Open, Put, StoreFlags, Unpack
 from dwcp_runtime.transport.wire.runs import Run
 
-INCOMING: Final = f"{RECEIVER_FOLDER}/incoming"
+INCOMING: Final = f"{RECEIVER_DIR}/incoming"
 
-STAGED_NAME: Final = "user.dwcp.name"
+STAGED_NAME_XATTR: Final = "user.dwcp.name"
 """The extended attribute of a journal that has the name of what arrives: else only its hash is known."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Since:
+class BaselineChanges:
     """How a disk differs from an older copy of it."""
 
     root: bytes
     """That of the copy."""
-    changes: Sequence[Run]
+    runs: Sequence[Run]
 
 
-def stage_of(folder: Path, name: str) -> Path:
+def stage_path(directory: Path, name: str) -> Path:
     """Where the stage of a name lies: the path of its files without their suffixes."""
-    return folder / INCOMING / blake3(os.fsencode(name)).digest(16).hex()
+    return directory / INCOMING / blake3(os.fsencode(name)).digest(16).hex()
 
 
-def _identity(wanted: Open, wishes: Wish) -> StageIdentity:
+def _identity(request: Open, store_flags: StoreFlags) -> StageIdentity:
     """No file's name ends with a /, so a file and a bundle of one name have a stage each. What came by a pipe
     is of use to that one only."""
-    kind = "/" * isinstance(wanted, Unpack)
-    if Wish.UNENDED in wishes:
-        kind = f"//{wanted.transfer.hex()}"
-    name_hash = blake3(f"{wanted.name}{kind}".encode()).digest()
-    return StageIdentity(wanted.transfer, wanted.size, wanted.block_size, name_hash)
+    suffix = "/" * isinstance(request, Unpack)
+    if StoreFlags.UNKNOWN_SIZE in store_flags:
+        suffix = f"//{request.transfer.hex()}"
+    name_hash = blake3(f"{request.name}{suffix}".encode()).digest()
+    return StageIdentity(request.transfer, request.size, request.block_size, name_hash)
 
 
 def _remove_if_no_space(files: StageFiles, _type: object, error: object, _traceback: object) -> None:
@@ -83,7 +83,7 @@ def _remove_if_no_space(files: StageFiles, _type: object, error: object, _traceb
         files.journal.remove()
 
 
-class OwnPages:
+class InheritedPages:
     """Pages of a block that the stage has because it began with the last copy of the disk, until the block is
     written. A small write changes one page; the others need not come again."""
 
@@ -91,13 +91,13 @@ class OwnPages:
         self._file = file
         self._offset = offset
 
-    def known(self, asked: Sequence[int]) -> bytes:
+    def known(self, queried: Sequence[int]) -> bytes:
         """The answer to a question: a bit for each page that is in its place, the lowest of a byte first."""
         import numpy as np
 
-        pages = page_buffer(len(asked) * PAGE)
+        pages = page_buffer(len(queried) * PAGE)
         os.preadv(self._file, [pages], self._offset)
-        return np.packbits(fingerprints(pages) == np.asarray(asked, np.uint64), bitorder="little").tobytes()
+        return np.packbits(fingerprints(pages) == np.asarray(queried, np.uint64), bitorder="little").tobytes()
 
     def read(self, first: int, into: memoryview) -> bool:
         """Fill `into` with the pages from number `first` on; False if the file ends before."""
@@ -108,13 +108,18 @@ class Staging:
     """One file on its way in. `open` takes up what an earlier run left, if it is of the same transfer."""
 
     def __init__(
-        self, wanted: Open, target: TargetFile, files: StageFiles, opened: OpenedStage, since: Since | None
+        self,
+        request: Open,
+        target: TargetFile,
+        files: StageFiles,
+        opened: OpenedStage,
+        changes: BaselineChanges | None,
     ) -> None:
-        self.wanted = wanted
+        self.request = request
         self.block_map = opened.block_map
         self.blocks = opened.block_map.blocks
         self.published = opened.published
-        self._unended = files.is_unended
+        self._has_unknown_size = files.has_unknown_size
         self._is_synced = files.is_synced
         self.target = target
         self._part = files.part
@@ -123,22 +128,22 @@ class Staging:
         self._fresh = opened.fresh
         self._inherits = opened.inherits
         self._fragmentation = Fragmentation(opened.file) if opened.inherits else None
-        self.has_baseline = opened.inherits and since is not None and self._goes_on_from(since)
+        self.has_baseline = opened.inherits and changes is not None and self._apply_changes(changes)
         """Whether only the changes are to come that the sender has named."""
-        self._syncing = threading.Lock()
+        self._sync_lock = threading.Lock()
         # The kernel lets one thread at a time write to a file, and others that try keep a processor busy with
         # waiting. Here they sleep.
-        self._writing = threading.Lock()
-        self._broken: DwcpError | None = None
+        self._write_lock = threading.Lock()
+        self._sync_error: DwcpError | None = None
 
     @classmethod
     def open(
         cls,
-        folder: Path,
-        wanted: Open,
+        directory: Path,
+        request: Open,
         *,
-        since: Since | None = None,
-        keeper: Keeper | None = None,
+        changes: BaselineChanges | None = None,
+        point_handler: PointHandler | None = None,
         on_progress: Callable[[int], None] = lambda done: None,
         write_devices: bool = False,
         super_user: bool = False,
@@ -149,72 +154,72 @@ class Staging:
 
         DwcpError: `bad-name`, `limit`, `busy` while another receiver holds the stage, `no-space`, `io`.
         """
-        parts = components(wanted.name)
-        check_size(wanted.name, size=wanted.size, block_size=wanted.block_size)
-        wishes = wanted.wishes if isinstance(wanted, Put) else NO_WISHES
+        parts = components(request.name)
+        check_size(request.name, size=request.size, block_size=request.block_size)
+        store_flags = request.store_flags if isinstance(request, Put) else NO_STORE_FLAGS
         try:
-            kept_by = keeper_of(wanted, keeper)
-            if kept_by is not None:
-                kept_by.make_room(folder, wanted.name)
-            base = kept_by.stage(folder, wanted.name) if kept_by else stage_of(folder, wanted.name)
+            handler = handler_for(request, point_handler)
+            if handler is not None:
+                handler.apply_retention(directory, request.name)
+            base = handler.stage(directory, request.name) if handler else stage_path(directory, request.name)
             done = base.with_suffix(".done")
             target: TargetFile
-            if isinstance(wanted, Unpack):
+            if isinstance(request, Unpack):
                 target = BundleTarget(
-                    folder,
+                    directory,
                     base.with_suffix(".files"),
                     super_user=super_user,
                     on_progress=on_progress,
                 )
-            elif kept_by is not None:
-                target = kept_by.target(folder, wanted.name, done)
+            elif handler is not None:
+                target = handler.target(directory, request.name, done)
             else:
-                in_place = Wish.IN_PLACE in wishes
-                target = TargetFile(folder, parts, done, write_devices=write_devices, in_place=in_place)
+                in_place = StoreFlags.IN_PLACE in store_flags
+                target = TargetFile(directory, parts, done, write_devices=write_devices, in_place=in_place)
             base.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             if not target.in_place:
                 target.check_mount(base.parent)
-            with ExitStack() as held:
+            with ExitStack() as cleanup:
                 journal_path = base.with_suffix(".journal")
                 files = StageFiles(
-                    identity=_identity(wanted, wishes),
+                    identity=_identity(request, store_flags),
                     part=base.with_suffix(".part"),
-                    journal=Journal(journal_path, wanted.name),
-                    is_unended=Wish.UNENDED in wishes,
-                    is_synced=not isinstance(wanted, Unpack),
-                    has_all_stored=Wish.PREALLOCATE in wishes,
+                    journal=Journal(journal_path, request.name),
+                    has_unknown_size=StoreFlags.UNKNOWN_SIZE in store_flags,
+                    is_synced=not isinstance(request, Unpack),
+                    is_preallocated=StoreFlags.PREALLOCATE in store_flags,
                     on_progress=on_progress,
-                    unchanged_root=since.root if since and not since.changes else None,
+                    unchanged_root=changes.root if changes and not changes.runs else None,
                 )
-                held.callback(files.journal.close)
-                if kept_by is not None:
+                cleanup.callback(files.journal.close)
+                if handler is not None:
                     # An ordinary file keeps its partial data, so that it resumes once there is space.
-                    held.push(partial(_remove_if_no_space, files))
+                    cleanup.push(partial(_remove_if_no_space, files))
                 with suppress(OSError):
-                    os.setxattr(journal_path, STAGED_NAME, wanted.name.encode())
+                    os.setxattr(journal_path, STAGED_NAME_XATTR, request.name.encode())
                 opened = target.open(files)
-                held.callback(os.close, opened.file)
+                cleanup.callback(os.close, opened.file)
                 if not opened.published and not target.in_place:
                     # Now, and not when all has arrived.
-                    target.keep_owner(opened.file)
-                if files.has_all_stored and wanted.size and not (opened.published or target.is_device):
-                    os.posix_fallocate(opened.file, 0, wanted.size)
-                staging = cls(wanted, target, files, opened, since)
-                held.pop_all()
+                    target.preserve_owner(opened.file)
+                if files.is_preallocated and request.size and not (opened.published or target.is_device):
+                    os.posix_fallocate(opened.file, 0, request.size)
+                staging = cls(request, target, files, opened, changes)
+                cleanup.pop_all()
                 return staging
         except OSError as error:
-            raise disk_error(error, wanted.name) from error
+            raise disk_error(error, request.name) from error
 
-    def _goes_on_from(self, since: Since) -> bool:
-        if self.block_map.missing or self.block_map.root() != since.root:
+    def _apply_changes(self, changes: BaselineChanges) -> bool:
+        if self.block_map.missing or self.block_map.root() != changes.root:
             return False
-        for start, count in since.changes:
+        for start, count in changes.runs:
             if start + count > self.blocks:
                 raise DwcpError(
                     ErrorCode.MALFORMED,
                     f"CHANGES extends to block {start + count}, but the file has {self.blocks} blocks",
                 )
-            self.block_map.await_again(start, count)
+            self.block_map.mark_missing(start, count)
         return True
 
     @property
@@ -222,23 +227,23 @@ class Staging:
         """False for a stage that began as the previous disk: the next attempt starts from that disk again."""
         return not self._inherits
 
-    def own_pages(self, index: int) -> OwnPages | None:
+    def inherited_pages(self, index: int) -> InheritedPages | None:
         """What a block has before its new content comes; None where the stage began with nothing."""
-        return OwnPages(self._file, index * self.wanted.block_size) if self._inherits else None
+        return InheritedPages(self._file, index * self.request.block_size) if self._inherits else None
 
-    def store(self, index: int, data: memoryview, content: bytes) -> None:
+    def store(self, index: int, data: memoryview, block_digest: bytes) -> None:
         """One that is there already is not written again. DwcpError `no-space` or `io`."""
         with self._writing_to(index, 1):
-            if not self.block_map.has(index, 1, content):
+            if not self.block_map.has(index, 1, block_digest):
                 self._refuse_if_published()
                 self._write(index, data)
-                self.block_map.note(index, 1, content, len(data))
+                self.block_map.mark_stored(index, 1, block_digest, len(data))
 
     def store_zeros(self, start: int, count: int) -> None:
         """Blocks of zeros: nothing is written where the stage has a hole anyway."""
         last = self.blocks - 1
         with self._writing_to(start, count):
-            if start + count > last and self.block_map.length(last) != self.wanted.block_size:
+            if start + count > last and self.block_map.length(last) != self.request.block_size:
                 self._store_zeros(last, 1)
                 count -= 1
             if count:
@@ -252,132 +257,138 @@ class Staging:
             except OSError as error:
                 # Any part of the write may be in the file.
                 self._fresh = False
-                raise disk_error(error, self.wanted.name) from error
+                raise disk_error(error, self.request.name) from error
 
     def _store_zeros(self, start: int, count: int) -> None:
         length = self.block_map.length(start)
-        content = zero_digest(length)
-        for first, many in self.block_map.unlike(start, count, content):
+        block_digest = zero_digest(length)
+        for first, run_length in self.block_map.differing_runs(start, count, block_digest):
             self._refuse_if_published()
-            index = self._next_written(first, first + many)
-            if self._inherits and index < first + many and self._deallocate(first, many):
-                index = first + many
-            while index < first + many:
+            index = self._next_data_block(first, first + run_length)
+            if self._inherits and index < first + run_length and self._deallocate(first, run_length):
+                index = first + run_length
+            while index < first + run_length:
                 self._write(index, memoryview(bytes(length)))
-                index = self._next_written(index + 1, first + many)
-            self.block_map.note(first, many, content, 0)
+                index = self._next_data_block(index + 1, first + run_length)
+            self.block_map.mark_stored(first, run_length, block_digest, 0)
 
     def _deallocate(self, start: int, count: int) -> bool:
         """Turn a run of blocks into a hole. Returns False if the file system cannot."""
-        self.block_map.await_again(start, count)
-        with self._writing:
-            return punch_hole(self._file, start * self.wanted.block_size, count * self.wanted.block_size)
+        self.block_map.mark_missing(start, count)
+        with self._write_lock:
+            return punch_hole(self._file, start * self.request.block_size, count * self.request.block_size)
 
     def _refuse_if_published(self) -> None:
         """Others see the file, so nothing is written into it. The sender comes back and begins a new stage.
         Where the image is known by then, pages that are the same cost no more than references."""
         if self.published:
-            self.target.forget()
+            self.target.forget_published()
             raise DwcpError(
                 ErrorCode.IO,
-                f"this transfer already stored {self.wanted.name} with different content; send it again",
+                f"this transfer already stored {self.request.name} with different content; send it again",
                 retryable=True,
             )
 
     def _write(self, index: int, data: memoryview) -> None:
         in_hole = self._fresh and self.block_map.next_stored(index, index + 1) > index
-        self.block_map.write_over(index)
-        at = index * self.wanted.block_size
-        write = write_around_zeros if in_hole else write_all
-        if self._fragmentation is not None and not self._fragmentation.should_rewrite(at, len(data)):
+        self.block_map.begin_overwrite(index)
+        offset = index * self.request.block_size
+        write = write_sparse if in_hole else write_all
+        if self._fragmentation is not None and not self._fragmentation.should_rewrite(offset, len(data)):
             write = write_changed_pages
-        with self._writing:
-            write(self._file, data, at)
+        with self._write_lock:
+            write(self._file, data, offset)
 
-    def _next_written(self, index: int, end: int) -> int:
+    def _next_data_block(self, index: int, end: int) -> int:
         """The first block from `index` on that may hold something else than zeros, else `end`."""
         if self._fresh:
             # Not every file system tells where its holes are, and there are no other ones here.
             return self.block_map.next_stored(index, end)
-        return min(end, next_block(self._file, index, self.wanted.size, self.wanted.block_size))
+        return min(end, next_data_block(self._file, index, self.request.size, self.request.block_size))
 
-    def end(self, size: int) -> None:
+    def set_final_size(self, size: int) -> None:
         """A file that was UNENDED has `size` bytes. DwcpError `malformed` for any other."""
-        if not self._unended or self.block_map.ends is not None or size > self.wanted.size:
+        if not self._has_unknown_size or self.block_map.final_size is not None or size > self.request.size:
             raise DwcpError(
                 ErrorCode.MALFORMED, "ENDS is valid only for a file of unknown size, and only once"
             )
-        self.block_map.end(size)
+        self.block_map.set_final_size(size)
 
     @property
     def size(self) -> int:
         """Bytes of the file, as far as they are known."""
-        if not self._unended:
-            return self.wanted.size
-        return self.block_map.durable_bytes if self.block_map.ends is None else self.block_map.ends
+        if not self._has_unknown_size:
+            return self.request.size
+        return (
+            self.block_map.durable_bytes if self.block_map.final_size is None else self.block_map.final_size
+        )
 
     def sync(self) -> list[Run]:
         """Bytes before records. The blocks that are durable now and were not before. DwcpError `no-space` or
         `io`."""
-        with self._syncing:
+        with self._sync_lock:
             batch = self.block_map.take_unsynced()
-            if self._broken is not None:
+            if self._sync_error is not None:
                 # After a failure the kernel forgets which pages it could not write: a success means nothing
                 # now.
-                raise self._broken
+                raise self._sync_error
             if not batch:
                 return []
             try:
                 if self._is_synced:
                     os.fdatasync(self._file)
-                self._journal.append(b"".join(map(journal.record, batch)))
+                self._journal.append(b"".join(map(journal.encode_record, batch)))
                 if self._is_synced:
                     self._journal.sync()
             except OSError as error:
-                self._broken = disk_error(error, self.wanted.name)
-                raise self._broken from error
+                self._sync_error = disk_error(error, self.request.name)
+                raise self._sync_error from error
             return self.block_map.mark_durable(batch)
 
     def publish(self, expected: bytes) -> Path:
         """Check the root and give the file its name. Whole or not at all, also across a power cut. DwcpError
         `root-mismatch`, `bad-name` if something else has come to lie there, `io`."""
-        wanted = self.wanted
+        request = self.request
         if self.block_map.missing or self.block_map.root() != expected:
-            left = (
+            consequence = (
                 "the destination is partially overwritten"
                 if self.target.in_place
                 else "the destination was not changed"
             )
             raise DwcpError(
                 ErrorCode.ROOT_MISMATCH,
-                f"{wanted.name}: checksum mismatch between the received and the sent data; {left}",
+                f"{request.name}: checksum mismatch between the received and the sent data; {consequence}",
             )
         if not self.published:
             self.sync()
             try:
-                if self.block_map.ends is not None:
-                    os.ftruncate(self._file, self.block_map.ends)
-                self.target.put(self._part, self._file, wanted.mode, self._journal, self.block_map.digests)
+                if self.block_map.final_size is not None:
+                    os.ftruncate(self._file, self.block_map.final_size)
+                self.target.publish(
+                    self._part, self._file, request.mode, self._journal, self.block_map.digests
+                )
             except OSError as error:
-                raise disk_error(error, wanted.name) from error
+                raise disk_error(error, request.name) from error
             self.published = True
         return self.target.path
 
-    def comes_from(self, origin: Origin, peer: str) -> None:
+    def set_origin(self, origin: Origin, peer: str) -> None:
         """Publish it only as its sender wants. DwcpError `precondition` if that can't be as things are."""
         if not self.published and self.target.is_image:
-            self.target.guard(origin, peer=peer, size=self.wanted.size, block_size=self.wanted.block_size)
+            self.target.set_guard(
+                origin, peer=peer, size=self.request.size, block_size=self.request.block_size
+            )
 
-    def still_to_store(self, stored: int) -> int:
+    def remaining_space_needed(self, stored: int) -> int:
         """Bytes of the disk that are still needed for a file of which `stored` bytes are no holes."""
         if self.target.in_place:
             return 0
         # Not by the blocks that have come: those of zeros take no room, and come first.
-        there = os.fstat(self._file).st_blocks * 512
+        allocated = os.fstat(self._file).st_blocks * 512
         # The bundle lies there until its files do.
         unpacked = stored if isinstance(self.target, BundleTarget) else 0
         # A file system that compresses stores less than the sender's.
-        return min(max(0, stored - there), self.block_map.missing * self.wanted.block_size) + unpacked
+        return min(max(0, stored - allocated), self.block_map.missing * self.request.block_size) + unpacked
 
     def close(self) -> None:
         """Let go of the files; the stage stays for the next run."""

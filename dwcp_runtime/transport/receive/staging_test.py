@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest, root
-from dwcp_runtime.encoding.conftest import peak_of
+from dwcp_runtime.encoding.conftest import peak_memory
 from dwcp_runtime.transport.receive.staging import INCOMING, Staging
 from dwcp_runtime.transport.wire import limits
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -26,44 +26,44 @@ def block(number):
     return bytes([number + 1]) * MIN_BLOCK
 
 
-def store(stage, *numbers, at=None):
+def store(stage, *numbers, index=None):
     for number in numbers:
         content = block(number)
-        stage.store(number if at is None else at, memoryview(content), digest(content))
+        stage.store(number if index is None else index, memoryview(content), digest(content))
 
 
-def whole(stage):
+def expected_root(stage):
     digests = b"".join(digest(block(number)) for number in range(stage.blocks))
-    return root(stage.wanted.size, MIN_BLOCK, digests)
+    return root(stage.request.size, MIN_BLOCK, digests)
 
 
-def code_of(error, work, *arguments):
+def assert_raises_code(code, work, *arguments):
     """What the peer is told where the system says `error`, or a DwcpError comes by itself."""
     with pytest.raises(DwcpError) as failure:
         work(*arguments)
-    assert failure.value.code is error
+    assert failure.value.code is code
     return failure.value
 
 
-def failing(number):
-    return Mock(side_effect=OSError(number, os.strerror(number)))
+def failing(error_number):
+    return Mock(side_effect=OSError(error_number, os.strerror(error_number)))
 
 
 @pytest.fixture
-def place(tmp_path):
+def destination(tmp_path):
     return tmp_path / "images/disk.img"
 
 
 @pytest.fixture
-def opened(tmp_path):
+def open_stage(tmp_path):
     """Opens the stage of `place`, which is closed with the context."""
 
-    def open_stage(blocks=3, *, transfer=b"t" * 16, mode=0o640, size=None, **options):
+    def open_with(blocks=3, *, transfer=b"t" * 16, mode=0o640, size=None, **options):
         size = blocks * MIN_BLOCK if size is None else size
-        wanted = Open(transfer=transfer, name="images/disk.img", size=size, block_size=MIN_BLOCK, mode=mode)
-        return closing(Staging.open(tmp_path, wanted, **options))
+        request = Open(transfer=transfer, name="images/disk.img", size=size, block_size=MIN_BLOCK, mode=mode)
+        return closing(Staging.open(tmp_path, request, **options))
 
-    return open_stage
+    return open_with
 
 
 @pytest.fixture
@@ -73,41 +73,41 @@ def part(tmp_path):
 
 
 @pytest.fixture
-def published(opened):
+def published(open_stage):
     """A transfer of three blocks has ended."""
-    with opened() as stage:
+    with open_stage() as stage:
         store(stage, 0, 1, 2)
-        stage.publish(whole(stage))
+        stage.publish(expected_root(stage))
 
 
-def test_a_file_is_visible_only_when_it_is_whole_and_its_root_was_verified(opened, place):
-    with opened(mode=0o440) as stage:
+def test_file_is_published_only_when_complete_and_its_root_matches(open_stage, destination):
+    with open_stage(mode=0o440) as stage:
         store(stage, 0, 2)
         with_gap = digest(block(0)) + bytes(DIGEST_BYTES) + digest(block(2))
-        code_of(ErrorCode.ROOT_MISMATCH, stage.publish, root(3 * MIN_BLOCK, MIN_BLOCK, with_gap))
+        assert_raises_code(ErrorCode.ROOT_MISMATCH, stage.publish, root(3 * MIN_BLOCK, MIN_BLOCK, with_gap))
         store(stage, 1)
-        code_of(ErrorCode.ROOT_MISMATCH, stage.publish, bytes(32))
-        assert not place.exists()
-        assert stage.publish(whole(stage)) == place
-    assert place.read_bytes() == block(0) + block(1) + block(2)
-    assert stat.S_IMODE(place.stat().st_mode) == 0o440
+        assert_raises_code(ErrorCode.ROOT_MISMATCH, stage.publish, bytes(32))
+        assert not destination.exists()
+        assert stage.publish(expected_root(stage)) == destination
+    assert destination.read_bytes() == block(0) + block(1) + block(2)
+    assert stat.S_IMODE(destination.stat().st_mode) == 0o440
 
 
-def test_what_leads_to_a_stage_is_durable_before_its_journal_says_that_it_is_one(
-    opened, part, tmp_path, monkeypatch
+def test_stage_directories_are_synced_before_the_journal_header_is_written(
+    open_stage, part, tmp_path, monkeypatch
 ):
     fsync, synced = os.fsync, []
 
-    def note(file):
+    def recording_fsync(file):
         path = Path(f"/proc/self/fd/{file}").readlink()
-        names = sorted(found.name for found in path.glob("*.*")) if path.is_dir() else []
+        names = sorted(entry.name for entry in path.glob("*.*")) if path.is_dir() else []
         synced.append(
-            (path, names, [found.stat().st_size for found in (tmp_path / INCOMING).glob("*.journal")])
+            (path, names, [entry.stat().st_size for entry in (tmp_path / INCOMING).glob("*.journal")])
         )
         fsync(file)
 
-    monkeypatch.setattr(os, "fsync", note)
-    with opened():
+    monkeypatch.setattr(os, "fsync", recording_fsync)
+    with open_stage():
         assert synced == [
             (tmp_path / INCOMING, [f"{part().stem}.journal", f"{part().stem}.part"], [0]),
             (tmp_path / ".dwcp", [], [0]),
@@ -115,79 +115,81 @@ def test_what_leads_to_a_stage_is_durable_before_its_journal_says_that_it_is_one
         ]
 
 
-def test_a_stage_of_another_transfer_is_offered_block_by_block_unless_its_file_is_smaller(opened):
-    with opened(size=2 * MIN_BLOCK + 5) as stage:
+def test_another_transfer_resumes_the_stage_unless_its_file_is_smaller(open_stage):
+    with open_stage(size=2 * MIN_BLOCK + 5) as stage:
         store(stage, 0, 1)
         stage.store(2, memoryview(b"short"), digest(b"short"))
         stage.sync()
-    found = []
+    durable_indexes = []
     for size in (2 * MIN_BLOCK + 5, 4 * MIN_BLOCK, 3 * MIN_BLOCK):
-        with opened(transfer=OTHER, size=size) as stage:
-            found.append([index for index, _ in stage.block_map.durable()])
-    assert found == [[0, 1, 2], [0, 1], []]
+        with open_stage(transfer=OTHER, size=size) as stage:
+            durable_indexes.append([index for index, _ in stage.block_map.durable()])
+    assert durable_indexes == [[0, 1, 2], [0, 1], []]
 
 
-def test_a_file_that_has_grown_goes_on_with_its_blocks_and_is_whole(opened, place):
-    with opened(2) as stage:
+def test_grown_file_resumes_with_its_earlier_blocks(open_stage, destination):
+    with open_stage(2) as stage:
         store(stage, 0, 1)
         stage.sync()
     for _ in range(2):
         # The second time by the journal of both runs.
-        with opened(4) as stage:
+        with open_stage(4) as stage:
             store(stage, 3)
             stage.sync()
-    with opened(4) as stage:
+    with open_stage(4) as stage:
         assert [index for index, _ in stage.block_map.durable()] == [0, 1, 3]
         store(stage, 2)
-        stage.publish(whole(stage))
-    assert place.read_bytes() == b"".join(map(block, range(4)))
+        stage.publish(expected_root(stage))
+    assert destination.read_bytes() == b"".join(map(block, range(4)))
 
 
-def test_an_opening_that_fails_or_is_given_up_holds_nothing(opened, monkeypatch):
-    with opened() as stage:
+def test_failed_or_aborted_open_releases_the_lock_and_keeps_the_blocks(open_stage, monkeypatch):
+    with open_stage() as stage:
         store(stage, 0)
         stage.sync()
 
-    enough = Mock(side_effect=DwcpError(ErrorCode.CLOSED, "enough"))
-    code_of(ErrorCode.CLOSED, lambda: opened(on_progress=enough))
+    abort = Mock(side_effect=DwcpError(ErrorCode.CLOSED, "enough"))
+    assert_raises_code(ErrorCode.CLOSED, lambda: open_stage(on_progress=abort))
     with monkeypatch.context() as patch:
         patch.setattr(os, "ftruncate", failing(errno.ENOSPC))
-        code_of(ErrorCode.NO_SPACE, opened)
-    with opened() as again:
+        assert_raises_code(ErrorCode.NO_SPACE, open_stage)
+    with open_stage() as again:
         assert again.block_map.durable_blocks == 1
 
 
-def test_a_failed_sync_is_the_last_and_the_file_does_not_get_its_name(opened, place, monkeypatch):
-    with opened() as stage:
+def test_failed_sync_is_permanent_and_prevents_publishing(open_stage, destination, monkeypatch):
+    with open_stage() as stage:
         store(stage, 0, 1)
         with monkeypatch.context() as patch:
             patch.setattr(os, "fdatasync", failing(errno.EIO))
-            assert "again to resume" in code_of(ErrorCode.IO, stage.sync).message
+            assert "again to resume" in assert_raises_code(ErrorCode.IO, stage.sync).message
         store(stage, 2)
-        code_of(ErrorCode.IO, stage.sync)
-        code_of(ErrorCode.IO, stage.publish, whole(stage))
-        assert not place.exists()
-    with opened() as again:
+        assert_raises_code(ErrorCode.IO, stage.sync)
+        assert_raises_code(ErrorCode.IO, stage.publish, expected_root(stage))
+        assert not destination.exists()
+    with open_stage() as again:
         assert list(again.block_map.durable()) == []
 
 
-def test_a_disk_that_takes_a_part_of_what_it_gets_has_all_that_is_said_to_be_durable(opened, monkeypatch):
+def test_partial_writes_are_completed_before_blocks_become_durable(open_stage, monkeypatch):
     pwrite = os.pwrite
-    with opened() as stage:
-        monkeypatch.setattr(os, "pwrite", lambda file, data, at: pwrite(file, data[: MIN_BLOCK // 3], at))
+    with open_stage() as stage:
+        monkeypatch.setattr(
+            os, "pwrite", lambda file, data, offset: pwrite(file, data[: MIN_BLOCK // 3], offset)
+        )
         store(stage, 0, 1, 2)
         stage.store_zeros(1, 1)
-        monkeypatch.setattr(os, "pwrite", lambda file, data, at: pwrite(file, data[:50], at))
+        monkeypatch.setattr(os, "pwrite", lambda file, data, offset: pwrite(file, data[:50], offset))
         assert stage.sync() == [(0, 3)]
         monkeypatch.undo()
-    with opened() as again:
+    with open_stage() as again:
         digests = digest(block(0)) + ZEROS + digest(block(2))
         content = again.publish(root(3 * MIN_BLOCK, MIN_BLOCK, digests)).read_bytes()
         assert content == block(0) + bytes(MIN_BLOCK) + block(2)
 
 
-def test_what_comes_again_as_it_is_there_already_is_no_news_and_takes_no_room(opened, tmp_path):
-    with opened(size=2 * MIN_BLOCK + 100) as stage:
+def test_duplicate_blocks_are_not_confirmed_or_journaled_again(open_stage, tmp_path):
+    with open_stage(size=2 * MIN_BLOCK + 100) as stage:
         (journal,) = (tmp_path / INCOMING).glob("*.journal")
         store(stage, 0)
         stage.store_zeros(1, 2)
@@ -200,58 +202,56 @@ def test_what_comes_again_as_it_is_there_already_is_no_news_and_takes_no_room(op
         assert (stage.block_map.durable_bytes, journal.stat().st_size) == (2 * MIN_BLOCK + 100, size)
 
 
-def test_a_block_that_gets_other_content_during_a_sync_is_not_durable_by_it(opened, monkeypatch):
+def test_block_overwritten_during_a_sync_is_not_durable_until_the_next_sync(open_stage, monkeypatch):
     fdatasync = os.fdatasync
-    with opened() as stage:
+    with open_stage() as stage:
         store(stage, 0)
 
-        def and_change(file):
+        def sync_and_overwrite(file):
             fdatasync(file)
             monkeypatch.undo()
-            store(stage, 7, at=0)
+            store(stage, 7, index=0)
 
-        monkeypatch.setattr(os, "fdatasync", and_change)
+        monkeypatch.setattr(os, "fdatasync", sync_and_overwrite)
         assert stage.sync() == []
         assert stage.sync() == [(0, 1)]
 
 
 @pytest.mark.parametrize("first", [lambda stage: store(stage, 0), lambda stage: stage.store_zeros(0, 2)])
-def test_a_block_that_is_being_written_over_at_the_end_of_a_sync_is_not_durable_by_it(
-    opened, monkeypatch, first
-):
-    pwrite, news = os.pwrite, []
-    with opened() as stage:
+def test_block_being_overwritten_when_a_sync_ends_is_not_durable(open_stage, monkeypatch, first):
+    pwrite, newly_durable = os.pwrite, []
+    with open_stage() as stage:
         first(stage)
 
-        def and_sync(file, data, at):
+        def sync_and_write(file, data, offset):
             monkeypatch.undo()
-            news.extend(stage.sync())
-            return pwrite(file, data, at)
+            newly_durable.extend(stage.sync())
+            return pwrite(file, data, offset)
 
-        monkeypatch.setattr(os, "pwrite", and_sync)
-        store(stage, 7, at=0)
-        assert (0, 1) not in news
+        monkeypatch.setattr(os, "pwrite", sync_and_write)
+        store(stage, 7, index=0)
+        assert (0, 1) not in newly_durable
         assert stage.sync() == [(0, 1)]
 
 
 @pytest.mark.slow
-def test_what_a_stage_of_many_blocks_takes_beyond_its_book_does_not_grow_with_them(opened):
-    blocks, taken = 1 << 16, []
-    with opened(blocks) as stage:
-        assert peak_of(lambda: (stage.store_zeros(0, blocks), stage.sync())) < 1 << 18
+def test_memory_beyond_the_block_map_does_not_grow_with_the_block_count(open_stage):
+    blocks, progress = 1 << 16, []
+    with open_stage(blocks) as stage:
+        assert peak_memory(lambda: (stage.store_zeros(0, blocks), stage.sync())) < 1 << 18
 
     def open_again():
-        with opened(blocks, on_progress=taken.append) as again:
+        with open_stage(blocks, on_progress=progress.append) as again:
             assert sum(1 for _ in again.block_map.durable()) == blocks
 
     # Two flags and a digest, and the copy of the flags that are told.
-    assert peak_of(open_again) < 19 * blocks + (1 << 18)
-    assert max(after - before for before, after in pairwise([0, *taken])) <= 4096
+    assert peak_memory(open_again) < 19 * blocks + (1 << 18)
+    assert max(after - before for before, after in pairwise([0, *progress])) <= 4096
 
 
-def test_zeros_are_left_out_of_a_new_block_and_written_over_an_older_one(opened, part):
+def test_zero_pages_stay_holes_in_a_new_block_and_overwrite_an_old_one(open_stage, part):
     half = b"h" * (MIN_BLOCK // 2) + bytes(MIN_BLOCK // 2)
-    with opened(2) as stage:
+    with open_stage(2) as stage:
         store(stage, 0)
         for number in (0, 1):
             stage.store(number, memoryview(half), digest(half))
@@ -261,146 +261,147 @@ def test_zeros_are_left_out_of_a_new_block_and_written_over_an_older_one(opened,
         stage.discard()
 
 
-def test_a_name_whose_folder_is_a_link_is_refused_and_nothing_is_written_behind_it(opened, place, tmp_path):
+def test_publish_refuses_a_parent_that_became_a_symlink(open_stage, destination, tmp_path):
     (tmp_path / "elsewhere").mkdir()
-    with opened() as stage:
+    with open_stage() as stage:
         store(stage, 0, 1, 2)
         # It comes when all that can be seen beforehand has been looked at.
-        place.parent.symlink_to(tmp_path / "elsewhere")
-        code_of(ErrorCode.BAD_NAME, stage.publish, whole(stage))
+        destination.parent.symlink_to(tmp_path / "elsewhere")
+        assert_raises_code(ErrorCode.BAD_NAME, stage.publish, expected_root(stage))
         assert list((tmp_path / "elsewhere").iterdir()) == []
 
 
-def test_a_place_that_is_taken_is_refused_before_anything_arrives(opened, place, tmp_path):
-    place.mkdir(parents=True)
-    assert "a directory with that name exists" in code_of(ErrorCode.BAD_NAME, opened).message
-    place.rmdir()
-    place.parent.rmdir()
-    place.parent.write_bytes(b"a file")
-    assert "a symlink or a file" in code_of(ErrorCode.BAD_NAME, opened).message
-    place.parent.unlink()
-    place.parent.symlink_to(tmp_path.parent)
-    assert "points outside the receiver's directory" in code_of(ErrorCode.BAD_NAME, opened).message
+def test_invalid_destination_is_refused_before_any_data_arrives(open_stage, destination, tmp_path):
+    destination.mkdir(parents=True)
+    assert "a directory with that name exists" in assert_raises_code(ErrorCode.BAD_NAME, open_stage).message
+    destination.rmdir()
+    destination.parent.rmdir()
+    destination.parent.write_bytes(b"a file")
+    assert "a symlink or a file" in assert_raises_code(ErrorCode.BAD_NAME, open_stage).message
+    destination.parent.unlink()
+    destination.parent.symlink_to(tmp_path.parent)
+    assert (
+        "points outside the receiver's directory"
+        in assert_raises_code(ErrorCode.BAD_NAME, open_stage).message
+    )
     assert not (tmp_path / INCOMING).exists()
 
 
-def test_a_transfer_that_was_published_is_known_to_be_done_while_its_file_is_untouched(
-    opened, published, place
-):
-    with opened() as again:
+def test_published_transfer_stays_complete_until_its_file_is_modified(open_stage, published, destination):
+    with open_stage() as again:
         assert again.published
-        assert again.publish(whole(again)) == place
-    with place.open("r+b") as file:
+        assert again.publish(expected_root(again)) == destination
+    with destination.open("r+b") as file:
         file.write(b"?")
-    with opened() as changed:
+    with open_stage() as changed:
         assert (changed.published, list(changed.block_map.durable())) == (False, [])
 
 
 @pytest.mark.parametrize(
     "other",
-    [lambda stage: stage.store_zeros(0, 3), lambda stage: store(stage, 7, at=1)],
+    [lambda stage: stage.store_zeros(0, 3), lambda stage: store(stage, 7, index=1)],
     ids=["zeros", "block"],
 )
-def test_other_content_of_a_published_transfer_begins_anew_and_leaves_the_file_alone(
-    opened, published, place, other
+def test_different_content_for_a_published_transfer_restarts_it_and_keeps_the_file(
+    open_stage, published, destination, other
 ):
-    with opened() as again:
+    with open_stage() as again:
         store(again, 1)
-        assert code_of(ErrorCode.IO, other, again).retryable
-    assert place.read_bytes() == block(0) + block(1) + block(2)
-    with opened() as anew:
-        assert (anew.published, anew.block_map.missing) == (False, 3)
+        assert assert_raises_code(ErrorCode.IO, other, again).retryable
+    assert destination.read_bytes() == block(0) + block(1) + block(2)
+    with open_stage() as restarted:
+        assert (restarted.published, restarted.block_map.missing) == (False, 3)
 
 
-def test_a_cancelled_transfer_that_was_published_holds_its_name_until_it_is_closed(opened, published):
-    with opened() as again:
+def test_cancelled_published_transfer_keeps_its_lock_until_closed(open_stage, published):
+    with open_stage() as again:
         again.discard()
         # Closing it removes the journal under this name: nobody else may have one there.
-        code_of(ErrorCode.BUSY, lambda: opened(transfer=OTHER))
-    with opened(transfer=OTHER):
+        assert_raises_code(ErrorCode.BUSY, lambda: open_stage(transfer=OTHER))
+    with open_stage(transfer=OTHER):
         pass
 
 
-def test_a_name_is_free_after_its_transfer_also_where_the_disk_lets_nothing_be_removed(opened, monkeypatch):
-    stage = opened().thing
+def test_close_releases_the_lock_even_if_the_journal_cannot_be_deleted(open_stage, monkeypatch):
+    stage = open_stage().thing
     store(stage, 0, 1, 2)
-    stage.publish(whole(stage))
+    stage.publish(expected_root(stage))
     with monkeypatch.context() as patch:
         patch.setattr(Path, "unlink", failing(errno.EROFS))
         stage.close()
-    with opened() as again:
+    with open_stage() as again:
         assert again.published
 
 
-def test_a_process_that_ended_right_after_the_rename_has_nothing_to_receive_again(opened, monkeypatch):
+def test_crash_right_after_the_rename_resumes_as_published(open_stage, monkeypatch):
     class Killed(BaseException):
         pass
 
     rename = os.rename
 
-    def and_die(*arguments, **options):
+    def rename_and_die(*arguments, **options):
         rename(*arguments, **options)
         raise Killed
 
-    with opened() as stage:
+    with open_stage() as stage:
         store(stage, 0, 1, 2)
         stage.sync()
         with monkeypatch.context() as patch, pytest.raises(Killed):
-            patch.setattr(os, "rename", and_die)
-            stage.publish(whole(stage))
-    with opened() as again:
+            patch.setattr(os, "rename", rename_and_die)
+            stage.publish(expected_root(stage))
+    with open_stage() as again:
         assert again.published
 
 
-def test_the_room_that_a_file_still_needs_is_not_less_for_its_zeros(opened):
-    with opened() as stage:
+def test_zero_blocks_do_not_reduce_the_space_still_needed(open_stage):
+    with open_stage() as stage:
         stage.store_zeros(1, 2)
         stage.sync()
-        assert stage.still_to_store(MIN_BLOCK) == MIN_BLOCK
+        assert stage.remaining_space_needed(MIN_BLOCK) == MIN_BLOCK
         store(stage, 0)
-        assert stage.still_to_store(MIN_BLOCK) == 0
+        assert stage.remaining_space_needed(MIN_BLOCK) == 0
 
 
-def test_a_block_that_was_written_over_in_part_is_missing_and_zeros_do_not_spare_it(opened, monkeypatch):
+def test_partly_overwritten_block_is_missing_and_is_cleared_by_zeros(open_stage, monkeypatch):
     pwrite, calls = os.pwrite, []
 
-    def full(file, data, at):
-        calls.append(at)
-        return pwrite(file, data[:100], at) if len(calls) == 1 else failing(errno.ENOSPC)()
+    def write_until_full(file, data, offset):
+        calls.append(offset)
+        return pwrite(file, data[:100], offset) if len(calls) == 1 else failing(errno.ENOSPC)()
 
-    with opened(1) as stage:
+    with open_stage(1) as stage:
         store(stage, 0)
         stage.sync()
-        monkeypatch.setattr(os, "pwrite", full)
-        code_of(ErrorCode.NO_SPACE, lambda: store(stage, 7, at=0))
+        monkeypatch.setattr(os, "pwrite", write_until_full)
+        assert_raises_code(ErrorCode.NO_SPACE, lambda: store(stage, 7, index=0))
         monkeypatch.undo()
         assert (stage.block_map.missing, stage.block_map.durable_blocks, stage.sync()) == (1, 0, [])
         stage.store_zeros(0, 1)
         assert stage.publish(root(MIN_BLOCK, MIN_BLOCK, ZEROS)).read_bytes() == bytes(MIN_BLOCK)
 
 
-def test_two_writers_of_one_block_leave_the_bytes_and_the_digest_of_one_of_them(opened, part, monkeypatch):
-    pwrite, inside, go_on = os.pwrite, threading.Event(), threading.Event()
+def test_concurrent_writers_of_a_block_leave_matching_data_and_digest(open_stage, part, monkeypatch):
+    pwrite, inside, resume = os.pwrite, threading.Event(), threading.Event()
 
-    def slowly(file, data, at):
-        done = pwrite(file, data, at)
+    def slow_pwrite(file, data, offset):
+        done = pwrite(file, data, offset)
         if bytes(data) == block(0):
             inside.set()
-            go_on.wait(0.2)
+            resume.wait(0.2)
         return done
 
-    monkeypatch.setattr(os, "pwrite", slowly)
-    with opened(1) as stage:
+    monkeypatch.setattr(os, "pwrite", slow_pwrite)
+    with open_stage(1) as stage:
         first = threading.Thread(target=store, args=(stage, 0))
         first.start()
         inside.wait()
-        store(stage, 7, at=0)
-        go_on.set()
+        store(stage, 7, index=0)
+        resume.set()
         first.join()
         assert stage.sync() == [(0, 1)]
         assert list(stage.block_map.durable()) == [(0, digest(part().read_bytes()))]
 
 
-def test_a_file_of_more_blocks_than_the_book_may_have_is_refused_before_memory_is_taken(opened, tmp_path):
-    code_of(ErrorCode.LIMIT, lambda: opened(size=limits.MAX_BLOCKS * MIN_BLOCK + 1))
+def test_file_with_too_many_blocks_is_refused_before_anything_is_allocated(open_stage, tmp_path):
+    assert_raises_code(ErrorCode.LIMIT, lambda: open_stage(size=limits.MAX_BLOCKS * MIN_BLOCK + 1))
     assert list(tmp_path.iterdir()) == []

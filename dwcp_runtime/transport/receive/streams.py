@@ -23,7 +23,7 @@ from dwcp_runtime.transport.connection.channel import WAKE_BYTES
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
 from dwcp_runtime.transport.connection.in_thread import in_thread
 from dwcp_runtime.transport.first_error import as_dwcp_error
-from dwcp_runtime.transport.receive.block_sink import BlockSink, Stored
+from dwcp_runtime.transport.receive.block_sink import BlockSink, StoreResult
 from dwcp_runtime.transport.receive.budgets import BufferQuota
 from dwcp_runtime.transport.receive.stage_work import StageWork
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -33,11 +33,11 @@ from dwcp_runtime.transport.wire.frames import Attached, Ping, Pong, Zeros
 WORKING_BUFFERS: Final = 2 + 2 * processors.usable()
 """Buffers beside those of the streams, for blocks that worker threads are storing."""
 
-BURST_SECONDS: Final = 0.2
+MAX_BURST_SECONDS: Final = 0.2
 """Seconds after which a thread gives the stream back: other streams need the thread, and what it stored is
 counted only then."""
 
-QUIET_SECONDS: Final = 0.002
+BURST_IDLE_TIMEOUT_SECONDS: Final = 0.002
 """Seconds without a byte after which a thread gives the stream back."""
 
 
@@ -55,15 +55,15 @@ class BlockIntake:
     work: StageWork
     threads: Executor
     bursts: asyncio.Semaphore
-    on_stored: Callable[[Stored], Awaitable[None]]
-    whole: bool = False
+    on_stored: Callable[[StoreResult], Awaitable[None]]
+    is_complete: bool = False
     """Then nothing more is stored: a block that comes twice must not change what has been verified."""
 
-    async def store(self, work: Callable[[], Stored], buffer: memoryview) -> None:
+    async def store(self, work: Callable[[], StoreResult], buffer: memoryview) -> None:
         """Have a thread do it. Nobody waits for this: an error stops the transfer, which would wait for the
         block for ever."""
         try:
-            if not self.whole:
+            if not self.is_complete:
                 await self.on_stored(await in_thread(self.threads, work))
         except Exception as error:
             reason = as_dwcp_error(error)
@@ -93,11 +93,11 @@ class BlockReader:
             if isinstance(event, BlockStarted):
                 intake.sink.check(event.header)
                 self._buffer = await intake.pool.acquire()
-                connection.decoder.provide(self._buffer[: event.body_length])
-                event = await self._burst(self._buffer) if self._is_worth_a_thread else None
-            elif (work := self._storing(event)) is not None:
+                connection.decoder.provide_body_buffer(self._buffer[: event.body_length])
+                event = await self._burst(self._buffer) if self._should_burst else None
+            elif (work := self._store_job(event)) is not None:
                 buffer, self._buffer = self._buffer or await intake.pool.acquire(), None
-                intake.work.begin(intake.store(work, buffer))
+                intake.work.start_task(intake.store(work, buffer))
                 event = None
             elif isinstance(event, FrameArrived) and isinstance(event.frame, Ping):
                 await connection.send(Pong(nonce=event.frame.nonce))
@@ -107,7 +107,7 @@ class BlockReader:
                 return event
         return None
 
-    def _storing(self, event: Event | None) -> Callable[[], Stored] | None:
+    def _store_job(self, event: Event | None) -> Callable[[], StoreResult] | None:
         """What stores a block or zeros that have come; None for all else."""
         sink = self._intake.sink
         match event:
@@ -119,16 +119,16 @@ class BlockReader:
         return None
 
     @property
-    def _is_worth_a_thread(self) -> bool:
+    def _should_burst(self) -> bool:
         """Whether one is free, and enough has come: with less the two changes of thread cost more than the
         event loop does. The control connection has to be there for other frames."""
-        waiting = self._connection.channel.waiting if self._connection.stream else 0
-        return waiting >= WAKE_BYTES and not self._intake.bursts.locked()
+        unread = self._connection.channel.unread_bytes if self._connection.stream else 0
+        return unread >= WAKE_BYTES and not self._intake.bursts.locked()
 
     async def _burst(self, buffer: memoryview) -> Event | None:
         """Leave the connection to a thread for a while. What ended that, if the event loop has to deal with
         it."""
-        running = self._intake.work.begin(self._lend(buffer))
+        running = self._intake.work.start_task(self._lend_connection(buffer))
         self._buffer = None
         try:
             event, self._buffer = await asyncio.shield(running)
@@ -136,47 +136,49 @@ class BlockReader:
             # That ends the thread, which then releases the buffer.
             self._connection.channel.close()
             raise
-        self._connection.note_received(event)
+        self._connection.record_received(event)
         return event
 
-    async def _lend(self, buffer: memoryview) -> tuple[Event | None, memoryview | None]:
+    async def _lend_connection(self, buffer: memoryview) -> tuple[Event | None, memoryview | None]:
         """The same, and the buffer if a block is half in it."""
         connection, intake = self._connection, self._intake
-        stored: list[Stored] = []
-        event, kept = None, False
+        results: list[StoreResult] = []
+        event, buffer_in_use = None, False
         try:
             async with intake.bursts:
-                event = await connection.channel.lend(intake.threads, self.take_in, buffer, stored)
-            kept = connection.decoder.holds_body and not connection.channel.closed
+                event = await connection.channel.lend_to_thread(
+                    intake.threads, self.receive_burst, buffer, results
+                )
+            buffer_in_use = connection.decoder.is_reading_body and not connection.channel.closed
         except StoreError as error:
             assert error.__cause__ is not None
             intake.work.stop(as_dwcp_error(error.__cause__))
         finally:
-            if not kept:
+            if not buffer_in_use:
                 intake.pool.release(buffer)
-            for each in stored:
-                await intake.on_stored(each)
-        return event, buffer if kept else None
+            for result in results:
+                await intake.on_stored(result)
+        return event, buffer if buffer_in_use else None
 
-    def take_in(self, buffer: memoryview, stored: list[Stored]) -> Event | None:
-        """In a thread: receive and store until `BURST_SECONDS` are over, nothing comes, or something else,
+    def receive_burst(self, buffer: memoryview, results: list[StoreResult]) -> Event | None:
+        """In a thread: receive and store until `MAX_BURST_SECONDS` are over, nothing comes, or something else,
         which is told. When it returns in the middle of a block, `buffer` is still used. StoreError,
         DwcpError."""
         intake, decoder = self._intake, self._connection.decoder
-        until = time.monotonic() + BURST_SECONDS
-        while not (intake.whole or intake.work.stopped) and (
-            count := self._connection.channel.read_now(decoder.wanted(), QUIET_SECONDS)
+        deadline = time.monotonic() + MAX_BURST_SECONDS
+        while not (intake.is_complete or intake.work.stopped) and (
+            count := self._connection.channel.read_blocking(decoder.get_buffer(), BURST_IDLE_TIMEOUT_SECONDS)
         ):
-            event = decoder.received(count)
+            event = decoder.buffer_updated(count)
             if isinstance(event, BlockStarted):
                 intake.sink.check(event.header)
-                decoder.provide(buffer[: event.body_length])
-            elif (work := self._storing(event)) is not None:
+                decoder.provide_body_buffer(buffer[: event.body_length])
+            elif (work := self._store_job(event)) is not None:
                 try:
-                    stored.append(work())
+                    results.append(work())
                 except Exception as error:
                     raise StoreError from error
-                if time.monotonic() >= until:
+                if time.monotonic() >= deadline:
                     break
             elif event is not None:
                 return event
@@ -190,7 +192,7 @@ class BlockReader:
 class ReceiveStreams:
     def __init__(self, *, allowed: int, quota: BufferQuota, block_size: int) -> None:
         self.allowed = allowed
-        self.most = 0
+        self.peak_count = 0
         self.pool = BufferPool(count=quota.grow(WORKING_BUFFERS), size=block_size)
         self._quota = quota
         self._connections: dict[int, FrameConnection] = {}
@@ -209,11 +211,11 @@ class ReceiveStreams:
             # The sender lost that connection and came back by this one, before it was missed here.
             old.channel.close()
         self._connections[connection.stream] = connection
-        self.most = max(self.most, len(self._connections))
+        self.peak_count = max(self.peak_count, len(self._connections))
         self.grow()
-        path = tcp_info.read(connection.channel.sock)
-        if path is not None and not path.near:
-            socket_options.widen(connection.channel.sock, socket_options.RECEIVE_WINDOW_BYTES)
+        info = tcp_info.read(connection.channel.sock)
+        if info is not None and not info.is_near:
+            socket_options.widen_receive_window(connection.channel.sock, socket_options.RECEIVE_WINDOW_BYTES)
         blocks = BlockReader(connection, intake)
         try:
             await connection.send(Attached())

@@ -8,7 +8,7 @@ from dwcp_runtime.encoding.page_buffer import page_buffer
 from dwcp_runtime.transport.receive import streams
 from dwcp_runtime.transport.receive.block_sink import BlockSink
 from dwcp_runtime.transport.receive.streams import BlockReader, StoreError
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frame_codec import encode, encode_block
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived, FrameDecoder
@@ -27,77 +27,77 @@ def frame(index):
     return encode_block(1, header(index), [content]) + content
 
 
-class Wire:
+class FakeChannel:
     """Gives bytes a piece at a time, then silence."""
 
-    def __init__(self, data, *, piece=10_000):
-        self.data, self.piece = memoryview(data), piece
+    def __init__(self, data, *, chunk_size=10_000):
+        self.data, self.chunk_size = memoryview(data), chunk_size
 
-    def read_now(self, view, timeout):
-        count = min(len(view), self.piece, len(self.data))
+    def read_blocking(self, view, timeout):
+        count = min(len(view), self.chunk_size, len(self.data))
         view[:count] = self.data[:count]
         self.data = self.data[count:]
         return count or None
 
 
 @pytest.fixture
-def take(stage):
+def burst(stage):
     """Blocks that a thread takes in, and the frame that ended it; it goes on where the last one ended."""
-    intake = Mock(sink=BlockSink(stage), whole=False, work=Mock(stopped=False))
+    intake = Mock(sink=BlockSink(stage), is_complete=False, work=Mock(stopped=False))
     intake.pool.size = MIN_BLOCK
-    decoder = FrameDecoder(lane=Lane.DATA_FROM_SENDER, max_block=MIN_BLOCK)
-    connection, buffer, stored = Mock(decoder=decoder), page_buffer(MIN_BLOCK), []
+    decoder = FrameDecoder(role=ConnectionRole.DATA_FROM_SENDER, max_block=MIN_BLOCK)
+    connection, buffer, results = Mock(decoder=decoder), page_buffer(MIN_BLOCK), []
 
-    def take(wire, *, whole=False):
-        stored.clear()
-        connection.channel, intake.whole = wire, whole
-        event = BlockReader(connection, intake).take_in(buffer, stored)
-        return take.indexes(), event
+    def run_burst(channel, *, is_complete=False):
+        results.clear()
+        connection.channel, intake.is_complete = channel, is_complete
+        event = BlockReader(connection, intake).receive_burst(buffer, results)
+        return run_burst.indexes(), event
 
-    take.indexes = lambda: [each.index for each in stored]
-    return take
+    run_burst.indexes = lambda: [each.index for each in results]
+    return run_burst
 
 
-def test_blocks_and_zeros_are_stored_until_nothing_comes(stage, take):
-    assert take(Wire(frame(0) + encode(Zeros(start=2, count=2), 1) + frame(1))) == ([0, 2, 1], None)
+def test_burst_stores_blocks_and_zeros_until_the_data_pauses(stage, burst):
+    assert burst(FakeChannel(frame(0) + encode(Zeros(start=2, count=2), 1) + frame(1))) == ([0, 2, 1], None)
     assert stage.block_map.missing == 0
 
 
-def test_a_burst_that_stops_within_a_block_is_taken_up_where_it_stopped(take):
+def test_burst_that_stops_within_a_block_resumes_there(burst):
     data = frame(0) + frame(1)
-    for at in (5, 47, 100, len(data) - 1):
-        take(Wire(data[:at]))
-        assert take(Wire(data[at:]))[0][-1] == 1
+    for split_at in (5, 47, 100, len(data) - 1):
+        burst(FakeChannel(data[:split_at]))
+        assert burst(FakeChannel(data[split_at:]))[0][-1] == 1
 
 
-def test_a_frame_that_is_no_block_ends_it_and_comes_out(take):
-    done = take(Wire(frame(0) + encode(Ping(nonce=3), 1) + frame(1)))
+def test_burst_ends_at_a_control_frame_and_returns_it(burst):
+    done = burst(FakeChannel(frame(0) + encode(Ping(nonce=3), 1) + frame(1)))
     assert done == ([0], FrameArrived(stream=1, frame=Ping(nonce=3)))
 
 
-def test_it_ends_after_its_time_or_when_the_file_is_whole(take, monkeypatch):
-    assert take(Wire(frame(0)), whole=True) == ([], None)
-    monkeypatch.setattr(streams, "BURST_SECONDS", 0.0)
-    assert take(Wire(frame(0) + frame(1))) == ([0], None)
+def test_burst_ends_at_its_deadline_or_when_the_file_is_complete(burst, monkeypatch):
+    assert burst(FakeChannel(frame(0)), is_complete=True) == ([], None)
+    monkeypatch.setattr(streams, "MAX_BURST_SECONDS", 0.0)
+    assert burst(FakeChannel(frame(0) + frame(1))) == ([0], None)
 
 
-def test_what_was_stored_before_an_error_is_told_beside_it(take):
-    wrong = bytearray(frame(1))
-    wrong[-1] ^= 1
+def test_blocks_stored_before_an_error_are_still_reported(burst):
+    corrupted = bytearray(frame(1))
+    corrupted[-1] ^= 1
     with pytest.raises(DwcpError, match="corrupt: "):
-        take(Wire(frame(0) + wrong))
-    assert take.indexes() == [0]
+        burst(FakeChannel(frame(0) + corrupted))
+    assert burst.indexes() == [0]
 
 
-def test_a_block_that_the_file_does_not_have_is_refused_before_its_body_is_read(take):
-    wire = Wire(frame(9), piece=1 << 20)
+def test_out_of_range_block_is_refused_before_its_body_is_read(burst):
+    channel = FakeChannel(frame(9), chunk_size=1 << 20)
     with pytest.raises(DwcpError, match="malformed: "):
-        take(wire)
-    assert len(wire.data) == MIN_BLOCK
+        burst(channel)
+    assert len(channel.data) == MIN_BLOCK
 
 
-def test_whatever_keeps_a_block_from_the_disk_is_told_apart_from_a_broken_stream(take, monkeypatch):
+def test_storage_failure_is_wrapped_in_store_error(burst, monkeypatch):
     monkeypatch.setattr(BlockSink, "store", Mock(side_effect=ZeroDivisionError))
     with pytest.raises(StoreError) as raised:
-        take(Wire(frame(0) + frame(1)))
+        burst(FakeChannel(frame(0) + frame(1)))
     assert isinstance(raised.value.__cause__, ZeroDivisionError)

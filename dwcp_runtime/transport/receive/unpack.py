@@ -18,28 +18,28 @@ from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import file_root, read_into
 from dwcp_runtime.transport import bundle, extended_attributes, removal
-from dwcp_runtime.transport.bundle import Content, Entry, Head, unsayable
-from dwcp_runtime.transport.path_confinement import Place, RefusedError
-from dwcp_runtime.transport.receive.attributes import Attributes
-from dwcp_runtime.transport.receive.bundle_paths import Places
-from dwcp_runtime.transport.receive.directory_comparison import FolderAnswers
+from dwcp_runtime.transport.bundle import BundleFlags, ContentMode, Entry, substitute_name
+from dwcp_runtime.transport.path_confinement import PathRefusedError, Place
+from dwcp_runtime.transport.receive.attributes import AttributeSetter
+from dwcp_runtime.transport.receive.bundle_paths import BundlePaths
+from dwcp_runtime.transport.receive.directory_comparison import DirectoryComparer
 from dwcp_runtime.transport.receive.file_system import (
-    give_access,
     process_umask,
     set_mode,
+    set_owner_and_mode,
     sync_file_system,
-    write_around_zeros,
+    write_sparse,
 )
 from dwcp_runtime.transport.receive.journal import Journal
-from dwcp_runtime.transport.receive.remover import give_name, give_way, inside
+from dwcp_runtime.transport.receive.remover import list_names, remove_single, rename_into_place
 from dwcp_runtime.transport.receive.resume import OpenedStage, StageFiles, open_part
-from dwcp_runtime.transport.receive.target_file import KINDS, TargetFile
+from dwcp_runtime.transport.receive.target_file import FILE_TYPE_NAMES, TargetFile
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_DETAIL
 
 Outcomes = list[tuple[int, Outcome, bytes]]
 
-_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EROFS})
+_FATAL_ERRNOS: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EROFS})
 """What ends all of it, and not one entry only."""
 
 NEW: Final = "new"
@@ -47,8 +47,8 @@ INSTEAD: Final = "instead"
 ATTRIBUTES: Final = "attributes"
 """What CHANGED says: something was made, or got other attributes."""
 
-_NEW: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
-_READ: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
+_CREATE_FLAGS: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
+_READ_FLAGS: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 
 
 class BundleTarget(TargetFile):
@@ -57,47 +57,47 @@ class BundleTarget(TargetFile):
 
     def __init__(
         self,
-        folder: Path,
-        stages: Path,
+        directory: Path,
+        stage_dir: Path,
         *,
         super_user: bool,
         on_progress: Callable[[int], None] = lambda done: None,
     ) -> None:
-        self.path = folder
+        self.path = directory
         self.is_device = self.in_place = False
         self.outcomes: Outcomes = []
         self._on_progress = on_progress
-        self._stages = stages
-        self._places = Places(folder)
-        self._attributes = Attributes(super_user=super_user)
-        self._answers = FolderAnswers(folder, self._places, self._attributes)
+        self._stage_dir = stage_dir
+        self._paths = BundlePaths(directory)
+        self._attributes = AttributeSetter(super_user=super_user)
+        self._comparer = DirectoryComparer(directory, self._paths, self._attributes)
         self._mask = ~process_umask()
-        self._head = Head(0)
+        self._head = BundleFlags(0)
         self._archive = self._is_extended = False
         self._dry = False
-        self._folders: list[tuple[int, Entry]] = []
-        self._unnamed = -1
+        self._directories: list[tuple[int, Entry]] = []
+        self._stage_dir_fd = -1
         """`stages`, open while files are unpacked."""
         self._staged: list[tuple[int, Place]] = []
         """Entries that have no name yet, and where they belong."""
-        self._in_the_way: dict[int, os.stat_result] = {}
+        self._directories_to_replace: dict[int, os.stat_result] = {}
         """Empty folders that entries take the place of."""
-        self._apart: dict[bytes, bool] = {}
+        self._absent_directories: dict[bytes, bool] = {}
         """Folders that have their names not, or not yet: whether they would be made if it were no dry run."""
-        self._noted: set[int] = set()
+        self._reported_changes: set[int] = set()
         self._changed = False
 
-    def check_mount(self, stages: Path) -> None:
+    def check_mount(self, stage_dir: Path) -> None:
         """Each file's folder is looked at when it is unpacked."""
 
-    def keep_owner(self, file: int) -> None:
+    def preserve_owner(self, file: int) -> None:
         """Each file has its own."""
 
     def open(self, stage: StageFiles) -> OpenedStage:
         """A bundle that comes again is unpacked again: files that are there cost little."""
         return open_part(stage)
 
-    def put(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
+    def publish(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
         # Not closed here: the traceback of an error still refers to parts of it.
         self.unpack(memoryview(mmap.mmap(file, 0, access=mmap.ACCESS_READ)))
         part.unlink()
@@ -105,282 +105,293 @@ class BundleTarget(TargetFile):
     def unpack(self, data: memoryview) -> None:
         """Once. OSError if the disk is full or broken; DwcpError `malformed`."""
         self._head, entries = bundle.read(data)
-        self._archive = Head.ARCHIVE in self._head
-        self._is_extended = Head.EXTENDED in self._head
-        self._dry = self._places.is_read_only = Head.DRY in self._head
-        shutil.rmtree(self._stages, ignore_errors=True)
-        self._stages.mkdir(mode=0o700)
-        self._unnamed = os.open(self._stages, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        self._archive = BundleFlags.ARCHIVE in self._head
+        self._is_extended = BundleFlags.EXTENDED in self._head
+        self._dry = self._paths.is_read_only = BundleFlags.DRY_RUN in self._head
+        shutil.rmtree(self._stage_dir, ignore_errors=True)
+        self._stage_dir.mkdir(mode=0o700)
+        self._stage_dir_fd = os.open(self._stage_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             for index, (entry, content) in enumerate(entries):
-                self._try(index, self._take, entry, content)
+                self._try_entry(index, self._unpack_entry, entry, content)
             if self._staged:
-                sync_file_system(self._stages)
-            for index, place in self._staged:
-                self._try(index, self._give_name, place)
+                sync_file_system(self._stage_dir)
+            for index, parts in self._staged:
+                self._try_entry(index, self._rename_into_place, parts)
             if self._archive:
                 # From the inside out: what is put into a folder changes its time.
-                for index, entry in reversed(self._folders):
-                    self._try(index, self._correct_folder, entry)
+                for index, entry in reversed(self._directories):
+                    self._try_entry(index, self._update_directory_attributes, entry)
             if self._changed:
                 sync_file_system(self.path)
             elif not self._dry:
                 # The sender counts on what is there, and another bundle may have named that just now. The
                 # journal of a disk keeps the order: with the last change all before it are safe.
-                os.utime(self._unnamed)
-                os.fsync(self._unnamed)
+                os.utime(self._stage_dir_fd)
+                os.fsync(self._stage_dir_fd)
         finally:
-            self._places.close()
-            os.close(self._unnamed)
-            shutil.rmtree(self._stages, ignore_errors=True)
+            self._paths.close()
+            os.close(self._stage_dir_fd)
+            shutil.rmtree(self._stage_dir, ignore_errors=True)
 
-    def _try(self, index: int, work: Callable[..., None], *given: object) -> None:
+    def _try_entry(self, index: int, work: Callable[..., None], *arguments: object) -> None:
         """What goes wrong in the work is told of one entry."""
         try:
-            work(index, *given)
+            work(index, *arguments)
         except OSError as error:
-            if error.errno in _FULL:
+            if error.errno in _FATAL_ERRNOS:
                 raise
-            self._tell(index, Outcome.REFUSED, (error.strerror or str(error)).lower())
-        except (RefusedError, ValueError, OverflowError) as error:
+            self._add_outcome(index, Outcome.REFUSED, (error.strerror or str(error)).lower())
+        except (PathRefusedError, ValueError, OverflowError) as error:
             # Python itself refuses a link with a zero in it, or a time out of range.
-            self._tell(index, Outcome.REFUSED, str(error))
+            self._add_outcome(index, Outcome.REFUSED, str(error))
 
-    def _take(self, index: int, entry: Entry, content: memoryview) -> None:
-        if self._apart and self._is_apart(index, entry):
+    def _unpack_entry(self, index: int, entry: Entry, content: memoryview) -> None:
+        if self._absent_directories and self._handle_absent_parent(index, entry):
             return
-        if not entry.is_folder:
-            self._put(index, entry, content)
-        elif entry.content in (Content.ASKED, Content.HERE):
-            self._make_folder(index, entry)
-            self._folders.append((index, entry))
-        elif (answer := self._answers.answer(entry)) is not None:
-            self._tell(index, *answer)
+        if not entry.is_directory:
+            self._unpack_non_directory(index, entry, content)
+        elif entry.content in (ContentMode.QUERY, ContentMode.INLINE):
+            self._make_directory(index, entry)
+            self._directories.append((index, entry))
+        elif (result := self._comparer.compare(entry)) is not None:
+            self._add_outcome(index, *result)
 
-    def _give_name(self, index: int, place: Place) -> None:
-        if index in self._in_the_way:
-            give_way(self._places, place, self._in_the_way[index])
-        give_name(str(index), place[-1], self._places.parent(place), of=self._unnamed)
+    def _rename_into_place(self, index: int, parts: Place) -> None:
+        if index in self._directories_to_replace:
+            remove_single(self._paths, parts, self._directories_to_replace[index])
+        rename_into_place(str(index), parts[-1], self._paths.parent(parts), source_dir_fd=self._stage_dir_fd)
 
-    def _correct_folder(self, index: int, entry: Entry) -> None:
-        self._correct(index, self._places.find(entry.name), entry)
+    def _update_directory_attributes(self, index: int, entry: Entry) -> None:
+        self._update_attributes(index, self._paths.resolve(entry.name), entry)
 
-    def _tell(self, index: int, outcome: Outcome, detail: str | bytes = b"") -> None:
-        said = detail if isinstance(detail, bytes) else detail.encode("utf-8", "replace")[:MAX_DETAIL]
-        self.outcomes.append((index, outcome, said))
+    def _add_outcome(self, index: int, outcome: Outcome, detail: str | bytes = b"") -> None:
+        encoded = detail if isinstance(detail, bytes) else detail.encode("utf-8", "replace")[:MAX_DETAIL]
+        self.outcomes.append((index, outcome, encoded))
 
-    def _note(self, index: int, what: str) -> None:
+    def _record_change(self, index: int, change: str) -> None:
         """Something is changed for an entry, or would be."""
         self._changed = True
-        if Head.TELLS in self._head and index not in self._noted:
-            self._noted.add(index)
-            self._tell(index, Outcome.CHANGED, what)
+        if BundleFlags.REPORT_CHANGES in self._head and index not in self._reported_changes:
+            self._reported_changes.add(index)
+            self._add_outcome(index, Outcome.CHANGED, change)
 
-    def _apply(self, index: int, file: int | str, entry: Entry, *, is_new: bool = False) -> None:
+    def _apply_attributes(self, index: int, file: int | str, entry: Entry, *, is_new: bool = False) -> None:
         lost = self._attributes.apply(file, entry, extended=self._is_extended, is_new=is_new)
         if lost:
             names = ", ".join(lost)
-            self._tell(index, Outcome.REFUSED, f"stored without {names}: see `dwcp receive --super`")
+            self._add_outcome(index, Outcome.REFUSED, f"stored without {names}: see `dwcp receive --super`")
 
-    def _tell_lost(self, index: int, entry: Entry) -> None:
-        if lost := self._attributes.lost(entry):
-            self._tell(index, Outcome.REFUSED, lost)
+    def _report_lost_attributes(self, index: int, entry: Entry) -> None:
+        if lost := self._attributes.loss_warning(entry):
+            self._add_outcome(index, Outcome.REFUSED, lost)
 
-    def _make_folder(self, index: int, entry: Entry) -> None:
-        place = self._places.find(entry.name)
-        there = self._places.lstat(place)
-        is_link = there is not None and stat.S_ISLNK(there.st_mode)
-        follows = is_link and entry.content is Content.ASKED and not entry.keeps_links
-        if there is not None and not stat.S_ISDIR(there.st_mode) and not follows:
+    def _make_directory(self, index: int, entry: Entry) -> None:
+        parts = self._paths.resolve(entry.name)
+        existing = self._paths.lstat(parts)
+        is_link = existing is not None and stat.S_ISLNK(existing.st_mode)
+        follows = is_link and entry.content is ContentMode.QUERY and not entry.keeps_links
+        if existing is not None and not stat.S_ISDIR(existing.st_mode) and not follows:
             # Else what is in the folder would replace what is where the link leads.
-            replaces_link = is_link and entry.content is Content.HERE and not entry.keeps_links
-            may = (entry.replaces or replaces_link) and not self._is_elsewhere(entry, place)
-            why = removal.refusal(there.st_mode, entry.mode, may_replace=may)
-            self._apart[entry.name] = why is None
-            if why is not None:
-                raise RefusedError(why)
-            self._note(index, INSTEAD)
+            replaces_link = is_link and entry.content is ContentMode.INLINE and not entry.keeps_links
+            may_replace = (entry.replaces or replaces_link) and not self._is_behind_symlink(entry, parts)
+            reason = removal.replacement_refusal(existing.st_mode, entry.mode, may_replace=may_replace)
+            self._absent_directories[entry.name] = reason is None
+            if reason is not None:
+                raise PathRefusedError(reason)
+            self._record_change(index, INSTEAD)
             if self._dry:
                 return
-            del self._apart[entry.name]
-            give_way(self._places, place, there)
-            there = None
-        if there is None:
-            self._note(index, NEW)
+            del self._absent_directories[entry.name]
+            remove_single(self._paths, parts, existing)
+            existing = None
+        if existing is None:
+            self._record_change(index, NEW)
             if self._dry:
                 return
             # Its own permissions may forbid to put anything into it; an archive's are set at the end.
-            os.mkdir(place[-1], entry.mode & 0o777 | 0o700, dir_fd=self._places.parent(place))
+            os.mkdir(parts[-1], entry.mode & 0o777 | 0o700, dir_fd=self._paths.parent(parts))
             return
-        if stat.S_ISLNK(there.st_mode):
-            place = self._places.real(place)
-            there = self._places.lstat(place)
-        if there is None or not stat.S_ISDIR(there.st_mode):
-            raise RefusedError("the name exists and is not a directory")
-        if self._archive and place and there.st_mode & 0o700 != 0o700 and not self._dry:
-            with self._places.held(place) as file:
-                set_mode(f"/proc/self/fd/{file}", stat.S_IMODE(there.st_mode) | 0o700)
+        if stat.S_ISLNK(existing.st_mode):
+            parts = self._paths.follow_links(parts)
+            existing = self._paths.lstat(parts)
+        if existing is None or not stat.S_ISDIR(existing.st_mode):
+            raise PathRefusedError("the name exists and is not a directory")
+        if self._archive and parts and existing.st_mode & 0o700 != 0o700 and not self._dry:
+            with self._paths.pin(parts) as file:
+                set_mode(f"/proc/self/fd/{file}", stat.S_IMODE(existing.st_mode) | 0o700)
             self._changed = True
 
-    def _put(self, index: int, entry: Entry, content: memoryview) -> None:
-        place = self._places.find(entry.name)
-        there = self._places.lstat(place)
-        if there is not None and stat.S_ISLNK(there.st_mode) and not self._archive:
+    def _unpack_non_directory(self, index: int, entry: Entry, content: memoryview) -> None:
+        parts = self._paths.resolve(entry.name)
+        existing = self._paths.lstat(parts)
+        if existing is not None and stat.S_ISLNK(existing.st_mode) and not self._archive:
             # As for a single file: a link that stays in the folder is followed.
-            place = self._places.real(place)
-            there = self._places.lstat(place)
-        elif there is not None and stat.S_ISDIR(there.st_mode):
-            may = entry.replaces and not self._is_elsewhere(entry, place)
-            members = inside(self._places, place) if may else ()
-            if why := removal.refusal(there.st_mode, entry.mode, may_replace=may, inside=members):
-                raise RefusedError(why)
-            self._note(index, INSTEAD)
-            if entry.content is Content.ASKED and entry.size >= bundle.LARGE_BYTES and not self._dry:
+            parts = self._paths.follow_links(parts)
+            existing = self._paths.lstat(parts)
+        elif existing is not None and stat.S_ISDIR(existing.st_mode):
+            may_replace = entry.replaces and not self._is_behind_symlink(entry, parts)
+            members = list_names(self._paths, parts) if may_replace else ()
+            if reason := removal.replacement_refusal(
+                existing.st_mode, entry.mode, may_replace=may_replace, inside=members
+            ):
+                raise PathRefusedError(reason)
+            self._record_change(index, INSTEAD)
+            if entry.content is ContentMode.QUERY and entry.size >= bundle.LARGE_BYTES and not self._dry:
                 # It comes as a transfer of its own, which would find the folder.
-                give_way(self._places, place, there)
+                remove_single(self._paths, parts, existing)
             else:
-                self._in_the_way[index] = there
-            there = None
-        if there is not None and not (self._archive and stat.S_ISLNK(there.st_mode)):
-            _check_kind(there, entry)
+                self._directories_to_replace[index] = existing
+            existing = None
+        if existing is not None and not (self._archive and stat.S_ISLNK(existing.st_mode)):
+            _check_file_type(existing, entry)
         if not entry.is_file:
-            if there is None or not self._has(index, place, there, entry):
-                self._note(index, NEW)
+            if existing is None or not self._has_special(index, parts, existing, entry):
+                self._record_change(index, NEW)
                 if not self._dry:
-                    self._stage(index, place, self._make_special(index, entry), entry, there)
-        elif entry.content is Content.LINKED:
-            self._link(index, entry, place)
-        elif entry.link and self._places.lstat(other := self._places.find(_arrived_as(entry))) is not None:
-            os.rename(other[-1], self._new(index), src_dir_fd=self._places.parent(other))
-            self._stage(index, place, self._new(index), entry, there)
-        elif entry.content is Content.HERE:
-            file = self._make(index, entry)
+                    self._stage(index, parts, self._make_special(index, entry), entry, existing)
+        elif entry.content is ContentMode.LINKED:
+            self._link(index, entry, parts)
+        elif (
+            entry.link
+            and self._paths.lstat(other := self._paths.resolve(_transferred_name(entry))) is not None
+        ):
+            os.rename(other[-1], self._staged_path(index), src_dir_fd=self._paths.parent(other))
+            self._stage(index, parts, self._staged_path(index), entry, existing)
+        elif entry.content is ContentMode.INLINE:
+            file = self._create_file(index, entry)
             try:
-                if Head.PREALLOCATE in self._head and len(content):
+                if BundleFlags.PREALLOCATE in self._head and len(content):
                     os.posix_fallocate(file, 0, len(content))
-                write_around_zeros(file, content, 0)
+                write_sparse(file, content, 0)
                 if len(content) and not content[-1]:
                     os.ftruncate(file, len(content))
-                self._stage(index, place, file, entry, there)
+                self._stage(index, parts, file, entry, existing)
             finally:
                 os.close(file)
         else:
-            self._compare(index, entry, place, there)
+            self._compare(index, entry, parts, existing)
 
-    def _make(self, index: int, entry: Entry) -> int:
+    def _create_file(self, index: int, entry: Entry) -> int:
         if self._archive:
-            return self._attributes.make(str(index), self._unnamed, entry)
-        return os.open(str(index), _NEW, 0o600, dir_fd=self._unnamed)
+            return self._attributes.create_file(str(index), self._stage_dir_fd, entry)
+        return os.open(str(index), _CREATE_FLAGS, 0o600, dir_fd=self._stage_dir_fd)
 
-    def _link(self, index: int, entry: Entry, place: Place) -> None:
+    def _link(self, index: int, entry: Entry, parts: Place) -> None:
         """Give a file another name, if it is as the sender has it: by now it may be somebody else's."""
-        first, new = self._places.find(entry.link), self._new(index)
+        link_source, new = self._paths.resolve(entry.link), self._staged_path(index)
         try:
-            os.link(first[-1], new, src_dir_fd=self._places.parent(first), follow_symlinks=False)
+            os.link(link_source[-1], new, src_dir_fd=self._paths.parent(link_source), follow_symlinks=False)
         except OSError as error:
-            if error.errno in _FULL:
+            if error.errno in _FATAL_ERRNOS:
                 raise
             # It has gone, has too many names, or the file system knows no links.
-            self._tell(index, Outcome.LACKING)
+            self._add_outcome(index, Outcome.MISSING)
             return
-        there = os.lstat(new)
-        if stat.S_ISREG(there.st_mode) and there.st_size == entry.size and self._is_as(new, there, entry):
-            self._staged.append((index, place))
+        existing = os.lstat(new)
+        if (
+            stat.S_ISREG(existing.st_mode)
+            and existing.st_size == entry.size
+            and self._attributes_match(new, existing, entry)
+        ):
+            self._staged.append((index, parts))
             self._changed = True
         else:
-            self._tell(index, Outcome.LACKING)
+            self._add_outcome(index, Outcome.MISSING)
 
-    def _is_as(self, path: str, there: os.stat_result, entry: Entry) -> bool:
+    def _attributes_match(self, path: str, existing: os.stat_result, entry: Entry) -> bool:
         """Whether what is there has the attributes of an entry."""
-        return self._attributes.are(there, entry) and (
-            not self._is_extended or extended_attributes.are(path, entry.extended)
+        return self._attributes.matches(existing, entry) and (
+            not self._is_extended or extended_attributes.matches(path, entry.extended)
         )
 
-    def _is_elsewhere(self, entry: Entry, place: Place) -> bool:
+    def _is_behind_symlink(self, entry: Entry, parts: Place) -> bool:
         """Whether a link leads there that no archive would follow: what is there isn't the sender's."""
-        return not self._archive and os.fsencode("/".join(place)) != entry.name
+        return not self._archive and os.fsencode("/".join(parts)) != entry.name
 
-    def _is_apart(self, index: int, entry: Entry) -> bool:
+    def _handle_absent_parent(self, index: int, entry: Entry) -> bool:
         """Whether its folder has no name here, and all is said of it. Raises RefusedError."""
-        would_be = self._apart.get(entry.name.rpartition(b"/")[0])
-        if would_be is None:
+        would_exist = self._absent_directories.get(entry.name.rpartition(b"/")[0])
+        if would_exist is None:
             return False
-        if entry.is_folder:
-            self._apart[entry.name] = would_be
-        if not would_be:
-            raise RefusedError("its parent directory cannot be created")
+        if entry.is_directory:
+            self._absent_directories[entry.name] = would_exist
+        if not would_exist:
+            raise PathRefusedError("its parent directory cannot be created")
         if entry.is_file:
-            self._tell(index, Outcome.LACKING)
+            self._add_outcome(index, Outcome.MISSING)
         else:
-            self._note(index, NEW)
+            self._record_change(index, NEW)
         return True
 
-    def _new(self, index: int) -> str:
-        return f"{self._stages}/{index}"
+    def _staged_path(self, index: int) -> str:
+        return f"{self._stage_dir}/{index}"
 
     def _stage(
-        self, index: int, place: Place, new: int | str, entry: Entry, there: os.stat_result | None
+        self, index: int, parts: Place, new: int | str, entry: Entry, existing: os.stat_result | None
     ) -> None:
         """Give what was made its attributes, and remember to give it its name. `new` is its path or, which is
         quicker, the descriptor that `_make` gave."""
         if self._archive:
-            self._apply(index, new, entry, is_new=isinstance(new, int))
-            self._tell_lost(index, entry)
+            self._apply_attributes(index, new, entry, is_new=isinstance(new, int))
+            self._report_lost_attributes(index, entry)
         else:
-            give_access(new, there, entry.mode & self._mask, self._places.parent(place), place[-1])
-        self._staged.append((index, place))
+            set_owner_and_mode(new, existing, entry.mode & self._mask, self._paths.parent(parts), parts[-1])
+        self._staged.append((index, parts))
         self._changed = True
 
     def _make_special(self, index: int, entry: Entry) -> str:
-        new = self._new(index)
+        new = self._staged_path(index)
         if stat.S_ISLNK(entry.mode):
             Path(new).symlink_to(os.fsdecode(entry.link))
             return new
         if stat.S_IFMT(entry.mode) in (stat.S_IFBLK, stat.S_IFCHR) and not self._attributes.super_user:
-            raise RefusedError("only `dwcp receive --super` creates device files")
+            raise PathRefusedError("only `dwcp receive --super` creates device files")
         os.mknod(new, entry.mode & 0o177777, os.makedev(*entry.device))
         return new
 
-    def _has(self, index: int, place: Place, there: os.stat_result, entry: Entry) -> bool:
+    def _has_special(self, index: int, parts: Place, existing: os.stat_result, entry: Entry) -> bool:
         """Whether such a link or device is there. A device then gets its attributes."""
-        if stat.S_IFMT(there.st_mode) != stat.S_IFMT(entry.mode):
+        if stat.S_IFMT(existing.st_mode) != stat.S_IFMT(entry.mode):
             return False
         if stat.S_ISLNK(entry.mode):
-            leads = os.readlink(place[-1], dir_fd=self._places.parent(place))
-            return os.fsencode(leads) == entry.link and there.st_mtime_ns == entry.modified
-        if there.st_rdev != os.makedev(*entry.device):
+            link_target = os.readlink(parts[-1], dir_fd=self._paths.parent(parts))
+            return os.fsencode(link_target) == entry.link and existing.st_mtime_ns == entry.modified
+        if existing.st_rdev != os.makedev(*entry.device):
             return False
-        self._correct(index, place, entry)
+        self._update_attributes(index, parts, entry)
         return True
 
-    def _compare(self, index: int, entry: Entry, place: Place, there: os.stat_result | None) -> None:
+    def _compare(self, index: int, entry: Entry, parts: Place, existing: os.stat_result | None) -> None:
         """Say what is there of a file whose content did not come."""
         if (
-            there is not None
-            and stat.S_ISLNK(there.st_mode)
+            existing is not None
+            and stat.S_ISLNK(existing.st_mode)
             and entry.size >= bundle.LARGE_BYTES
             and not self._dry
         ):
             # The file comes as a transfer of its own, which would follow the link and replace another file.
-            give_way(self._places, place, there)
+            remove_single(self._paths, parts, existing)
             self._changed = True
-        if there is None or not stat.S_ISREG(there.st_mode) or there.st_size != entry.size:
-            self._tell(index, Outcome.LACKING)
-        elif entry.content is Content.THERE or (self._archive and there.st_mtime_ns == entry.modified):
+        if existing is None or not stat.S_ISREG(existing.st_mode) or existing.st_size != entry.size:
+            self._add_outcome(index, Outcome.MISSING)
+        elif entry.content is ContentMode.PRESENT or (
+            self._archive and existing.st_mtime_ns == entry.modified
+        ):
             if self._archive:
-                self._correct(index, place, entry)
-                self._tell_lost(index, entry)
-        elif known := self._known(place, entry):
-            self._tell(index, Outcome.SAME_SIZE, known)
+                self._update_attributes(index, parts, entry)
+                self._report_lost_attributes(index, entry)
+        elif existing_digest := self._existing_digest(parts, entry):
+            self._add_outcome(index, Outcome.SAME_SIZE, existing_digest)
         else:
-            self._tell(index, Outcome.LACKING)
+            self._add_outcome(index, Outcome.MISSING)
 
-    def _known(self, place: Place, entry: Entry) -> bytes | None:
+    def _existing_digest(self, parts: Place, entry: Entry) -> bytes | None:
         """The digest of a file that is there; of a large one the begin of its root, if the sender means to
         compare that. None if it is shorter by now."""
         if entry.size >= bundle.LARGE_BYTES and entry.modified != bundle.NO_TIME:
             return None
-        file = os.open(place[-1], _READ, dir_fd=self._places.parent(place))
+        file = os.open(parts[-1], _READ_FLAGS, dir_fd=self._paths.parent(parts))
         try:
             if entry.size >= bundle.LARGE_BYTES:
                 root = file_root(file, on_progress=self._on_progress)
@@ -390,30 +401,30 @@ class BundleTarget(TargetFile):
         finally:
             os.close(file)
 
-    def _correct(self, index: int, place: Place, entry: Entry) -> None:
+    def _update_attributes(self, index: int, parts: Place, entry: Entry) -> None:
         """Give what is there the attributes of an entry, if it has others. A link keeps its own."""
-        if self._dry and self._places.lstat(place) is None:
+        if self._dry and self._paths.lstat(parts) is None:
             return
-        with self._places.held(place) as file:
-            there, path = os.fstat(file), f"/proc/self/fd/{file}"
-            if stat.S_ISLNK(there.st_mode) or self._is_as(path, there, entry):
+        with self._paths.pin(parts) as file:
+            existing, path = os.fstat(file), f"/proc/self/fd/{file}"
+            if stat.S_ISLNK(existing.st_mode) or self._attributes_match(path, existing, entry):
                 return
-            self._note(index, ATTRIBUTES)
+            self._record_change(index, ATTRIBUTES)
             if not self._dry:
-                self._apply(index, path, entry)
+                self._apply_attributes(index, path, entry)
 
 
-def _arrived_as(entry: Entry) -> bytes:
+def _transferred_name(entry: Entry) -> bytes:
     """The name under which a transfer has brought its content. RefusedError for that of any other file."""
-    if entry.link != unsayable(entry.name):
-        raise RefusedError("its content was sent under a different name")
+    if entry.link != substitute_name(entry.name):
+        raise PathRefusedError("its content was sent under a different name")
     return entry.link
 
 
-def _check_kind(there: os.stat_result, entry: Entry) -> None:
-    kind = stat.S_IFMT(there.st_mode)
-    if kind == stat.S_IFDIR:
-        raise RefusedError("a directory with that name exists")
-    if kind not in (stat.S_IFREG, stat.S_IFMT(entry.mode)):
-        found = KINDS.get(kind, "a block device")
-        raise RefusedError(f"{found} with that name exists, and only regular files can be replaced")
+def _check_file_type(existing: os.stat_result, entry: Entry) -> None:
+    file_type = stat.S_IFMT(existing.st_mode)
+    if file_type == stat.S_IFDIR:
+        raise PathRefusedError("a directory with that name exists")
+    if file_type not in (stat.S_IFREG, stat.S_IFMT(entry.mode)):
+        type_name = FILE_TYPE_NAMES.get(file_type, "a block device")
+        raise PathRefusedError(f"{type_name} with that name exists, and only regular files can be replaced")

@@ -5,7 +5,7 @@ import struct
 import pytest
 
 from dwcp_runtime.transport import bundle
-from dwcp_runtime.transport.bundle import NO_HEAD, Content, Entry, Head
+from dwcp_runtime.transport.bundle import NO_FLAGS, BundleFlags, ContentMode, Entry
 from dwcp_runtime.transport.receive.unpack import BundleTarget
 from dwcp_runtime.transport.wire.frames import Outcome
 
@@ -18,9 +18,9 @@ def unpack(tmp_path):
     """Unpacks entries, each with its content, into `there`. What is told of them."""
     (tmp_path / "there" / ".dwcp").mkdir(parents=True)
 
-    def work(*items, archive=False, head=NO_HEAD, super_user=False):
-        head |= Head.ARCHIVE if archive else NO_HEAD
-        data = bundle.begin(head, entries=len(items))
+    def work(*items, archive=False, head=NO_FLAGS, super_user=False):
+        head |= BundleFlags.ARCHIVE if archive else NO_FLAGS
+        data = bundle.pack_header(head, entries=len(items))
         data += b"".join(bundle.pack(entry, head) + content for entry, content in items)
         target = BundleTarget(tmp_path / "there", tmp_path / "there/.dwcp/files", super_user=super_user)
         target.unpack(memoryview(data))
@@ -29,13 +29,13 @@ def unpack(tmp_path):
     return work
 
 
-def file(name, content=b"new", mode=0o640, **more):
-    entry = Entry(name.encode(), stat.S_IFREG | mode, size=len(content), content=Content.HERE, **more)
+def file(name, content=b"new", mode=0o640, **fields):
+    entry = Entry(name.encode(), stat.S_IFREG | mode, size=len(content), content=ContentMode.INLINE, **fields)
     return entry, content
 
 
-def asked(name, size, **more):
-    return Entry(name.encode(), stat.S_IFREG | 0o640, size=size, **more), b""
+def query(name, size, **fields):
+    return Entry(name.encode(), stat.S_IFREG | 0o640, size=size, **fields), b""
 
 
 def refusal(outcomes):
@@ -44,7 +44,7 @@ def refusal(outcomes):
     return detail.decode()
 
 
-def test_a_new_file_gets_its_permissions_and_one_that_is_replaced_keeps_those_it_has(unpack, tmp_path):
+def test_new_file_gets_its_mode_and_a_replaced_file_keeps_the_old_mode(unpack, tmp_path):
     old = tmp_path / "there/old"
     old.write_bytes(b"old")
     old.chmod(0o604)
@@ -55,28 +55,24 @@ def test_a_new_file_gets_its_permissions_and_one_that_is_replaced_keeps_those_it
     assert not (tmp_path / "there/.dwcp/files").exists()
 
 
-def test_what_a_bundle_finds_there_outlasts_a_crash_of_the_machine_before_its_sender_hears_of_it(
-    unpack, monkeypatch
-):
+def test_existing_files_are_synced_before_they_are_reported_to_the_sender(unpack, monkeypatch):
     """Another one may have named it a moment ago, and still wait for the disk."""
     unpack(file("there"))
     synced, fsync = [], os.fsync
     monkeypatch.setattr(os, "fsync", lambda file: synced.append(fsync(file)))
-    assert [outcome for _, outcome, _ in unpack(asked("there", 3))] == [Outcome.SAME_SIZE]
+    assert [outcome for _, outcome, _ in unpack(query("there", 3))] == [Outcome.SAME_SIZE]
     assert synced
 
 
 @pytest.mark.parametrize("name", ["../out", "/out", "a//b", "a/./b", "", ".dwcp/inventory", "a\0b"])
-def test_a_name_that_is_none_is_refused_and_the_others_are_stored(unpack, tmp_path, name):
-    assert "name" in (told := refusal(unpack(file(name), file("good")))) or "receiver" in told
+def test_invalid_name_is_refused_and_other_entries_are_stored(unpack, tmp_path, name):
+    assert "name" in (message := refusal(unpack(file(name), file("good")))) or "receiver" in message
     assert (tmp_path / "there/good").read_bytes() == b"new"
     assert [path.name for path in tmp_path.iterdir()] == ["there"]
 
 
 @pytest.mark.parametrize("archive", [False, True])
-def test_nothing_is_written_through_a_link_that_leads_out_or_to_the_receivers_own_files(
-    unpack, tmp_path, archive
-):
+def test_nothing_is_written_through_a_symlink_to_outside_or_to_internal_files(unpack, tmp_path, archive):
     (tmp_path / "out").mkdir()
     (tmp_path / "there/link").symlink_to("../out")
     (tmp_path / "there/own").symlink_to(".dwcp")
@@ -85,109 +81,107 @@ def test_nothing_is_written_through_a_link_that_leads_out_or_to_the_receivers_ow
     assert not list((tmp_path / "out").iterdir())
 
 
-def test_a_link_that_stays_in_the_folder_is_followed_but_an_archive_replaces_it(unpack, tmp_path):
-    there = tmp_path / "there"
-    (there / "image").write_bytes(b"old")
-    (there / "link").symlink_to("image")
+def test_internal_symlink_is_followed_but_an_archive_replaces_it(unpack, tmp_path):
+    root = tmp_path / "there"
+    (root / "image").write_bytes(b"old")
+    (root / "link").symlink_to("image")
     assert unpack(file("link")) == []
-    assert (there / "link").is_symlink()
-    assert (there / "image").read_bytes() == b"new"
+    assert (root / "link").is_symlink()
+    assert (root / "image").read_bytes() == b"new"
     assert unpack(file("link", b"newer"), archive=True) == []
-    assert not (there / "link").is_symlink()
-    assert (there / "image").read_bytes() == b"new"
+    assert not (root / "link").is_symlink()
+    assert (root / "image").read_bytes() == b"new"
 
 
-def test_only_plain_files_are_replaced(unpack, tmp_path):
-    there = tmp_path / "there"
-    (there / "folder").mkdir()
-    os.mkfifo(there / "pipe")
-    (there / "file").write_bytes(b"old")
-    (there / "itself").symlink_to(".")
+def test_only_regular_files_are_replaced(unpack, tmp_path):
+    root = tmp_path / "there"
+    (root / "folder").mkdir()
+    os.mkfifo(root / "pipe")
+    (root / "file").write_bytes(b"old")
+    (root / "itself").symlink_to(".")
     assert refusal(unpack(file("folder"))) == "a directory with that name exists"
     assert refusal(unpack(file("itself"))) == "a directory with that name exists"
     assert "a pipe with that name exists" in refusal(unpack(file("pipe"), archive=True))
     assert "is not a directory" in refusal(unpack((Entry(b"file", stat.S_IFDIR | 0o755), b"")))
 
 
-def test_an_older_sender_replaces_no_folder_that_has_something_in_it(unpack, tmp_path):
+def test_older_sender_cannot_replace_a_non_empty_directory(unpack, tmp_path):
     (tmp_path / "there/folder/in").mkdir(parents=True)
     (tmp_path / "there/empty").mkdir()
-    right = 1 << 31
+    may_replace_bit = 1 << 31
     for archive in (False, True):
-        assert "It contains 'in'" in refusal(unpack(file("folder", mode=right | 0o644), archive=archive))
-    assert unpack(file("empty", mode=right | 0o644)) == []
+        assert "It contains 'in'" in refusal(
+            unpack(file("folder", mode=may_replace_bit | 0o644), archive=archive)
+        )
+    assert unpack(file("empty", mode=may_replace_bit | 0o644)) == []
     assert (tmp_path / "there/empty").read_bytes() == b"new"
     assert (tmp_path / "there/folder/in").is_dir()
 
 
-def test_a_file_takes_no_folder_away_that_a_link_leads_to(unpack, tmp_path):
+def test_file_does_not_replace_a_directory_behind_a_symlink(unpack, tmp_path):
     (tmp_path / "there/of others").mkdir()
     (tmp_path / "there/link").symlink_to("of others")
     assert "a directory with that name" in refusal(unpack(file("link", mode=1 << 31 | 0o644)))
     assert (tmp_path / "there/of others").is_dir()
 
 
-def test_no_folder_takes_the_place_of_a_file_that_a_link_leads_to(unpack, tmp_path):
+def test_directory_does_not_replace_a_file_behind_a_symlink(unpack, tmp_path):
     (tmp_path / "there/of others").mkdir()
     (tmp_path / "there/of others/file").write_bytes(b"theirs")
     (tmp_path / "there/link").symlink_to("of others")
-    folder = Entry(b"link/file", stat.S_IFDIR | 1 << 31 | 0o755), b""
-    assert "is not a directory" in refusal(unpack(folder))
+    directory = Entry(b"link/file", stat.S_IFDIR | 1 << 31 | 0o755), b""
+    assert "is not a directory" in refusal(unpack(directory))
     assert (tmp_path / "there/of others/file").read_bytes() == b"theirs"
 
 
-def test_a_receiver_says_what_it_lacks_and_the_digest_of_what_could_be_the_same(unpack, tmp_path):
+def test_query_entries_report_missing_files_and_digests_of_same_size_files(unpack, tmp_path):
     (tmp_path / "there/same").write_bytes(b"12345")
-    found = unpack(asked("gone", 5), asked("same", 5), asked("same", 6))
-    assert [(index, outcome, len(detail)) for index, outcome, detail in found] == [
-        (0, Outcome.LACKING, 0),
+    outcomes = unpack(query("gone", 5), query("same", 5), query("same", 6))
+    assert [(index, outcome, len(detail)) for index, outcome, detail in outcomes] == [
+        (0, Outcome.MISSING, 0),
         (1, Outcome.SAME_SIZE, 16),
-        (2, Outcome.LACKING, 0),
+        (2, Outcome.MISSING, 0),
     ]
 
 
-def test_an_archive_has_a_file_of_the_same_size_and_time_and_corrects_its_permissions(unpack, tmp_path):
-    there = tmp_path / "there/file"
-    there.write_bytes(b"12345")
-    os.utime(there, ns=(0, TIME))
-    there.chmod(0o600)
-    assert unpack(asked("file", 5, modified=TIME), archive=True) == []
-    assert stat.S_IMODE(there.stat().st_mode) == 0o640
+def test_archive_skips_a_file_with_the_same_size_and_time_but_updates_its_mode(unpack, tmp_path):
+    existing = tmp_path / "there/file"
+    existing.write_bytes(b"12345")
+    os.utime(existing, ns=(0, TIME))
+    existing.chmod(0o600)
+    assert unpack(query("file", 5, modified=TIME), archive=True) == []
+    assert stat.S_IMODE(existing.stat().st_mode) == 0o640
 
 
-def test_an_archive_keeps_times_links_and_closed_folders(unpack, tmp_path):
-    there = tmp_path / "there"
-    folder = Entry(b"closed", stat.S_IFDIR | 0o500, modified=TIME), b""
+def test_archive_preserves_times_symlinks_and_read_only_directories(unpack, tmp_path):
+    root = tmp_path / "there"
+    directory = Entry(b"closed", stat.S_IFDIR | 0o500, modified=TIME), b""
     link = Entry(b"closed/link", stat.S_IFLNK | 0o777, modified=TIME, link=b"../a//b"), b""
     for _ in range(2):
-        assert unpack(folder, file("closed/file", modified=TIME), link, archive=True) == []
-    assert os.readlink(there / "closed/link") == "../a//b"  # noqa: PTH115 - a Path would write it otherwise
+        assert unpack(directory, file("closed/file", modified=TIME), link, archive=True) == []
+    assert os.readlink(root / "closed/link") == "../a//b"  # noqa: PTH115 - a Path would write it otherwise
     for name in ("closed", "closed/file", "closed/link"):
-        assert (there / name).lstat().st_mtime_ns == TIME
-    assert stat.S_IMODE((there / "closed").stat().st_mode) == 0o500
+        assert (root / name).lstat().st_mtime_ns == TIME
+    assert stat.S_IMODE((root / "closed").stat().st_mode) == 0o500
 
 
-@pytest.mark.parametrize("gives_access", [False, True])
-def test_each_file_of_an_archive_has_its_own_access_whatever_new_files_have_here(
-    unpack, tmp_path, gives_access
-):
-    if gives_access:
+@pytest.mark.parametrize("has_default_acl", [False, True])
+def test_archive_files_get_their_own_mode_regardless_of_a_default_acl(unpack, tmp_path, has_default_acl):
+    if has_default_acl:
         # All that is made in the folder: rwx for its owner and for user 1234, nothing for others.
         entries = [(1, 7, -1), (2, 7, 1234), (4, 7, -1), (16, 7, -1), (32, 0, -1)]
         packed = b"".join(struct.pack("<HHi", *entry) for entry in entries)
         os.setxattr(tmp_path / "there/.dwcp", "system.posix_acl_default", struct.pack("<I", 2) + packed)
     modes = [0o666, 0o600, 0o666, 0o400, 0o777]
     sent = [file(str(number), mode=mode) for number, mode in enumerate(modes)]
-    assert unpack(*sent, archive=True, head=Head.EXTENDED) == []
-    there = [tmp_path / "there" / str(number) for number in range(len(modes))]
-    assert [stat.S_IMODE(path.stat().st_mode) for path in there] == modes
-    assert {name for path in there for name in os.listxattr(path)} <= {"security.selinux"}
+    assert unpack(*sent, archive=True, head=BundleFlags.EXTENDED) == []
+    paths = [tmp_path / "there" / str(number) for number in range(len(modes))]
+    assert [stat.S_IMODE(path.stat().st_mode) for path in paths] == modes
+    assert {name for path in paths for name in os.listxattr(path)} <= {"security.selinux"}
 
 
 @AS_ROOT
-def test_devices_and_bits_that_run_a_file_as_its_owner_need_a_receiver_that_trusts_its_senders(
-    unpack, tmp_path
-):
+def test_devices_and_setuid_bits_require_super_user(unpack, tmp_path):
     null = Entry(b"null", stat.S_IFCHR | 0o666, device=(1, 3)), b""
     assert "--super" in refusal(unpack(null, archive=True))
     assert "--super" in refusal(unpack(file("su", mode=0o4755), archive=True))
@@ -198,22 +192,22 @@ def test_devices_and_bits_that_run_a_file_as_its_owner_need_a_receiver_that_trus
 
 
 @AS_ROOT
-def test_owners_go_by_name_and_by_number_where_there_is_no_such_name(unpack, tmp_path):
+def test_owner_is_mapped_by_name_and_falls_back_to_the_numeric_id(unpack, tmp_path):
     known = file("known", user=4711, user_name=b"nobody", group=4712, group_name=b"no such group")
     assert unpack(known, archive=True) == []
-    found = (tmp_path / "there/known").stat()
-    assert (found.st_uid, found.st_gid) == (65534, 4712)
+    status = (tmp_path / "there/known").stat()
+    assert (status.st_uid, status.st_gid) == (65534, 4712)
 
 
-def test_a_file_gets_another_name_only_while_it_is_the_one_that_was_sent(unpack, tmp_path):
+def test_hard_link_is_created_only_if_the_original_still_matches(unpack, tmp_path):
     entry, content = file("first", modified=TIME)
     unpack((entry, content), archive=True)
-    linked = entry._replace(content=Content.LINKED, link=b"first")
+    linked = entry._replace(content=ContentMode.LINKED, link=b"first")
     assert unpack((linked._replace(name=b"in/second"), b""), archive=True) == []
     first, second = tmp_path / "there/first", tmp_path / "there/in/second"
     assert first.stat().st_ino == second.stat().st_ino
     # Somebody else's, of the same length.
     first.unlink()
     first.write_bytes(b"old")
-    assert unpack((linked._replace(name=b"third"), b""), archive=True) == [(0, Outcome.LACKING, b"")]
+    assert unpack((linked._replace(name=b"third"), b""), archive=True) == [(0, Outcome.MISSING, b"")]
     assert (second.read_bytes(), (tmp_path / "there/third").exists()) == (b"new", False)

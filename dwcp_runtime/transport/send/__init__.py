@@ -1,4 +1,4 @@
-"""A transfer on the sender's side: `Sender` for one file, `ManySender` for many.
+"""A transfer on the sender's side: `Sender` for one file, `MultiFileSender` for many.
 
     SendRequest ── Sender ─┬─ SendSession ─ SendSession ─ ...      one for each control connection
                            ├─ FileState      what is known of each block; outlives the sessions
@@ -17,7 +17,7 @@ for, or what lies around them.
    earlier run or version, and `resume_by_content` marks those that are the same as durable.
 3. `BlockFeed` has worker threads read and encode the next blocks of `BlockSchedule`, a few ahead.
    `KnownPages` asks before that what the receiver has elsewhere.
-4. `StreamKeeper` holds as many data connections as are worth it. Each `SendStream` takes the next block that
+4. `StreamSupervisor` holds as many data connections as are worth it. Each `SendStream` takes the next block that
    is ready. Where the path is as near as a cable, a thread of the stream's own does all that for a while.
 5. Four times a second `SendSteering` feeds what it measured to pure decisions: how many streams
    (`stream_controller`), how hard to compress (`encoding/level_choice`), what to tell the user that it waits
@@ -25,7 +25,7 @@ for, or what lies around them.
 6. When all blocks are on their way, FINISH brings the digest of the whole. FINISHED is the receiver's word
    that the file lies there under its name, and on disk.
 
-`ManySender` lists what lies below its paths (`listing`, `filters`), asks what of it the receiver lacks
+`MultiFileSender` lists what lies below its paths (`listing`, `filters`), asks what of it the receiver lacks
 (`comparison`), sends large files as above, and small ones in bundles, which are files in memory to a `Sender`
 (`file_content`, `bundle_sender`).
 """

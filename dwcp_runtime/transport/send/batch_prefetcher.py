@@ -7,34 +7,34 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from dwcp_runtime.transport.send.listing import Portion
+from dwcp_runtime.transport.send.listing import Batch
 
-PORTIONS: Final = 4
+PREFETCH_BATCHES: Final = 4
 """So many are found while one question takes its round trips of 50 ms."""
 
 
-class LookAhead:
+class BatchPrefetcher:
     """`look` gives the portions in the order in which it is called, and None after the last. Close it."""
 
-    def __init__(self, look: Callable[[], Awaitable[Portion | None]]) -> None:
-        self._look = look
-        self._coming = deque(asyncio.ensure_future(look()) for _ in range(PORTIONS))
+    def __init__(self, fetch: Callable[[], Awaitable[Batch | None]]) -> None:
+        self._fetch = fetch
+        self._pending = deque(asyncio.ensure_future(fetch()) for _ in range(PREFETCH_BATCHES))
 
-    async def next(self, *, all_found: bool = False) -> Portion | None:
+    async def next(self, *, merge_ready: bool = False) -> Batch | None:
         """None at the end. With `all_found` it has those in it that follow and need not be waited for."""
-        portion = await self._coming[0]
-        if portion is not None:
-            self._go_on()
-            while all_found and self._coming[0].done() and (following := self._coming[0].result()):
-                portion.join(following)
-                self._go_on()
-        return portion
+        batch = await self._pending[0]
+        if batch is not None:
+            self._advance()
+            while merge_ready and self._pending[0].done() and (following := self._pending[0].result()):
+                batch.merge(following)
+                self._advance()
+        return batch
 
-    def _go_on(self) -> None:
-        self._coming.popleft()
-        self._coming.append(asyncio.ensure_future(self._look()))
+    def _advance(self) -> None:
+        self._pending.popleft()
+        self._pending.append(asyncio.ensure_future(self._fetch()))
 
     async def close(self) -> None:
-        for each in self._coming:
-            each.cancel()
-        await asyncio.gather(*self._coming, return_exceptions=True)
+        for future in self._pending:
+            future.cancel()
+        await asyncio.gather(*self._pending, return_exceptions=True)

@@ -1,26 +1,26 @@
 import asyncio
 
-from dwcp_runtime.transport.send.batch_prefetcher import PORTIONS, LookAhead
-from dwcp_runtime.transport.send.listing import Portion
+from dwcp_runtime.transport.send.batch_prefetcher import PREFETCH_BATCHES, BatchPrefetcher
+from dwcp_runtime.transport.send.listing import Batch
 
 
-async def test_what_has_been_found_comes_at_once_and_only_a_few_are_looked_for():
-    looks = []
+async def test_prefetcher_merges_ready_batches_and_bounds_pending_fetches():
+    fetches = []
 
-    def look():
-        looks.append(asyncio.get_running_loop().create_future())
-        return looks[-1]
+    def fetch():
+        fetches.append(asyncio.get_running_loop().create_future())
+        return fetches[-1]
 
-    ahead = LookAhead(look)
-    assert len(looks) == PORTIONS
+    prefetcher = BatchPrefetcher(fetch)
+    assert len(fetches) == PREFETCH_BATCHES
     for number in range(3):
-        looks[number].set_result(Portion(typed=[number]))
-    assert (await ahead.next()).typed == [0]
-    assert (await ahead.next(all_found=True)).typed == [1, 2]
-    assert len(looks) == PORTIONS + 3
-    looks[3].set_result(Portion(typed=[3]))
-    looks[4].set_result(None)
-    assert (await ahead.next(all_found=True)).typed == [3]
-    assert await ahead.next() is await ahead.next() is None
-    await ahead.close()
-    assert all(each.done() for each in looks)
+        fetches[number].set_result(Batch(top_level=[number]))
+    assert (await prefetcher.next()).top_level == [0]
+    assert (await prefetcher.next(merge_ready=True)).top_level == [1, 2]
+    assert len(fetches) == PREFETCH_BATCHES + 3
+    fetches[3].set_result(Batch(top_level=[3]))
+    fetches[4].set_result(None)
+    assert (await prefetcher.next(merge_ready=True)).top_level == [3]
+    assert await prefetcher.next() is await prefetcher.next() is None
+    await prefetcher.close()
+    assert all(each.done() for each in fetches)

@@ -12,7 +12,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from dwcp_runtime.encoding.block_digest import zero_digest
-from dwcp_runtime.encoding.encoded import Codec, Encoded
+from dwcp_runtime.encoding.encoded import Codec, EncodedBlock
 from dwcp_runtime.encoding.encoder import BlockEncoder
 from dwcp_runtime.process import processors
 from dwcp_runtime.transport.buffer_pool import BufferPool
@@ -20,20 +20,20 @@ from dwcp_runtime.transport.connection.in_thread import in_thread
 from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.known_pages import KnownPages
-from dwcp_runtime.transport.wire.limits import UNCONFIRMED
-from dwcp_runtime.transport.wire.runs import portions
+from dwcp_runtime.transport.wire.limits import MAX_UNCONFIRMED
+from dwcp_runtime.transport.wire.runs import split_run
 
 if TYPE_CHECKING:
     from dwcp_runtime.encoding.baseline import Baseline
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
-class Ready:
+class ReadyBlock:
     """`count` blocks from `start` on, encoded. More than one block only where all are zeros."""
 
     start: int
     count: int
-    encoded: Encoded
+    encoded: EncodedBlock
     buffer: memoryview | None
     """What the encoded parts lie in: it goes back to the pool when they were sent. None if they don't."""
     level: int | None = None
@@ -45,10 +45,10 @@ class Ready:
 WORKERS: Final = max(2, min(8, processors.usable()))
 """Blocks that are prepared at a time."""
 
-MOST_ZERO_BLOCKS: Final = 1 << 16
+MAX_ZERO_BLOCKS: Final = 1 << 16
 """Most blocks of zeros in one frame, so that neither end works long for a single one."""
 
-_HOLES_AT_A_TIME: Final = 4096
+_HOLES_PER_BATCH: Final = 4096
 """Holes that are looked for at a time: a file can have as many as blocks."""
 
 
@@ -66,7 +66,7 @@ class BlockFeed:
         encoder: BlockEncoder,
         threads: Executor,
         level: Callable[[], int | None],
-        observe: Callable[[Ready], None],
+        observe: Callable[[ReadyBlock], None],
         sparse: bool,
         baseline: Baseline | None = None,
         known: KnownPages | None = None,
@@ -78,7 +78,7 @@ class BlockFeed:
         """Time that streams had no block to send."""
         self.sending_seconds = 0.0
         """CPU time that threads spent sending, TLS included."""
-        self.plain: set[int] = set()
+        self.rejected_blocks: set[int] = set()
         """Blocks that the receiver has refused: they go again without references."""
         self._file = file
         self._schedule = file.schedule
@@ -87,14 +87,14 @@ class BlockFeed:
         self.pool = BufferPool(count=2 * workers + 2, size=file.block_size)
         self.threads = threads
         self.workers = workers
-        self._window = max(16, UNCONFIRMED // file.block_size)
+        self._window = max(16, MAX_UNCONFIRMED // file.block_size)
         """Blocks that may be sent and not durable yet; a run of zeros counts as one."""
         self.level = level
         self.observe = observe
         self._sparse = sparse
         self._baseline = baseline
-        self._known = known
-        self._ready: asyncio.Queue[Ready] = asyncio.Queue(maxsize=workers)
+        self._known_pages = known
+        self._ready: asyncio.Queue[ReadyBlock] = asyncio.Queue(maxsize=workers)
         self._filled = asyncio.Event()
         self._wake = asyncio.Event()
         self._loop = asyncio.get_running_loop()
@@ -102,7 +102,7 @@ class BlockFeed:
         """Streams that wait for a block."""
         self._bursts = 0
         """Streams that prepare blocks themselves now."""
-        self._near = 0
+        self._low_latency_streams = 0
         """Streams over near paths."""
         self._failed: asyncio.Future[None] = self._loop.create_future()
 
@@ -110,7 +110,7 @@ class BlockFeed:
         """Let the workers look again: blocks went back to pending, or the window moved."""
         self._wake.set()
 
-    async def next(self, free: asyncio.Event) -> Ready:
+    async def next(self, free: asyncio.Event) -> ReadyBlock:
         """The next block for a stream, as soon as there is one while `free` is set."""
         while True:
             await free.wait()
@@ -127,29 +127,29 @@ class BlockFeed:
                 self.starved_seconds += self._loop.time() - begin
 
     @contextmanager
-    def near(self) -> Iterator[None]:
+    def low_latency_stream(self) -> Iterator[None]:
         """While a stream over a near path runs."""
-        self._near += 1
+        self._low_latency_streams += 1
         try:
             yield
         finally:
-            self._near -= 1
+            self._low_latency_streams -= 1
             self._wake.set()
 
     @property
-    def _by_streams(self) -> bool:
+    def _streams_prepare_blocks(self) -> bool:
         """Whether streams prepare their blocks themselves: each in the thread that sends them, so there must
         be as many as workers, and nothing to ask the receiver."""
-        return self._near >= self.workers and self._known is None
+        return self._low_latency_streams >= self.workers and self._known_pages is None
 
     @property
-    def leaves_to_streams(self) -> bool:
+    def can_burst(self) -> bool:
         """Whether there is something now that a stream may prepare itself."""
         return (
-            self._by_streams
+            self._streams_prepare_blocks
             and self._bursts < self.workers
             and self._ready.empty()
-            and self._has_room
+            and self._window_is_open
             and self._schedule.has_next
         )
 
@@ -172,81 +172,83 @@ class BlockFeed:
         if not self._failed.done():
             self._failed.set_exception(error)
 
-    async def _offer(self, ready: Ready) -> None:
+    async def _enqueue(self, ready: ReadyBlock) -> None:
         await self._ready.put(ready)
         self._filled.set()
 
-    def release(self, ready: Ready) -> None:
+    def release(self, ready: ReadyBlock) -> None:
         if ready.buffer is not None:
             self.pool.release(ready.buffer)
 
     async def run(self) -> None:
         """Work until cancelled. DwcpError when the source cannot be read."""
         async with asyncio.TaskGroup() as group:
-            group.create_task(self._fails())
+            group.create_task(self._raise_on_failure())
             if self._sparse:
                 group.create_task(self._send_holes())
             for _ in range(self.workers):
                 group.create_task(self._work())
 
-    async def _fails(self) -> None:
+    async def _raise_on_failure(self) -> None:
         await self._failed
 
     async def _send_holes(self) -> None:
         holes = self._source.holes(self._file.block_size)
-        while some := await self._loop.run_in_executor(
-            self.threads, lambda: list(islice(holes, _HOLES_AT_A_TIME))
+        while batch := await self._loop.run_in_executor(
+            self.threads, lambda: list(islice(holes, _HOLES_PER_BATCH))
         ):
-            for hole in some:
-                for start, count in portions(*hole, MOST_ZERO_BLOCKS):
+            for hole in batch:
+                for start, count in split_run(*hole, MAX_ZERO_BLOCKS):
                     for run in self._schedule.take_run(start, count):
-                        while not self._has_room:
+                        while not self._window_is_open:
                             self._wake.clear()
                             await self._wake.wait()
-                        await self._offer(self._zeros(*run))
+                        await self._enqueue(self._zeros(*run))
 
-    def _zeros(self, start: int, count: int) -> Ready:
+    def _zeros(self, start: int, count: int) -> ReadyBlock:
         last = start + count - 1
         length = self._file.length(last)
-        whole = zero_digest(self._file.block_size)
-        self._file.digests.fill(start, count - 1, whole)
+        full_block_digest = zero_digest(self._file.block_size)
+        self._file.digests.fill(start, count - 1, full_block_digest)
         self._file.set_digest(last, zero_digest(length))
-        encoded = Encoded(codec=Codec.ZERO, raw_length=length, digest=zero_digest(length), parts=())
-        return Ready(start=start, count=count, encoded=encoded, buffer=None)
+        encoded = EncodedBlock(codec=Codec.ZERO, raw_length=length, digest=zero_digest(length), parts=())
+        return ReadyBlock(start=start, count=count, encoded=encoded, buffer=None)
 
     async def _work(self) -> None:
         while True:
-            while self._has_room and (run := self._schedule.take_lost_run()) is not None:
-                await self._offer(self._zeros(*run))
-            wanted = not self._by_streams or self._waiting > self._ready.qsize()
-            index = self.take() if wanted else None
+            while self._window_is_open and (run := self._schedule.take_lost_run()) is not None:
+                await self._enqueue(self._zeros(*run))
+            needed = not self._streams_prepare_blocks or self._waiting > self._ready.qsize()
+            index = self.take() if needed else None
             if index is None:
                 self._wake.clear()
                 await self._wake.wait()
                 continue
             level = self.level()
             known = None
-            if self._known is not None:
-                if level is None or index in self.plain:
-                    self._known.skip(index)
+            if self._known_pages is not None:
+                if level is None or index in self.rejected_blocks:
+                    self._known_pages.skip(index)
                 else:
-                    known = await self._known.get(index)
+                    known = await self._known_pages.get(index)
             buffer = await self.pool.acquire()
             ready = await in_thread(self.threads, self.prepare, index, buffer, level, known)
             self.observe(ready)
             if ready.buffer is None:
                 self.pool.release(buffer)
-            await self._offer(ready)
+            await self._enqueue(ready)
 
     def take(self) -> int | None:
         """The next block, for who prepares it, in whatever thread."""
-        return self._schedule.take() if self._has_room else None
+        return self._schedule.take() if self._window_is_open else None
 
     @property
-    def _has_room(self) -> bool:
-        return self._schedule.under_way < self._window
+    def _window_is_open(self) -> bool:
+        return self._schedule.in_flight < self._window
 
-    def prepare(self, index: int, buffer: memoryview, level: int | None, known: bytes | None = None) -> Ready:
+    def prepare(
+        self, index: int, buffer: memoryview, level: int | None, known: bytes | None = None
+    ) -> ReadyBlock:
         """Read and encode one block, in a thread. DwcpError when the source cannot be read."""
         begin = time.perf_counter()
         raw = buffer[: self._file.length(index)]
@@ -258,18 +260,18 @@ class BlockFeed:
             offset=offset,
             level=level,
             known=known,
-            baseline=None if index in self.plain else self._baseline,
+            baseline=None if index in self.rejected_blocks else self._baseline,
         )
-        end, spent = time.perf_counter(), time.thread_time() - cpu
+        end, cpu_seconds = time.perf_counter(), time.thread_time() - cpu
         self.source_seconds += middle - begin
         self.encoder_seconds += end - middle
         self._file.set_digest(index, encoded.digest)
-        keeps = any(isinstance(part, memoryview) for part in encoded.parts)
-        return Ready(
+        uses_buffer = any(isinstance(part, memoryview) for part in encoded.parts)
+        return ReadyBlock(
             start=index,
             count=1,
             encoded=encoded,
-            buffer=buffer if keeps else None,
+            buffer=buffer if uses_buffer else None,
             level=level,
-            seconds=spent,
+            seconds=cpu_seconds,
         )

@@ -37,21 +37,21 @@ _NOT_LATE: Final = bytes(_ONCE if mark == _LATE else mark for mark in range(256)
 """A table for `translate`: `_LATE` becomes `_ONCE`."""
 
 
-DOUBT_SECONDS: Final = 1.0
+ACK_GRACE_SECONDS: Final = 1.0
 """Seconds that the receiver has to report what a lost stream had sent."""
 
 
-Given = ParamSpec("Given")
-Found = TypeVar("Found")
+Params = ParamSpec("Given")
+Result = TypeVar("Found")
 
 
-def _alone(
-    step: Callable[Concatenate[BlockSchedule, Given], Found],
-) -> Callable[Concatenate[BlockSchedule, Given], Found]:
-    @wraps(step)
-    def locked(self: BlockSchedule, /, *given: Given.args, **named: Given.kwargs) -> Found:
+def _synchronized(
+    method: Callable[Concatenate[BlockSchedule, Params], Result],
+) -> Callable[Concatenate[BlockSchedule, Params], Result]:
+    @wraps(method)
+    def locked(self: BlockSchedule, /, *args: Params.args, **kwargs: Params.kwargs) -> Result:
         with self._lock:
-            return step(self, *given, **named)
+            return method(self, *args, **kwargs)
 
     return locked
 
@@ -74,7 +74,7 @@ class BlockSchedule:
         self._ever_sent = bytearray(count)
         self._marks = bytearray(count)
         self._sent = SentRuns()
-        self._again: list[int] = []
+        self._resend_queue: list[int] = []
         self._lost_runs: list[Run] = []
         """What goes again, too, and was sent as one frame of zeros."""
         self._doubtful: list[tuple[float, list[Run]]] = []
@@ -84,7 +84,7 @@ class BlockSchedule:
     def done(self) -> bool:
         return self.durable_count == self.count and not self.growing
 
-    @_alone
+    @_synchronized
     def extend(self, count: int) -> None:
         self.count += count
         for states in (self._state, self._ever_sent, self._marks):
@@ -96,7 +96,7 @@ class BlockSchedule:
         return self._sent.blocks
 
     @property
-    def under_way(self) -> int:
+    def in_flight(self) -> int:
         """Like `unconfirmed`, with each run counted as one."""
         return len(self._sent)
 
@@ -111,7 +111,7 @@ class BlockSchedule:
         index = self._state.find(_PENDING, position)
         return index if index >= 0 else None
 
-    @_alone
+    @_synchronized
     def oldest(self) -> dict[int | None, int]:
         """By stream a block that it sent and that is not durable: the same one while none becomes durable."""
         return self._sent.first_by_stream()
@@ -119,11 +119,11 @@ class BlockSchedule:
     def was_sent(self, index: int) -> bool:
         return bool(self._ever_sent[index])
 
-    @_alone
+    @_synchronized
     def take(self) -> int | None:
         """The next block to send, the lowest of those that go again first; None while there is none."""
-        while self._again:
-            index = heapq.heappop(self._again)
+        while self._resend_queue:
+            index = heapq.heappop(self._resend_queue)
             if self._state[index] == _PENDING:
                 self._state[index] = _TAKEN
                 return index
@@ -135,16 +135,16 @@ class BlockSchedule:
         self._state[index] = _TAKEN
         return index
 
-    @_alone
+    @_synchronized
     def take_run(self, start: int, count: int) -> list[Run]:
         """Take those blocks of a range that are pending, as runs."""
-        found = [match.span() for match in _PENDING_RUN.finditer(self._state, start, start + count)]
-        taken = [(first, end - first) for first, end in found]
+        spans = [match.span() for match in _PENDING_RUN.finditer(self._state, start, start + count)]
+        taken = [(first, end - first) for first, end in spans]
         for run in taken:
             self._fill(*run, _TAKEN)
         return taken
 
-    @_alone
+    @_synchronized
     def take_lost_run(self) -> Run | None:
         """Take a run that was sent as one and goes again; None while there is none."""
         while self._lost_runs:
@@ -158,8 +158,8 @@ class BlockSchedule:
                 return first, end - first
         return None
 
-    @_alone
-    def sending(self, stream: int, start: int, count: int = 1) -> None:
+    @_synchronized
+    def mark_sending(self, stream: int, start: int, count: int = 1) -> None:
         """A stream begins to send taken blocks, perhaps durable meanwhile."""
         end = start + count
         self.resent += self._ever_sent.count(1, start, end)
@@ -172,28 +172,28 @@ class BlockSchedule:
             self._sent.add(first, stop - first, stream)
             self._fill(first, stop - first, _SENT)
 
-    @_alone
-    def durable(self, start: int, count: int = 1) -> int:
+    @_synchronized
+    def mark_durable(self, start: int, count: int = 1) -> int:
         """The receiver has these blocks on disk. How many of them it did not have before."""
-        news = count - self._state.count(_DURABLE, start, start + count)
-        if news:
-            self._sent.cut(start, count)
+        newly_durable = count - self._state.count(_DURABLE, start, start + count)
+        if newly_durable:
+            self._sent.remove_range(start, count)
             self._fill(start, count, _DURABLE)
-            self.durable_count += news
-        return news
+            self.durable_count += newly_durable
+        return newly_durable
 
-    @_alone
+    @_synchronized
     def resend(self, index: int) -> bool:
         """What was sent of this block is of no use: send it again. False if it is not on its way: durable by
         now, or about to be sent again anyway."""
         if self._state[index] != _SENT:
             return False
-        self._sent.cut(index, 1)
+        self._sent.remove_range(index, 1)
         self._requeue(index)
         return True
 
-    @_alone
-    def broke_off(self, stream: int, start: int, count: int = 1) -> None:
+    @_synchronized
+    def send_failed(self, stream: int, start: int, count: int = 1) -> None:
         """A stream could not send these blocks to their end: they go again, unless another one has them."""
         self._requeue_of(stream, start, count)
 
@@ -206,36 +206,36 @@ class BlockSchedule:
     @property
     def has_next(self) -> bool:
         """Whether there is one to take."""
-        return bool(self._again) or self._state.find(_PENDING, self._next) >= 0
+        return bool(self._resend_queue) or self._state.find(_PENDING, self._next) >= 0
 
-    @_alone
+    @_synchronized
     def duplicate(self, stream: int) -> int:
         """Make pending what a stream has sent and nobody confirmed, each block once. How many."""
-        runs = [run for run in self._sent.of(stream) if not self._marks[run[0]]]
+        runs = [run for run in self._sent.of_stream(stream) if not self._marks[run[0]]]
         for start, count in runs:
             self._marks[start : start + count] = bytes([_LATE]) * count
         return sum(self._requeue_of(stream, *run) for run in runs)
 
-    @_alone
-    def stream_lost(self, stream: int, now: float, *, doubt: float = DOUBT_SECONDS) -> None:
+    @_synchronized
+    def stream_lost(self, stream: int, now: float, *, grace: float = ACK_GRACE_SECONDS) -> None:
         """A stream is gone: what it sent goes again unless the receiver reports it within `doubt` seconds."""
-        runs = self._sent.of(stream)
+        runs = self._sent.of_stream(stream)
         for run in runs:
-            self._sent.cut(*run)
+            self._sent.remove_range(*run)
             self._sent.add(*run, None)
-        self._doubtful.append((now + doubt, runs))
+        self._doubtful.append((now + grace, runs))
 
-    @_alone
+    @_synchronized
     def connection_lost(self) -> None:
         """Everything is gone and the receiver will say what it has: all that is not durable is pending."""
-        self._again, self._lost_runs, self._doubtful = [], [], []
+        self._resend_queue, self._lost_runs, self._doubtful = [], [], []
         self._sent = SentRuns()
         self._state = self._state.translate(_ALL_PENDING)
         self._marks = self._marks.translate(_NOT_LATE)
         self._next = 0
 
-    @_alone
-    def lost(self, index: int) -> bool:
+    @_synchronized
+    def mark_lost(self, index: int) -> bool:
         """The receiver does not have this block any more. False if it never said that it had."""
         if self._state[index] != _DURABLE:
             return False
@@ -243,30 +243,30 @@ class BlockSchedule:
         self._requeue(index)
         return True
 
-    @_alone
-    def overdue(self, now: float) -> int:
+    @_synchronized
+    def requeue_overdue(self, now: float) -> int:
         """Make doubtful blocks pending whose time has come. How many."""
-        due = [runs for at, runs in self._doubtful if at <= now]
-        self._doubtful = [(at, runs) for at, runs in self._doubtful if at > now]
+        due = [runs for deadline, runs in self._doubtful if deadline <= now]
+        self._doubtful = [(deadline, runs) for deadline, runs in self._doubtful if deadline > now]
         return sum(self._requeue_of(None, *run) for runs in due for run in runs)
 
     def _requeue_of(self, stream: int | None, start: int, count: int) -> int:
         """Make pending what a stream still has of a range; None has what is in doubt. How many blocks."""
-        back = 0
-        for first, length, whose in self._sent.cut(start, count):
-            if whose == stream:
+        requeued = 0
+        for first, length, owner in self._sent.remove_range(start, count):
+            if owner == stream:
                 self._requeue(first, length)
-                back += length
+                requeued += length
             else:
-                self._sent.add(first, length, whose)
-        return back
+                self._sent.add(first, length, owner)
+        return requeued
 
     def _requeue(self, start: int, count: int = 1) -> None:
         self._fill(start, count, _PENDING)
         if count > 1:
             heapq.heappush(self._lost_runs, (start, count))
         else:
-            heapq.heappush(self._again, start)
+            heapq.heappush(self._resend_queue, start)
 
     def _fill(self, start: int, count: int, state: int) -> None:
         self._state[start : start + count] = bytes([state]) * count
@@ -289,33 +289,33 @@ class SentRuns:
         self._runs[start] = (count, stream)
         self.blocks += count
 
-    def of(self, stream: int) -> list[Run]:
+    def of_stream(self, stream: int) -> list[Run]:
         """Those of a stream, ascending."""
         return [(start, self._runs[start][0]) for start in self._starts if self._runs[start][1] == stream]
 
     def first_by_stream(self) -> dict[int | None, int]:
-        found: dict[int | None, int] = {}
+        first_blocks: dict[int | None, int] = {}
         for start, (_, stream) in self._runs.items():
-            found.setdefault(stream, start)
-        return found
+            first_blocks.setdefault(stream, start)
+        return first_blocks
 
-    def cut(self, start: int, count: int) -> list[tuple[int, int, int | None]]:
+    def remove_range(self, start: int, count: int) -> list[tuple[int, int, int | None]]:
         """Take out a range: what runs had of it, as start, count and stream. Their rests stay."""
         end = start + count
         first = bisect_right(self._starts, start) - 1
         if first < 0 or self._starts[first] + self._runs[self._starts[first]][0] <= start:
             first += 1
         last = bisect_left(self._starts, end)
-        touched = self._starts[first:last]
+        overlapping = self._starts[first:last]
         del self._starts[first:last]
-        found = []
-        for begin in touched:
+        removed = []
+        for begin in overlapping:
             length, stream = self._runs.pop(begin)
             self.blocks -= length
-            inner, stop = max(begin, start), min(begin + length, end)
-            found.append((inner, stop - inner, stream))
-            if begin < inner:
-                self.add(begin, inner - begin, stream)
+            overlap_start, stop = max(begin, start), min(begin + length, end)
+            removed.append((overlap_start, stop - overlap_start, stream))
+            if begin < overlap_start:
+                self.add(begin, overlap_start - begin, stream)
             if stop < begin + length:
                 self.add(stop, begin + length - stop, stream)
-        return found
+        return removed

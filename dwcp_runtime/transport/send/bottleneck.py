@@ -65,8 +65,8 @@ def limit_of(interval: Interval) -> Limit:
     shares = (
         (max(0.0, sending - window - buffer - cpu), Limit.LINK),
         (cpu, Limit.CPU),
-        (starved, _of_the_source(interval)),
-        (window, _of_the_receiver(interval)),
+        (starved, _source_limit(interval)),
+        (window, _receiver_limit(interval)),
         (buffer, Limit.SEND_BUFFER),
     )
     return max(shares, key=lambda share: share[0])[1]
@@ -84,18 +84,18 @@ class LimitedTime:
         self.seconds[self.last] += max(0.0, interval.seconds)
 
 
-def _of_the_source(interval: Interval) -> Limit:
+def _source_limit(interval: Interval) -> Limit:
     if interval.reading <= 0 and interval.encoding <= 0:
         return Limit.LINK
     return Limit.DISK_SOURCE if interval.reading >= interval.encoding else Limit.ENCODER
 
 
-def _of_the_receiver(interval: Interval) -> Limit:
-    most = max(interval.sink, interval.decoding, interval.idle)
-    if most <= 0 or most == interval.idle:
+def _receiver_limit(interval: Interval) -> Limit:
+    largest = max(interval.sink, interval.decoding, interval.idle)
+    if largest <= 0 or largest == interval.idle:
         return Limit.RECEIVER_WINDOW
-    return Limit.DISK_SINK if most == interval.sink else Limit.CPU
+    return Limit.DISK_SINK if largest == interval.sink else Limit.CPU
 
 
-def _share(part: float, whole: float) -> float:
-    return min(1.0, max(0.0, part / whole)) if whole > 0 else 0.0
+def _share(part: float, total: float) -> float:
+    return min(1.0, max(0.0, part / total)) if total > 0 else 0.0

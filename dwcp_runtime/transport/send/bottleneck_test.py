@@ -32,5 +32,5 @@ def interval(**times):
         ({"streams": 0, "busy": 0.0}, Limit.LINK),
     ],
 )
-def test_an_interval_belongs_to_where_most_of_its_streams_time_went(times, limit):
+def test_interval_is_attributed_to_the_limit_that_took_most_stream_time(times, limit):
     assert limit_of(interval(**times)) is limit

@@ -11,21 +11,21 @@ from pathlib import Path
 from blake3 import blake3
 
 from dwcp_runtime.transport import bundle
-from dwcp_runtime.transport.bundle import NO_HEAD, Content, Entry, Head
+from dwcp_runtime.transport.bundle import NO_FLAGS, BundleFlags, ContentMode, Entry
 from dwcp_runtime.transport.connection.dial import Dial
-from dwcp_runtime.transport.send.changes import Change, Changes
-from dwcp_runtime.transport.send.combined_progress import JointProgress
-from dwcp_runtime.transport.send.listing import LINKS, Found, Left, Listing
+from dwcp_runtime.transport.send.changes import Change, ChangeLog
+from dwcp_runtime.transport.send.combined_progress import CombinedProgress
+from dwcp_runtime.transport.send.listing import LINKS, Listing, LocalEntry, SkippedEntry
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import NONE, Capability
-from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, LacksError
-from dwcp_runtime.transport.wire.frames import NO_WISHES, Outcome, Wish
+from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, UnsupportedByPeerError
+from dwcp_runtime.transport.wire.frames import NO_STORE_FLAGS, Outcome, StoreFlags
 
-Item = tuple[Found, bytes]
+BundleItem = tuple[LocalEntry, bytes]
 """What a bundle gets, and the content."""
 
-Said = list[tuple[int, Outcome, bytes]]
+EntryOutcomes = list[tuple[int, Outcome, bytes]]
 """What a receiver said of entries, by their places."""
 
 
@@ -38,131 +38,159 @@ class BundleSender:
         request: SendRequest,
         listing: Listing,
         *,
-        dry: bool,
-        lists: bool,
+        dry_run: bool,
+        list_changes: bool,
         dial: Dial,
-        joint: JointProgress,
+        progress: CombinedProgress,
     ) -> None:
-        self.left: dict[Left, None] = {}
-        self.changes = Changes()
-        self.knows_trees = True
+        self.skipped: dict[SkippedEntry, None] = {}
+        self.changes = ChangeLog()
+        self.supports_trees = True
         """Whether the receiver does, as far as is known."""
-        self.knows_links = True
+        self.supports_links = True
         self.touched: set[bytes] = set()
         """Folders in which something has changed, which has changed their time."""
         self._request = request
         self._listing = listing
-        self._dry = dry
-        self._lists = lists
+        self._dry_run = dry_run
+        self._list_changes = list_changes
         self._dial = dial
-        self._joint = joint
+        self._progress = progress
 
-    async def run(self, request: SendRequest, *, carries: bool) -> Sender:
+    async def run(self, request: SendRequest, *, carries_content: bool) -> Sender:
         """Send one file, whose bytes count as those of the user's files if it `carries` them."""
         sender = Sender(request, dial=self._dial)
-        with self._joint.watch(sender, carries=carries):
+        with self._progress.watch(sender, carries_content=carries_content):
             await sender.run()
         return sender
 
-    async def ask(self, files: Sequence[Found], more: Head = NO_HEAD, *, known: int = 0) -> Said:
+    async def query(
+        self, files: Sequence[LocalEntry], extra_flags: BundleFlags = NO_FLAGS, *, context_count: int = 0
+    ) -> EntryOutcomes:
         """Send entries without contents. `more` goes to a receiver that knows trees. Of the first, `known`,
         no changes count."""
-        return await self.send([(each, b"") for each in files], more=more, known=known)
+        return await self.send(
+            [(each, b"") for each in files], extra_flags=extra_flags, context_count=context_count
+        )
 
     async def send(
-        self, items: Sequence[Item], *, carries: bool = False, more: Head = NO_HEAD, known: int = 0
-    ) -> Said:
+        self,
+        items: Sequence[BundleItem],
+        *,
+        carries_content: bool = False,
+        extra_flags: BundleFlags = NO_FLAGS,
+        context_count: int = 0,
+    ) -> EntryOutcomes:
         """Send one bundle. What the receiver said of the entries."""
-        if self.knows_trees:
+        if self.supports_trees:
             if self._listing.archive:
-                more |= Head.EXTENDED
-            if self._dry:
-                more |= Head.DRY
+                extra_flags |= BundleFlags.EXTENDED
+            if self._dry_run:
+                extra_flags |= BundleFlags.DRY_RUN
             try:
-                return await self._send_as(items, more, needs=Capability.TREES, carries=carries, known=known)
-            except LacksError:
-                if self._dry or self._request.needs:
+                return await self._send_as(
+                    items,
+                    extra_flags,
+                    needs=Capability.TREES,
+                    carries_content=carries_content,
+                    context_count=context_count,
+                )
+            except UnsupportedByPeerError:
+                if self._dry_run or self._request.needs:
                     raise
-            self.knows_trees = False
-            if Head.DRY in more:
+            self.supports_trees = False
+            if BundleFlags.DRY_RUN in extra_flags:
                 return []
-        plain = [(found.sent_as(found.entry.plain()), content) for found, content in items]
-        return await self._send_as(plain, NO_HEAD, needs=NONE, carries=carries)
+        plain = [(local.with_entry(local.entry.without_tree_features()), content) for local, content in items]
+        return await self._send_as(plain, NO_FLAGS, needs=NONE, carries_content=carries_content)
 
-    async def link(self, files: Sequence[Found]) -> list[int]:
+    async def link(self, files: Sequence[LocalEntry]) -> list[int]:
         """Have the receiver give files that it has other names. The places of those that have to be sent all
         the same."""
-        if self.knows_trees and self.knows_links:
+        if self.supports_trees and self.supports_links:
             items = [
-                (each.sent_as(each.entry._replace(content=Content.LINKED, link=each.linked)), b"")
+                (
+                    each.with_entry(each.entry._replace(content=ContentMode.LINKED, link=each.hard_link_to)),
+                    b"",
+                )
                 for each in files
             ]
             try:
-                said = await self._send_as(items, Head.EXTENDED, needs=Capability.LINKS, carries=False)
-                return [index for index, outcome, _ in said if outcome is Outcome.LACKING]
-            except LacksError:
-                self.knows_links = False
-        self._listing.left_behind[LINKS] += len(files)
+                outcomes = await self._send_as(
+                    items, BundleFlags.EXTENDED, needs=Capability.LINKS, carries_content=False
+                )
+                return [index for index, outcome, _ in outcomes if outcome is Outcome.MISSING]
+            except UnsupportedByPeerError:
+                self.supports_links = False
+        self._listing.dropped_metadata[LINKS] += len(files)
         return list(range(len(files)))
 
     async def _send_as(
-        self, items: Sequence[Item], head: Head, *, needs: Capability, carries: bool, known: int = 0
-    ) -> Said:
+        self,
+        items: Sequence[BundleItem],
+        flags: BundleFlags,
+        *,
+        needs: Capability,
+        carries_content: bool,
+        context_count: int = 0,
+    ) -> EntryOutcomes:
         if self._listing.archive:
-            head |= Head.ARCHIVE
-        if Wish.PREALLOCATE in self._request.wishes:
-            head |= Head.PREALLOCATE
-        entries = [(found.entry, content) for found, content in items]
+            flags |= BundleFlags.ARCHIVE
+        if StoreFlags.PREALLOCATE in self._request.store_flags:
+            flags |= BundleFlags.PREALLOCATE
+        entries = [(local.entry, content) for local, content in items]
         # A stage has the name of its bundle: the next try finds it, and other bundles have others.
-        mark = blake3(b"\0".join([entry.name for entry, _ in entries])).hexdigest(length=4)
-        with _file_of(entries, head) as path:
+        names_digest = blake3(b"\0".join([entry.name for entry, _ in entries])).hexdigest(length=4)
+        with _bundle_file(entries, flags) as path:
             request = replace(
                 self._request.with_streams_for(path.stat().st_size),
                 path=path,
-                within=None,
-                name=f"{self._request.name} ({mark})",
+                served_root=None,
+                name=f"{self._request.name} ({names_digest})",
                 is_bundle=True,
                 needs=needs | self._request.needs,
-                wishes=NO_WISHES,
+                store_flags=NO_STORE_FLAGS,
             )
-            sender = await self.run(request, carries=carries)
+            sender = await self.run(request, carries_content=carries_content)
         if sender.error is not None:
             raise sender.error
-        said: Said = []
+        outcomes: EntryOutcomes = []
         for index, outcome, detail in sender.outcomes:
             if index >= len(items):
                 raise DwcpError(
                     ErrorCode.MALFORMED, "the receiver reported results for files that were not sent"
                 )
-            found = items[index][0]
-            if outcome is Outcome.CHANGED and index >= known:
-                self.note(found.entry.name, Change.ATTRIBUTES if detail == b"attributes" else Change.NEW)
+            local = items[index][0]
+            if outcome is Outcome.CHANGED and index >= context_count:
+                self.record_change(
+                    local.entry.name, Change.ATTRIBUTES if detail == b"attributes" else Change.NEW
+                )
                 if detail == b"instead":
-                    self.changes.removed.add(found.entry.name)
+                    self.changes.removed.add(local.entry.name)
             if outcome is Outcome.REFUSED:
                 text = detail.decode("utf-8", "replace")
-                self.leave(found.path, "".join(c if c.isprintable() else "?" for c in text))
-            said.append((index, outcome, detail))
-        return said
+                self.skip(local.path, "".join(c if c.isprintable() else "?" for c in text))
+            outcomes.append((index, outcome, detail))
+        return outcomes
 
-    def note(self, name: bytes, change: Change) -> None:
-        if self._lists:
-            self.changes.note(name, change)
+    def record_change(self, name: bytes, change: Change) -> None:
+        if self._list_changes:
+            self.changes.record(name, change)
         if change is not Change.ATTRIBUTES:
             self.touched.add(name.rpartition(b"/")[0])
 
-    def leave(self, path: str, reason: str) -> None:
-        self.left[Left(path=path, reason=reason)] = None
+    def skip(self, path: str, reason: str) -> None:
+        self.skipped[SkippedEntry(path=path, reason=reason)] = None
 
 
 @contextmanager
-def _file_of(items: Sequence[tuple[Entry, bytes]], head: Head) -> Iterator[Path]:
+def _bundle_file(items: Sequence[tuple[Entry, bytes]], flags: BundleFlags) -> Iterator[Path]:
     """The path of a bundle of these entries with their contents, as long as the context lasts."""
     descriptor = os.memfd_create("bundle", os.MFD_CLOEXEC)
     with os.fdopen(descriptor, "wb", buffering=1 << 20) as file:
-        file.write(bundle.begin(head, entries=len(items)))
+        file.write(bundle.pack_header(flags, entries=len(items)))
         for entry, content in items:
-            file.write(bundle.pack(entry, head))
+            file.write(bundle.pack(entry, flags))
             file.write(content)
         file.flush()
         # Nobody else can write to it. With the time of now a sender would wait until that has passed.

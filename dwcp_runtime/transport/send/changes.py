@@ -12,7 +12,7 @@ from typing import Final
 
 from dwcp_runtime.transport.packed_list import PackedList
 
-LOOSE: Final = 32768
+MAX_UNSORTED: Final = 32768
 """Changes from which on they are sorted and packed."""
 
 
@@ -25,26 +25,28 @@ class Change(StrEnum):
     REMOVED = "remove"
 
 
-class Changes:
+class ChangeLog:
     """They are noted in any order and read by name. Of one name, the last that was noted counts."""
 
     def __init__(self) -> None:
         self.removed: set[bytes] = set()
         """What goes there, also where something else gets its name."""
-        self._loose: dict[bytes, Change] = {}
+        self._unsorted: dict[bytes, Change] = {}
         self._sorted: list[PackedList[tuple[bytes, str]]] = []
 
-    def note(self, name: bytes, change: Change) -> None:
-        self._loose[name] = change
-        if len(self._loose) >= LOOSE:
-            self._sorted.append(PackedList((name, kind.value) for name, kind in sorted(self._loose.items())))
-            self._loose = {}
+    def record(self, name: bytes, change: Change) -> None:
+        self._unsorted[name] = change
+        if len(self._unsorted) >= MAX_UNSORTED:
+            self._sorted.append(
+                PackedList((name, kind.value) for name, kind in sorted(self._unsorted.items()))
+            )
+            self._unsorted = {}
 
     def __iter__(self) -> Iterator[tuple[str, Change]]:
         by_name = itemgetter(0)
         # Equal names come from a merge in the order of its lists.
-        noted = heapq.merge(*self._sorted, sorted(self._loose.items()), key=by_name)
-        last = ([*same][-1] for _, same in groupby(noted, key=by_name))
+        recorded = heapq.merge(*self._sorted, sorted(self._unsorted.items()), key=by_name)
+        last = ([*same][-1] for _, same in groupby(recorded, key=by_name))
         removed = [(name, Change.REMOVED) for name in sorted(self.removed)]
         for name, change in heapq.merge(removed, last, key=by_name):
             yield os.fsdecode(name), Change(change)

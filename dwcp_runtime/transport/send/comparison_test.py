@@ -1,7 +1,7 @@
-from dwcp_runtime.transport.send.comparison import names_alike
+from dwcp_runtime.transport.send.comparison import colliding_names
 
 
-def test_names_are_alike_that_differ_by_case_or_by_how_an_accent_is_written():
+def test_names_collide_if_they_differ_only_in_case_or_unicode_normalization():
     names = ["a/README", "a/caf\u00e9", "b", "A/readme", "a/CAFE\u0301", "a/cafe"]
-    assert names_alike(map(str.encode, names)) == [[0, 3], [1, 4]]
-    assert names_alike([b"caf\xe9", b"CAF\xe9"]) == [[0, 1]]
+    assert colliding_names(map(str.encode, names)) == [[0, 3], [1, 4]]
+    assert colliding_names([b"caf\xe9", b"CAF\xe9"]) == [[0, 1]]

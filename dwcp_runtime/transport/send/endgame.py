@@ -16,12 +16,12 @@ SLACK_SECONDS: Final = 0.25
 TOLERANCE_FACTOR: Final = 1.25
 """A stream may take this many times as long as the others, since rates vary."""
 
-WORTH_FACTOR: Final = 2.0
+MIN_SPEEDUP_FACTOR: Final = 2.0
 """A block is sent twice if it comes so many times faster by an idle stream."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Load:
+class StreamLoad:
     """What one stream still has to carry."""
 
     stream: int
@@ -30,23 +30,23 @@ class Load:
     rate: float
     """Bytes per second while it had something to send; 0 where that is not known yet."""
 
-    def until(self, more: float = 0.0) -> float:
+    def seconds_to_deliver(self, extra_bytes: float = 0.0) -> float:
         """Seconds until `more` bytes would be there too; none for a stream of which nothing is known."""
-        return (self.waiting + more) / self.rate if self.rate > 0 else 0.0
+        return (self.waiting + extra_bytes) / self.rate if self.rate > 0 else 0.0
 
 
-def held(loads: Sequence[Load], *, left: float, block: int) -> frozenset[int]:
+def streams_to_hold(loads: Sequence[StreamLoad], *, untaken: float, block: int) -> frozenset[int]:
     """Streams that would still be busy with another block when the others have sent all: `left` bytes that no
     stream has taken, and what they have taken. Never all of them."""
     rate = sum(load.rate for load in loads)
     if rate <= 0:
         return frozenset()
-    end = (left + sum(load.waiting for load in loads)) / rate * TOLERANCE_FACTOR + SLACK_SECONDS
-    soonest = min(load.until(block) for load in loads)
-    return frozenset(load.stream for load in loads if load.until(block) > max(end, soonest))
+    end = (untaken + sum(load.waiting for load in loads)) / rate * TOLERANCE_FACTOR + SLACK_SECONDS
+    soonest = min(load.seconds_to_deliver(block) for load in loads)
+    return frozenset(load.stream for load in loads if load.seconds_to_deliver(block) > max(end, soonest))
 
 
-def late(loads: Sequence[Load], *, block: int) -> frozenset[int]:
+def streams_to_duplicate(loads: Sequence[StreamLoad], *, block: int) -> frozenset[int]:
     """With nothing left to take: streams whose blocks would be there sooner if idle ones sent them again.
 
     An idle stream of which nothing is known counts as fast: a short transfer ends before any rate was seen.
@@ -54,9 +54,10 @@ def late(loads: Sequence[Load], *, block: int) -> frozenset[int]:
     idle = [load for load in loads if load.waiting <= 0]
     if not idle:
         return frozenset()
-    again = min(block / load.rate if load.rate > 0 else 0.0 for load in idle)
+    resend_seconds = min(block / load.rate if load.rate > 0 else 0.0 for load in idle)
     return frozenset(
         load.stream
         for load in loads
-        if load.waiting > 0 and load.until() > WORTH_FACTOR * again + SLACK_SECONDS
+        if load.waiting > 0
+        and load.seconds_to_deliver() > MIN_SPEEDUP_FACTOR * resend_seconds + SLACK_SECONDS
     )

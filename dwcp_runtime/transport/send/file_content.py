@@ -11,15 +11,15 @@ from typing import Final
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
 from dwcp_runtime.encoding.file_blocks import file_root
 from dwcp_runtime.transport.bundle import LARGE_BYTES
-from dwcp_runtime.transport.path_confinement import RefusedError, check_open
+from dwcp_runtime.transport.path_confinement import PathRefusedError, check_open
 
-AHEAD: Final = 256
+READ_AHEAD_FILES: Final = 256
 """Files that are read ahead at a time."""
 
-_AHEAD_BYTES: Final = 128 << 10
+_READ_AHEAD_BYTES: Final = 128 << 10
 """Of each. From there on the kernel reads ahead by itself."""
 
-_TRIES: Final = 3
+_MAX_READ_ATTEMPTS: Final = 3
 """How often a file is read that is written to meanwhile."""
 
 
@@ -33,7 +33,7 @@ def read_ahead(paths: Iterable[str], *, follow: bool) -> None:
         try:
             file = _open(path, follow=follow)
             try:
-                os.posix_fadvise(file, 0, _AHEAD_BYTES, os.POSIX_FADV_WILLNEED)
+                os.posix_fadvise(file, 0, _READ_AHEAD_BYTES, os.POSIX_FADV_WILLNEED)
             finally:
                 os.close(file)
         except OSError:
@@ -41,14 +41,16 @@ def read_ahead(paths: Iterable[str], *, follow: bool) -> None:
             continue
 
 
-def content_of(path: str, *, follow: bool, within: Path | None = None) -> tuple[os.stat_result, bytes]:
+def read_small_file(
+    path: str, *, follow: bool, served_root: Path | None = None
+) -> tuple[os.stat_result, bytes]:
     """A small file as it was at one moment, if it lies `within` that folder. OSError, also where it is
     written to all the time."""
     file = _open(path, follow=follow)
     try:
-        _check_reach(within, file, path)
+        _check_confined(served_root, file, path)
         before = os.fstat(file)
-        for _ in range(_TRIES):
+        for _ in range(_MAX_READ_ATTEMPTS):
             if not stat.S_ISREG(before.st_mode) or before.st_size > 2 * LARGE_BYTES:
                 break
             content = os.pread(file, before.st_size, 0)
@@ -62,23 +64,23 @@ def content_of(path: str, *, follow: bool, within: Path | None = None) -> tuple[
     raise OSError("the file was modified while it was being read")
 
 
-def _check_reach(within: Path | None, file: int, path: str) -> None:
+def _check_confined(served_root: Path | None, file: int, path: str) -> None:
     """Raise OSError for what isn't in a folder that is served."""
     try:
-        if within is not None:
-            check_open(within, file, path)
-    except RefusedError as error:
+        if served_root is not None:
+            check_open(served_root, file, path)
+    except PathRefusedError as error:
         raise OSError(str(error)) from None
 
 
 def content_digest(
-    path: Path | str, size: int, *, follow: bool = True, within: Path | None = None
+    path: Path | str, size: int, *, follow: bool = True, served_root: Path | None = None
 ) -> str | None:
     """What both ends compare contents by. None for what can't be read, or isn't `within` that folder."""
     try:
         file = _open(path, follow=follow)
         try:
-            _check_reach(within, file, str(path))
+            _check_confined(served_root, file, str(path))
             if size < LARGE_BYTES:
                 return digest(os.pread(file, size, 0)).hex()
             root = file_root(file)

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pytest
 
 from dwcp_runtime.encoding.digest_table import DigestTable
-from dwcp_runtime.transport.send.file_source import Source
+from dwcp_runtime.transport.send.file_source import FileSource
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 
@@ -25,12 +25,12 @@ def sparse(tmp_path):
             file.seek(index * MIN_BLOCK)
             file.write(b"x" * MIN_BLOCK)
         file.truncate(8 * MIN_BLOCK + 17)
-    source = Source(path)
+    source = FileSource(path)
     yield source
     source.close()
 
 
-def test_a_block_is_a_hole_exactly_where_the_runs_of_holes_say_so(sparse):
+def test_is_hole_agrees_with_the_runs_of_holes(sparse):
     assert list(sparse.holes(MIN_BLOCK)) == [(0, 2), (3, 2), (6, 3)]
     lengths = [MIN_BLOCK] * 8 + [17]
     holes = [sparse.is_hole(index * MIN_BLOCK, length) for index, length in enumerate(lengths)]
@@ -56,10 +56,10 @@ def mapped(tmp_path):
         yield mapping
 
 
-def test_a_write_through_a_mapping_that_was_there_before_is_seen(tmp_path, mapped):
+def test_write_through_an_existing_mmap_is_detected(tmp_path, mapped):
     # The page is dirty when the source is opened: without a sync its next write would go unnoticed.
     mapped[0] = 1
-    with closing(Source(tmp_path / "disk.img")) as source:
+    with closing(FileSource(tmp_path / "disk.img")) as source:
         assert not changed(source)
         mapped[0] = 2
         assert changed(source)
@@ -67,69 +67,67 @@ def test_a_write_through_a_mapping_that_was_there_before_is_seen(tmp_path, mappe
 
 def writing_during_syncs(monkeypatch, mapped, times):
     """A writer whose writes fall between the sync of a file and the look at it."""
-    sync, left = os.fsync, list(range(times))
+    sync, remaining = os.fsync, list(range(times))
 
-    def meanwhile(file):
+    def sync_then_write(file):
         sync(file)
-        if left:
-            mapped[0] = 10 + left.pop()
+        if remaining:
+            mapped[0] = 10 + remaining.pop()
 
-    monkeypatch.setattr(os, "fsync", meanwhile)
+    monkeypatch.setattr(os, "fsync", sync_then_write)
 
 
-def test_a_page_that_is_written_to_while_the_source_is_opened_hides_no_later_write(
-    tmp_path, mapped, monkeypatch
-):
+def test_write_during_open_does_not_hide_a_later_write(tmp_path, mapped, monkeypatch):
     writing_during_syncs(monkeypatch, mapped, 2)
-    with closing(Source(tmp_path / "disk.img")) as source:
+    with closing(FileSource(tmp_path / "disk.img")) as source:
         assert not changed(source)
         mapped[0] = 1
         assert changed(source)
 
 
-def test_a_source_that_is_written_to_all_the_time_counts_as_changed(tmp_path, mapped, monkeypatch):
+def test_constantly_written_source_counts_as_changed(tmp_path, mapped, monkeypatch):
     writing_during_syncs(monkeypatch, mapped, 100)
-    with closing(Source(tmp_path / "disk.img")) as source:
+    with closing(FileSource(tmp_path / "disk.img")) as source:
         monkeypatch.undo()
         assert changed(source)
 
 
-def test_a_write_at_once_after_another_one_is_seen(tmp_path):
+def test_write_immediately_after_another_write_is_detected(tmp_path):
     path = tmp_path / "disk.img"
     for _ in range(20):
         path.write_bytes(b"old")
-        with closing(Source(path)) as source:
+        with closing(FileSource(path)) as source:
             path.write_bytes(b"new")
             assert changed(source)
 
 
 @pytest.mark.parametrize("flags", [os.ST_RDONLY, 0])
-def test_a_file_system_without_sync_is_read_if_nobody_can_write_to_it(tmp_path, monkeypatch, flags):
+def test_file_system_without_fsync_is_accepted_only_if_read_only(tmp_path, monkeypatch, flags):
     path = tmp_path / "disk.img"
     path.write_bytes(b"data")
     monkeypatch.setattr(os, "fsync", Mock(side_effect=OSError(errno.EINVAL, "Invalid argument")))
     monkeypatch.setattr(os, "fstatvfs", lambda file: SimpleNamespace(f_flag=flags))
     if flags:
-        source = Source(path)
+        source = FileSource(path)
         assert not changed(source)
         source.close()
     else:
         with pytest.raises(DwcpError, match="Invalid argument"):
-            Source(path)
+            FileSource(path)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs the right to make devices")
-def test_a_write_to_a_device_through_another_node_is_seen(tmp_path):
+def test_write_to_a_device_through_another_node_is_detected(tmp_path):
     (tmp_path / "behind").write_bytes(bytes(1 << 20))
-    made = subprocess.run(
+    result = subprocess.run(
         ["losetup", "--find", "--show", tmp_path / "behind"], capture_output=True, text=True, check=False
     )
-    if made.returncode:
-        pytest.skip(f"no loop device can be had: {made.stderr}")
-    device = Path(made.stdout.strip())
+    if result.returncode:
+        pytest.skip(f"no loop device can be had: {result.stderr}")
+    device = Path(result.stdout.strip())
     try:
         os.mknod(tmp_path / "node", stat.S_IFBLK | 0o600, device.stat().st_rdev)
-        source = Source(device)
+        source = FileSource(device)
         assert not changed(source)
         with (tmp_path / "node").open("r+b") as other:
             other.write(b"x")

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
-from dwcp_runtime.encoding.encoded import Encoded
-from dwcp_runtime.transport.buffer_pool import BUFFERS
+from dwcp_runtime.encoding.encoded import EncodedBlock
+from dwcp_runtime.transport.buffer_pool import GARBAGE_TRACKER
 from dwcp_runtime.transport.progress import BlockTally
 from dwcp_runtime.transport.send.block_schedule import BlockSchedule
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -24,7 +24,7 @@ class FileState:
         self.size = size
         self.block_size = block_size
         blocks = -(-size // block_size)
-        BUFFERS.expect(blocks * _MAX_BYTES_PER_BLOCK)
+        GARBAGE_TRACKER.expect(blocks * _MAX_BYTES_PER_BLOCK)
         self.schedule = BlockSchedule(blocks)
         self.digests = DigestTable(self.schedule.count)
         self.durable = 0
@@ -54,13 +54,13 @@ class FileState:
 
     def grow(self, size: int) -> None:
         """There are more whole blocks by now, which come to so many bytes."""
-        more = size // self.block_size - self.schedule.count
-        self.digests.resize(self.digests.count + more)
+        new_blocks = size // self.block_size - self.schedule.count
+        self.digests.resize(self.digests.count + new_blocks)
         self.size = size
         # From now on threads take them.
-        self.schedule.extend(more)
+        self.schedule.extend(new_blocks)
 
-    def end(self, size: int) -> None:
+    def set_final_size(self, size: int) -> None:
         """The file has `size` bytes, and its last block was filled up."""
         self.size = size
         self.durable = min(self.durable, size)
@@ -72,38 +72,38 @@ class FileState:
         """The receiver has these blocks on disk. How many bytes of them it did not have before."""
         start, count = run
         last = start + count - 1
-        shorter = 0 if self.schedule.is_durable(last) else self.block_size - self.length(last)
-        news = self.schedule.durable(start, count) * self.block_size - shorter
-        self.durable += news
-        self.gained += news
-        return news
+        shortfall = 0 if self.schedule.is_durable(last) else self.block_size - self.length(last)
+        new_bytes = self.schedule.mark_durable(start, count) * self.block_size - shortfall
+        self.durable += new_bytes
+        self.gained += new_bytes
+        return new_bytes
 
-    def has_all_but(self, changes: Sequence[Run]) -> None:
+    def confirm_all_except(self, changes: Sequence[Run]) -> None:
         """The receiver has these blocks as they were, and of all others the content of now."""
-        there = bytearray(b"\1" * self.schedule.count)
+        present = bytearray(b"\1" * self.schedule.count)
         for start, count in changes:
-            there[start : start + count] = bytes(count)
+            present[start : start + count] = bytes(count)
         begin = 0
         for start, count in [*changes, (self.schedule.count, 0)]:
             if start > begin:
                 self.resumed += self.confirm((begin, start - begin))
             begin = start + count
-        self.has_only(there)
+        self.requeue_missing(present)
 
-    def has_only(self, there: bytes | bytearray) -> None:
+    def requeue_missing(self, present: bytes | bytearray) -> None:
         """The receiver has exactly the blocks whose byte is not 0: what it had and lost goes again, as after
         a crash of a machine whose disk had promised too much."""
-        if there.count(0) + self.schedule.durable_count == self.schedule.count:
+        if present.count(0) + self.schedule.durable_count == self.schedule.count:
             return
-        for index, known in enumerate(there):
-            if not known and self.schedule.lost(index):
+        for index, is_present in enumerate(present):
+            if not is_present and self.schedule.mark_lost(index):
                 self.durable -= self.length(index)
                 self.resumed -= 0 if self.schedule.was_sent(index) else self.length(index)
 
-    def count_sent(self, start: int, count: int, encoded: Encoded, wire: int) -> None:
+    def count_sent(self, start: int, count: int, encoded: EncodedBlock, wire: int) -> None:
         self.tally.add(encoded.codec.label, count=count, file=self.length(start, count), wire=wire)
 
-    def cancelled(self, peer: str) -> DwcpError:
+    def cancellation_error(self, peer: str) -> DwcpError:
         """How the transfer ends by the wish of this side."""
         message = "the transfer was cancelled locally"
         if self.may_be_published:
@@ -114,8 +114,8 @@ class FileState:
 
     def digest(self, index: int) -> bytes | None:
         """None while the block was never read."""
-        found = self.digests.get(index)
-        return None if found == UNKNOWN else found
+        stored = self.digests.get(index)
+        return None if stored == UNKNOWN else stored
 
     def set_digest(self, index: int, digest: bytes) -> None:
         self.digests.fill(index, 1, digest)

@@ -28,7 +28,7 @@ _CLASSES: Final = {
     "xdigit": string.hexdigits,
 }
 
-_NOTHING: Final = r"(?!)"
+_NEVER_MATCHES: Final = r"(?!)"
 """Matches nothing."""
 
 
@@ -37,23 +37,25 @@ class Rule:
     """One --include or --exclude."""
 
     includes: bool
-    folders_only: bool
-    names: int
+    directories_only: bool
+    component_count: int
     """Against how many of the last names in the path it is matched; 0 for all."""
-    takes_slash: bool
+    trailing_slash: bool
     """Whether folders are matched with a slash at their end."""
-    after_slash: bool
+    leading_slash: bool
     """Whether the path is matched with a slash before it."""
     pattern: re.Pattern[str]
 
-    def matches(self, name: str, *, is_folder: bool) -> bool:
+    def matches(self, name: str, *, is_directory: bool) -> bool:
         """Whether it is about a file or folder. `name` is its path below what is sent."""
-        name = _bytes(name)
-        if self.folders_only and not is_folder:
+        name = _as_latin1(name)
+        if self.directories_only and not is_directory:
             return False
-        if self.names:
-            name = "/".join(name.split("/")[-self.names :])
-        text = ("/" if self.after_slash else "") + name + ("/" if self.takes_slash and is_folder else "")
+        if self.component_count:
+            name = "/".join(name.split("/")[-self.component_count :])
+        text = (
+            ("/" if self.leading_slash else "") + name + ("/" if self.trailing_slash and is_directory else "")
+        )
         return self.pattern.fullmatch(text) is not None
 
 
@@ -63,123 +65,123 @@ class Filters:
     def __init__(self, rules: Sequence[Rule] = ()) -> None:
         self.rules = rules
 
-    def excludes(self, name: str, *, is_folder: bool) -> bool:
+    def excludes(self, name: str, *, is_directory: bool) -> bool:
         """Whether it is left out, a folder with all that is in it."""
-        for each in self.rules:
-            if each.matches(name, is_folder=is_folder):
-                return not each.includes
+        for rule in self.rules:
+            if rule.matches(name, is_directory=is_directory):
+                return not rule.includes
         return False
 
 
-def rules(lines: Iterable[tuple[str, bool]]) -> list[Rule]:
+def parse_rules(lines: Iterable[tuple[str, bool]]) -> list[Rule]:
     """Of patterns, each with whether it includes; `+ `, `- ` and `!` are those of rsync."""
-    found: list[Rule] = []
+    rules: list[Rule] = []
     for text, includes in lines:
         if text == "!":
-            found.clear()
+            rules.clear()
         elif text[:2] in ("+ ", "- "):
-            found.append(rule(text[2:], includes=text[0] == "+"))
+            rules.append(parse_rule(text[2:], includes=text[0] == "+"))
         elif text:
-            found.append(rule(text, includes=includes))
-    return found
+            rules.append(parse_rule(text, includes=includes))
+    return rules
 
 
-def in_file(text: str) -> list[str]:
+def patterns_in_file(text: str) -> list[str]:
     """The patterns in a file: a line each, but for empty ones and those that begin with `#` or `;`."""
     lines = text.removeprefix("\ufeff").replace("\r\n", "\n").split("\n")
     return [line for line in lines if line and line[0] not in "#;"]
 
 
-def rule(pattern: str, *, includes: bool) -> Rule:
-    pattern = _bytes(pattern)
-    folders_only = len(pattern) > 1 and pattern.endswith("/")
-    pattern = pattern[:-1] if folders_only else pattern
-    is_wild = any(mark in pattern for mark in "*[?")
-    crosses = "**" in pattern
-    begins_so = crosses and pattern.startswith("**")
+def parse_rule(pattern: str, *, includes: bool) -> Rule:
+    pattern = _as_latin1(pattern)
+    directories_only = len(pattern) > 1 and pattern.endswith("/")
+    pattern = pattern[:-1] if directories_only else pattern
+    has_wildcards = any(char in pattern for char in "*[?")
+    has_double_star = "**" in pattern
+    starts_with_double_star = has_double_star and pattern.startswith("**")
     slashes = pattern.count("/")
     anchored = pattern.startswith("/")
     body = pattern[1:] if anchored else pattern
-    expression = _expression(body) if is_wild else re.escape(body)
-    if crosses and not anchored and not begins_so:
+    expression = _to_regex(body) if has_wildcards else re.escape(body)
+    if has_double_star and not anchored and not starts_with_double_star:
         # It may begin at any name in the path.
         expression = f"(?:.*/)?{expression}"
     return Rule(
         includes=includes,
-        folders_only=folders_only,
-        names=0 if anchored or crosses else slashes + 1,
-        takes_slash=crosses and pattern.endswith("***"),
-        after_slash=begins_so,
+        directories_only=directories_only,
+        component_count=0 if anchored or has_double_star else slashes + 1,
+        trailing_slash=has_double_star and pattern.endswith("***"),
+        leading_slash=starts_with_double_star,
         pattern=re.compile(expression, re.DOTALL),
     )
 
 
-def _bytes(text: str) -> str:
+def _as_latin1(text: str) -> str:
     """A text that has a character for each byte of the name."""
     return text if text.isascii() else os.fsencode(text).decode("latin-1")
 
 
-def _expression(pattern: str) -> str:
+def _to_regex(pattern: str) -> str:
     parts: list[str] = []
-    at = 0
-    while at < len(pattern):
-        mark = pattern[at]
-        at += 1
-        if mark == "*":
-            stars = len(pattern) - len(pattern[at:].lstrip("*")) - at + 1
-            at += stars - 1
+    position = 0
+    while position < len(pattern):
+        char = pattern[position]
+        position += 1
+        if char == "*":
+            stars = len(pattern) - len(pattern[position:].lstrip("*")) - position + 1
+            position += stars - 1
             parts.append(".*" if stars > 1 else "[^/]*")
-        elif mark == "?":
+        elif char == "?":
             parts.append("[^/]")
-        elif mark == "[":
-            found, at = _set(pattern, at)
-            parts.append(found)
-        elif mark == "\\":
-            parts.append(re.escape(pattern[at]) if at < len(pattern) else _NOTHING)
-            at += 1
+        elif char == "[":
+            character_class, position = _parse_character_class(pattern, position)
+            parts.append(character_class)
+        elif char == "\\":
+            parts.append(re.escape(pattern[position]) if position < len(pattern) else _NEVER_MATCHES)
+            position += 1
         else:
-            parts.append(re.escape(mark))
+            parts.append(re.escape(char))
     return "".join(parts)
 
 
-def _set(pattern: str, at: int) -> tuple[str, int]:
+def _parse_character_class(pattern: str, position: int) -> tuple[str, int]:
     """The set of characters that begins at `at`, behind its bracket, and where it ends."""
-    inverted = pattern[at : at + 1] in ("!", "^")
-    at += inverted
+    inverted = pattern[position : position + 1] in ("!", "^")
+    position += inverted
     ranges: list[str] = []
-    before, first = "", True
-    while at < len(pattern) and (first or pattern[at] != "]"):
-        mark, first = pattern[at], False
-        if mark == "-" and before and pattern[at + 1 : at + 2] not in ("", "]"):
-            at += 1
-            if pattern[at] == "\\":
-                at += 1
-            if at >= len(pattern):
+    previous, first = "", True
+    while position < len(pattern) and (first or pattern[position] != "]"):
+        char, first = pattern[position], False
+        if char == "-" and previous and pattern[position + 1 : position + 2] not in ("", "]"):
+            position += 1
+            if pattern[position] == "\\":
+                position += 1
+            if position >= len(pattern):
                 break
-            if before <= pattern[at]:
-                ranges.append(f"{re.escape(before)}-{re.escape(pattern[at])}")
-            before = ""
-        elif pattern.startswith("[:", at) and (end := pattern.find("]", at + 2)) > 0:
-            name = pattern[at + 2 : end]
+            if previous <= pattern[position]:
+                ranges.append(f"{re.escape(previous)}-{re.escape(pattern[position])}")
+            previous = ""
+        elif pattern.startswith("[:", position) and (end := pattern.find("]", position + 2)) > 0:
+            name = pattern[position + 2 : end]
             if name.endswith(":"):
                 if name[:-1] not in _CLASSES:
-                    return _NOTHING, len(pattern)
+                    return _NEVER_MATCHES, len(pattern)
                 ranges.append(re.escape(_CLASSES[name[:-1]]))
-                at, before = end, ""
+                position, previous = end, ""
             else:
                 ranges.append(re.escape("["))
-                before = "["
+                previous = "["
         else:
-            if mark == "\\":
-                at += 1
-            if at >= len(pattern):
+            if char == "\\":
+                position += 1
+            if position >= len(pattern):
                 break
-            before = pattern[at]
-            ranges.append(re.escape(before))
-        at += 1
-    if at >= len(pattern):
-        return _NOTHING, at
+            previous = pattern[position]
+            ranges.append(re.escape(previous))
+        position += 1
+    if position >= len(pattern):
+        return _NEVER_MATCHES, position
     # Ranges that are empty match nothing.
     if not ranges:
-        return ("[^/]" if inverted else _NOTHING), at + 1
-    return f"(?!/)[{'^' if inverted else ''}{''.join(ranges)}]", at + 1
+        return ("[^/]" if inverted else _NEVER_MATCHES), position + 1
+    return f"(?!/)[{'^' if inverted else ''}{''.join(ranges)}]", position + 1

@@ -6,53 +6,55 @@ import subprocess
 
 import pytest
 
-from dwcp_runtime.transport.send.filters import Filters, in_file, rules
+from dwcp_runtime.transport.send.filters import Filters, parse_rules, patterns_in_file
 
 NAMES = ["a", "ab", "b", "a.c", "b.c", "[x]", "a b", "x-y", "é"]
-FOLDERS = ["", "a/", "ab/", "a/ab/", "ab/a/", "a/ab/b.c/"]
+DIRECTORIES = ["", "a/", "ab/", "a/ab/", "ab/a/", "a/ab/b.c/"]
 PIECES = [*NAMES, *"///**?[]", "**", "***", "[ab]", "[!a]", "[a-c]", "[[:alpha:]]", "\\*", "\\a"]
 
 
 @pytest.fixture(scope="module")
 def tree(tmp_path_factory):
     top = tmp_path_factory.mktemp("tree")
-    for folder in FOLDERS:
-        (top / folder).mkdir(parents=True, exist_ok=True)
-    for folder in FOLDERS:
+    for directory in DIRECTORIES:
+        (top / directory).mkdir(parents=True, exist_ok=True)
+    for directory in DIRECTORIES:
         for name in NAMES:
-            if not (top / folder / name).exists():
-                (top / folder / name).touch()
+            if not (top / directory / name).exists():
+                (top / directory / name).touch()
     return top
 
 
-def kept(top, filters, below=""):
+def included_names(top, filters, prefix=""):
     """What is sent, folders with a slash at their end."""
-    found = set()
-    for entry in os.scandir(top / below):
-        name = f"{below}{entry.name}"
-        if not filters.excludes(name, is_folder=entry.is_dir()):
-            found.add(name + "/" * entry.is_dir())
+    included = set()
+    for entry in os.scandir(top / prefix):
+        name = f"{prefix}{entry.name}"
+        if not filters.excludes(name, is_directory=entry.is_dir()):
+            included.add(name + "/" * entry.is_dir())
             if entry.is_dir():
-                found |= kept(top, filters, f"{name}/")
-    return found
+                included |= included_names(top, filters, f"{name}/")
+    return included
 
 
-def by_rsync(top, lines, empty):
+def included_by_rsync(top, lines, empty):
     options = [f"--{'include' if includes else 'exclude'}={text}" for text, includes in lines]
     command = ["rsync", "-rn", "--out-format=%n", *options, f"{top}/", f"{empty}/"]
-    said = subprocess.run(command, capture_output=True, check=True, env={**os.environ, "LC_ALL": "C.UTF-8"})
-    return {line for line in said.stdout.decode().splitlines() if line != "./"}
+    result = subprocess.run(command, capture_output=True, check=True, env={**os.environ, "LC_ALL": "C.UTF-8"})
+    return {line for line in result.stdout.decode().splitlines() if line != "./"}
 
 
 @pytest.mark.needs("rsync")
-def test_what_is_left_out_is_what_rsync_leaves_out(tree, tmp_path):
-    noise = random.Random(31)
+def test_random_patterns_exclude_the_same_files_as_rsync(tree, tmp_path):
+    rng = random.Random(31)
     for _ in range(60):
         lines = [
-            ("".join(noise.choices(PIECES, k=noise.randint(1, 5))), noise.random() < 0.4)
-            for _ in range(noise.randint(1, 4))
+            ("".join(rng.choices(PIECES, k=rng.randint(1, 5))), rng.random() < 0.4)
+            for _ in range(rng.randint(1, 4))
         ]
-        assert kept(tree, Filters(rules(lines))) == by_rsync(tree, lines, tmp_path), lines
+        assert included_names(tree, Filters(parse_rules(lines))) == included_by_rsync(
+            tree, lines, tmp_path
+        ), lines
 
 
 @pytest.mark.needs("rsync")
@@ -70,9 +72,9 @@ def test_what_is_left_out_is_what_rsync_leaves_out(tree, tmp_path):
         [("*", False), ("!", False), ("ab", False)],
     ],
 )
-def test_the_examples_of_rsyncs_page_do_the_same(tree, tmp_path, lines):
-    assert kept(tree, Filters(rules(lines))) == by_rsync(tree, lines, tmp_path)
+def test_man_page_examples_exclude_the_same_files_as_rsync(tree, tmp_path, lines):
+    assert included_names(tree, Filters(parse_rules(lines))) == included_by_rsync(tree, lines, tmp_path)
 
 
-def test_a_file_of_patterns_may_be_saved_by_any_editor():
-    assert in_file("\ufeff# all logs\r\n*.log\r\n\r\n; and\r\n+ keep.me") == ["*.log", "+ keep.me"]
+def test_pattern_file_may_have_bom_crlf_and_comments():
+    assert patterns_in_file("\ufeff# all logs\r\n*.log\r\n\r\n; and\r\n+ keep.me") == ["*.log", "+ keep.me"]

@@ -12,21 +12,21 @@ from dwcp_runtime.encoding.pages import PAGE, ZERO_FINGERPRINT, fingerprints, is
 from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.wire.frames import Answer, Query
-from dwcp_runtime.transport.wire.limits import ASKED_AHEAD
+from dwcp_runtime.transport.wire.limits import MAX_QUERY_AHEAD
 
 if TYPE_CHECKING:
     from dwcp_runtime.encoding.baseline import Baseline
 
-FRUITLESS_ANSWERS: Final = 32
+MAX_CONSECUTIVE_MISSES: Final = 32
 """Answers in a row without a known page after which the receiver is taken not to know this file."""
 
-_BLOCKS_PER_TRIAL: Final = 32
+_BLOCKS_PER_PROBE: Final = 32
 """One block in so many is still asked for after that: the receiver may know another part of the file."""
 
-_ANSWER_SECONDS: Final = 10.0
+_RESPONSE_TIMEOUT_SECONDS: Final = 10.0
 """Seconds to wait for an answer before a block goes without references."""
 
-_NOT_ASKED: Final = 0
+_NOT_QUERIED: Final = 0
 """Stands in a QUERY for the fingerprint of a page that the baseline has."""
 
 
@@ -44,13 +44,13 @@ class KnownPages:
         file: FileState,
         source: BlockSource,
         *,
-        ask: Callable[[Query], Awaitable[None]],
+        send_query: Callable[[Query], Awaitable[None]],
         threads: Executor,
         ahead: int | None = None,
         baseline: Baseline | None = None,
         written: Callable[[int, int], Sequence[tuple[int, int]]] | None = None,
     ) -> None:
-        self._ask = ask
+        self._send_query = send_query
         self._schedule = file.schedule
         self._source = source
         self._block_size = file.block_size
@@ -59,22 +59,22 @@ class KnownPages:
         self._written = written
         self._unchanged: dict[int, int] = {}
         """By block, until the answer: a bit for each page that the receiver has for sure."""
-        self._answers: dict[int, asyncio.Future[bytes | None]] = {}
+        self._responses: dict[int, asyncio.Future[bytes | None]] = {}
         """By block, from the question until the encoder has taken the answer."""
-        self._wanted: set[int] = set()
+        self._awaited: set[int] = set()
         """Blocks whose answer the encoder waits for."""
         # Blocks that the scan has come to and the encoder has not, whether they were asked for or not: else
         # a scan that rarely asks would be at the end of the file before the first answer.
         self._ahead_of_encoder: set[int] = set()
-        self._ahead = ahead or max(4, ASKED_AHEAD // file.block_size)
+        self._ahead = ahead or max(4, MAX_QUERY_AHEAD // file.block_size)
         self._wake = asyncio.Event()
         self._scanned = 0
         """The first block that the scan has not come to."""
-        self._fruitless = 0
+        self._misses = 0
         self._skipped = 0
-        self._passed: set[int] = set()
+        self._unqueried: set[int] = set()
         """Blocks that were not asked for, because no answer before them had a known page."""
-        self._again: list[int] = []
+        self._revisit: list[int] = []
         """Those of them that are worth a question after all."""
 
     async def run(self) -> None:
@@ -92,32 +92,32 @@ class KnownPages:
             self._scanned = index + 1
             self._ahead_of_encoder.add(index)
             if self._written is not None or self._is_worthwhile():
-                await self._question(index, buffer)
+                await self._query_block(index, buffer)
             else:
-                self._passed.add(index)
+                self._unqueried.add(index)
                 self._resolve(index, None)
         self._scanned = self._schedule.count
         while True:
-            await self._ask_again(buffer)
+            await self._query_revisited(buffer)
             self._wake.clear()
             await self._wake.wait()
 
     def _is_worthwhile(self) -> bool:
         """A question costs bytes on the wire, and a block has to be read for it."""
-        if self._fruitless < FRUITLESS_ANSWERS:
+        if self._misses < MAX_CONSECUTIVE_MISSES:
             return True
-        self._skipped = (self._skipped + 1) % _BLOCKS_PER_TRIAL
+        self._skipped = (self._skipped + 1) % _BLOCKS_PER_PROBE
         return self._skipped == 0
 
     def _next_block(self) -> int | None:
         """The next one that is due. Holes that are on their way by themselves cost no time to pass over."""
-        wanted = [index for index in self._wanted if index >= self._scanned]
+        awaited = [index for index in self._awaited if index >= self._scanned]
         pending = self._schedule.next_pending(self._scanned)
-        return min(wanted if pending is None else [*wanted, pending], default=None)
+        return min(awaited if pending is None else [*awaited, pending], default=None)
 
     async def _wait_for_encoder(self, buffer: memoryview) -> None:
         while True:
-            await self._ask_again(buffer)
+            await self._query_revisited(buffer)
             if len(self._ahead_of_encoder) >= self._ahead:
                 # Holes are sent without a question. Their blocks are not pending any more, and must not count
                 # here.
@@ -127,22 +127,22 @@ class KnownPages:
             self._wake.clear()
             await self._wake.wait()
 
-    async def _ask_again(self, buffer: memoryview) -> None:
-        while self._again:
-            index = self._again.pop()
+    async def _query_revisited(self, buffer: memoryview) -> None:
+        while self._revisit:
+            index = self._revisit.pop()
             if self._is_due(index):
-                await self._question(index, buffer)
+                await self._query_block(index, buffer)
 
     def _is_due(self, index: int) -> bool:
-        return self._schedule.is_pending(index) or index in self._wanted
+        return self._schedule.is_pending(index) or index in self._awaited
 
-    async def _question(self, index: int, buffer: memoryview) -> None:
+    async def _query_block(self, index: int, buffer: memoryview) -> None:
         loop = asyncio.get_running_loop()
-        self._answers.setdefault(index, loop.create_future())
+        self._responses.setdefault(index, loop.create_future())
         scan = self._scan if self._written is None else self._scan_written
-        found = await loop.run_in_executor(self._threads, scan, index, buffer)
-        if found:
-            await self._ask(Query(index=index, fingerprints=found))
+        prints = await loop.run_in_executor(self._threads, scan, index, buffer)
+        if prints:
+            await self._send_query(Query(index=index, fingerprints=prints))
         else:
             self._resolve(index, None)
 
@@ -154,9 +154,9 @@ class KnownPages:
             return ()
         prints = fingerprints(block)
         if self._baseline is not None:
-            prints[self._baseline.has(prints)] = _NOT_ASKED
-        asked = prints.tolist()
-        return tuple(asked) if any(each not in (_NOT_ASKED, ZERO_FINGERPRINT) for each in asked) else ()
+            prints[self._baseline.has(prints)] = _NOT_QUERIED
+        queried = prints.tolist()
+        return tuple(queried) if any(each not in (_NOT_QUERIED, ZERO_FINGERPRINT) for each in queried) else ()
 
     def _scan_written(self, index: int, buffer: memoryview) -> tuple[int, ...]:
         """Zeros for the pages that have not changed."""
@@ -164,27 +164,27 @@ class KnownPages:
         begin = index * self._block_size
         end = min(begin + self._block_size, self._source.size)
         count = (end - begin) // PAGE
-        asked, unchanged = [_NOT_ASKED] * count, (1 << count) - 1
+        queried, unchanged = [_NOT_QUERIED] * count, (1 << count) - 1
         for start, stop in self._written(begin, end):
             part = buffer[: stop - start]
             self._source.read(start, part)
-            first, found = (start - begin) // PAGE, fingerprints(part).tolist()
-            asked[first : first + len(found)] = found
-            unchanged &= ~(((1 << len(found)) - 1) << first)
+            first, prints = (start - begin) // PAGE, fingerprints(part).tolist()
+            queried[first : first + len(prints)] = prints
+            unchanged &= ~(((1 << len(prints)) - 1) << first)
         self._unchanged[index] = unchanged
-        return tuple(asked)
+        return tuple(queried)
 
-    def answered(self, frame: Answer) -> None:
+    def on_response(self, frame: Answer) -> None:
         """The receiver's answer; one that nobody waits for is dropped."""
-        self._fruitless += 1
+        self._misses += 1
         if any(frame.known):
-            self._fruitless = 0
+            self._misses = 0
             # What was passed over around this block may well be known, too.
-            self._again.extend(sorted(self._passed, reverse=True))
-            self._passed.clear()
+            self._revisit.extend(sorted(self._unqueried, reverse=True))
+            self._unqueried.clear()
             self._wake.set()
         else:
-            self._passed = {index for index in self._passed if index > frame.index}
+            self._unqueried = {index for index in self._unqueried if index > frame.index}
         known = frame.known
         if unchanged := self._unchanged.pop(frame.index, 0):
             length = max(len(known), -(-unchanged.bit_length() // 8))
@@ -193,31 +193,31 @@ class KnownPages:
 
     async def get(self, index: int) -> bytes | None:
         """The answer for a block, once: None if it was not asked for or no answer came in time."""
-        waiting = self._answers.get(index)
+        waiting = self._responses.get(index)
         if waiting is None:
             if index < self._scanned:
                 self.skip(index)
                 return None
-            waiting = self._answers[index] = asyncio.get_running_loop().create_future()
-        self._wanted.add(index)
+            waiting = self._responses[index] = asyncio.get_running_loop().create_future()
+        self._awaited.add(index)
         self._wake.set()
         try:
-            async with asyncio.timeout(_ANSWER_SECONDS):
+            async with asyncio.timeout(_RESPONSE_TIMEOUT_SECONDS):
                 return await asyncio.shield(waiting)
         except TimeoutError:
             return None
         finally:
-            self._wanted.discard(index)
+            self._awaited.discard(index)
             self.skip(index)
 
     def skip(self, index: int) -> None:
         """A block goes without references: its answer is not needed, and the scan may go on."""
-        self._answers.pop(index, None)
-        self._passed.discard(index)
+        self._responses.pop(index, None)
+        self._unqueried.discard(index)
         self._ahead_of_encoder.discard(index)
         self._wake.set()
 
     def _resolve(self, index: int, known: bytes | None) -> None:
-        waiting = self._answers.get(index)
+        waiting = self._responses.get(index)
         if waiting is not None and not waiting.done():
             waiting.set_result(known)

@@ -5,19 +5,19 @@ from contextlib import asynccontextmanager
 
 from dwcp_runtime.encoding.baseline import Baseline
 from dwcp_runtime.encoding.pages import PAGE, fingerprints
-from dwcp_runtime.transport.send.file_source import Source
+from dwcp_runtime.transport.send.file_source import FileSource
 from dwcp_runtime.transport.send.file_state import FileState
-from dwcp_runtime.transport.send.known_pages import FRUITLESS_ANSWERS, KnownPages
+from dwcp_runtime.transport.send.known_pages import MAX_CONSECUTIVE_MISSES, KnownPages
 from dwcp_runtime.transport.wire.frames import Answer
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 
-AHEAD = 2 * FRUITLESS_ANSWERS
+AHEAD = 2 * MAX_CONSECUTIVE_MISSES
 BLOCKS = 4 * AHEAD
 PAGES = MIN_BLOCK // PAGE
 KNOWN, UNKNOWN = b"\xff" * (PAGES // 8), bytes(PAGES // 8)
 
 
-class Receiver:
+class FakeReceiver:
     """Knows the blocks for which `knows` is true, and answers each question soon."""
 
     def __init__(self, knows):
@@ -25,25 +25,25 @@ class Receiver:
         self.queries = []
 
     @property
-    def asked(self):
+    def queried(self):
         return [query.index for query in self.queries]
 
-    async def ask(self, query):
+    async def on_query(self, query):
         self.queries.append(query)
-        answer = Answer(index=query.index, known=KNOWN if self.knows(query.index) else UNKNOWN)
-        asyncio.get_running_loop().call_soon(self.pages.answered, answer)
+        response = Answer(index=query.index, known=KNOWN if self.knows(query.index) else UNKNOWN)
+        asyncio.get_running_loop().call_soon(self.pages.on_response, response)
 
 
 @asynccontextmanager
-async def asking(path, knows, *, content=None, baseline=None):
+async def scanning(path, knows, *, content=None, baseline=None):
     """A scan of random blocks that goes on beside the test."""
     path.write_bytes(os.urandom(BLOCKS * MIN_BLOCK) if content is None else content)
-    source = Source(path)
-    receiver = Receiver(knows)
+    source = FileSource(path)
+    receiver = FakeReceiver(knows)
     file = FileState(size=source.size, block_size=MIN_BLOCK)
     with ThreadPoolExecutor(1) as threads:
         receiver.pages = pages = KnownPages(
-            file, source, ask=receiver.ask, threads=threads, ahead=AHEAD, baseline=baseline
+            file, source, send_query=receiver.on_query, threads=threads, ahead=AHEAD, baseline=baseline
         )
         scan = asyncio.ensure_future(pages.run())
         yield file.schedule, pages, receiver
@@ -52,55 +52,57 @@ async def asking(path, knows, *, content=None, baseline=None):
     source.close()
 
 
-async def taken(schedule, pages):
+async def next_response(schedule, pages):
     """What the encoder gets for the next block."""
     index = schedule.take()
     async with asyncio.timeout(5):
         return index, await pages.get(index)
 
 
-async def test_a_scan_that_rarely_asks_is_never_further_ahead_of_the_encoder_than_one_that_asks(tmp_path):
-    async with asking(tmp_path / "disk.img", lambda index: False) as (schedule, pages, receiver):
+async def test_scan_stays_within_its_lookahead_when_it_rarely_queries(tmp_path):
+    async with scanning(tmp_path / "disk.img", lambda index: False) as (schedule, pages, receiver):
         for _ in range(BLOCKS):
-            index, known = await taken(schedule, pages)
+            index, known = await next_response(schedule, pages)
             assert not any(known or b"")
             await asyncio.sleep(0.001)
-            assert max(receiver.asked) <= index + AHEAD
-        assert len(receiver.asked) < 2 * FRUITLESS_ANSWERS
+            assert max(receiver.queried) <= index + AHEAD
+        assert len(receiver.queried) < 2 * MAX_CONSECUTIVE_MISSES
 
 
-async def test_where_known_pages_begin_again_every_block_is_asked_for_that_is_still_to_come(tmp_path):
-    begin = FRUITLESS_ANSWERS + 5
-    async with asking(tmp_path / "disk.img", lambda index: index >= begin) as (schedule, pages, receiver):
+async def test_known_page_after_misses_resumes_queries_for_all_remaining_blocks(tmp_path):
+    begin = MAX_CONSECUTIVE_MISSES + 5
+    async with scanning(tmp_path / "disk.img", lambda index: index >= begin) as (schedule, pages, receiver):
         # Where the first rare question falls depends on how soon the fruitless answers came.
-        found = [await taken(schedule, pages) for _ in range(begin // 2)]
-        while begin not in receiver.asked:
+        responses = [await next_response(schedule, pages) for _ in range(begin // 2)]
+        while begin not in receiver.queried:
             await asyncio.sleep(0.001)
-        found += [await taken(schedule, pages) for _ in range(BLOCKS - len(found))]
-    assert [index for index, known in found if known == KNOWN] == list(range(begin, BLOCKS))
+        responses += [await next_response(schedule, pages) for _ in range(BLOCKS - len(responses))]
+    assert [index for index, known in responses if known == KNOWN] == list(range(begin, BLOCKS))
 
 
-async def test_blocks_that_go_without_asking_do_not_hold_the_scan_up(tmp_path):
-    async with asking(tmp_path / "disk.img", lambda index: True) as (schedule, pages, receiver):
-        while len(receiver.asked) < AHEAD:
+async def test_blocks_sent_without_a_query_do_not_stall_the_scan(tmp_path):
+    async with scanning(tmp_path / "disk.img", lambda index: True) as (schedule, pages, receiver):
+        while len(receiver.queried) < AHEAD:
             await asyncio.sleep(0.001)
         schedule.take_run(0, AHEAD)
-        assert await taken(schedule, pages) == (AHEAD, KNOWN)
+        assert await next_response(schedule, pages) == (AHEAD, KNOWN)
 
 
-async def test_pages_of_the_baseline_are_not_asked_for(tmp_path):
+async def test_baseline_pages_are_not_queried(tmp_path):
     old = os.urandom(MIN_BLOCK)
     half = old[: MIN_BLOCK // 2] + os.urandom(MIN_BLOCK // 2)
     zeros = old[:-PAGE] + bytes(PAGE)
     (tmp_path / "old.img").write_bytes(old)
     with Baseline(tmp_path / "old.img") as baseline:
         content = old + half + zeros
-        async with asking(tmp_path / "disk.img", lambda index: True, content=content, baseline=baseline) as (
+        async with scanning(
+            tmp_path / "disk.img", lambda index: True, content=content, baseline=baseline
+        ) as (
             schedule,
             pages,
             receiver,
         ):
-            found = [await taken(schedule, pages) for _ in range(3)]
-    assert found == [(0, None), (1, KNOWN), (2, None)]
+            responses = [await next_response(schedule, pages) for _ in range(3)]
+    assert responses == [(0, None), (1, KNOWN), (2, None)]
     new = fingerprints(memoryview(half)).tolist()[PAGES // 2 :]
     assert [query.fingerprints for query in receiver.queries] == [(*[0] * (PAGES // 2), *new)]

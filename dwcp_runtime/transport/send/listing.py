@@ -13,31 +13,31 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from dwcp_runtime.transport import directory_digest, extended_attributes, owners
-from dwcp_runtime.transport.bundle import LARGE_BYTES, Content, Entry
-from dwcp_runtime.transport.directory_digest import MOST_MEMBERS, Member
-from dwcp_runtime.transport.path_confinement import RefusedError, lead
+from dwcp_runtime.transport.bundle import LARGE_BYTES, ContentMode, Entry
+from dwcp_runtime.transport.directory_digest import MAX_MEMBERS_PER_QUERY, Member
+from dwcp_runtime.transport.path_confinement import PathRefusedError, resolve_within
 from dwcp_runtime.transport.send.filters import Filters
-from dwcp_runtime.transport.wire.limits import file_time
+from dwcp_runtime.transport.wire.limits import clamp_file_time
 
-PORTION: Final = 8192
+BATCH_ENTRIES: Final = 8192
 """Files from which on a portion ends: a folder is never cut."""
 
 
-class Source(NamedTuple):
+class SourcePath(NamedTuple):
     """A path, and the name at the receiver, empty for its folder itself."""
 
     path: str
     name: str
-    own: str
+    filter_path: str
     """Its name for filters."""
 
     @classmethod
-    def typed(cls, path: str, name: str) -> Source:
+    def from_argument(cls, path: str, name: str) -> SourcePath:
         """As with rsync: patterns see the last name of what was typed, and nothing of `PATH/`."""
-        own = path.rpartition("/")[2]
-        return cls(path, name, "" if own in (".", "..") else own)
+        filter_path = path.rpartition("/")[2]
+        return cls(path, name, "" if filter_path in (".", "..") else filter_path)
 
-    def inner(self, name: str) -> Source | None:
+    def descendant(self, name: str) -> SourcePath | None:
         """What has this name at the receiver. None where that isn't below it."""
         if self.name and f"{name}/".startswith(f"{self.name}/"):
             rest = name[len(self.name) + 1 :]
@@ -47,61 +47,61 @@ class Source(NamedTuple):
             rest = name
         if not rest:
             return self
-        return Source(f"{self.path.rstrip('/')}/{rest}", name, f"{self.own}/{rest}".lstrip("/"))
+        return SourcePath(f"{self.path.rstrip('/')}/{rest}", name, f"{self.filter_path}/{rest}".lstrip("/"))
 
 
 @dataclass(kw_only=True, slots=True, eq=False)
-class Folder:
+class LocalDirectory:
     """A folder that is sent, and what is known of it at the receiver."""
 
     path: str
     name: str
     """At the receiver. Empty for the receiver's folder itself."""
-    outer: Folder | None = None
+    parent: LocalDirectory | None = None
     """The one that it is in. None for one that was typed."""
     status: os.stat_result
-    below: str
+    filter_prefix: str
     """What its members' names have before them for filters."""
     extended: bytes = b""
     members: list[Member] = field(default_factory=list)
     digest: bytes = b""
     """Of `members`, in an archive."""
-    is_read: bool = True
-    is_alike: bool = False
+    is_readable: bool = True
+    may_collide: bool = False
     """Whether some file systems take another folder's name for that of this one, or of one around it."""
-    is_same: bool = False
+    is_unchanged: bool = False
     """Whether it is there with all that is in it."""
     is_absent: bool = False
-    is_made: bool = False
+    is_created: bool = False
     """Whether the receiver has made it for this transfer."""
-    different: Collection[int] | None = None
+    changed_members: Collection[int] | None = None
     """Places of members that are others there. None where any may be."""
-    found: Found | None = None
+    local_entry: LocalEntry | None = None
     """What is asked about the folder itself, once it is."""
 
 
-class Found(NamedTuple):
+class LocalEntry(NamedTuple):
     """A file, folder or link of this machine."""
 
     path: str
     entry: Entry
-    folder: Folder | None = None
+    directory: LocalDirectory | None = None
     """The one that it is in, or for a folder itself. None for a file that was typed."""
-    linked: bytes = b""
+    hard_link_to: bytes = b""
     """Under which name the same file came before, if it has several."""
 
-    def sent_as(self, entry: Entry) -> Found:
+    def with_entry(self, entry: Entry) -> LocalEntry:
         """The same with another entry."""
-        return Found(self.path, entry, self.folder, self.linked)
+        return LocalEntry(self.path, entry, self.directory, self.hard_link_to)
 
-    def around(self) -> list[Found]:
+    def ancestors(self) -> list[LocalEntry]:
         """Of the folders that it is in, what was asked. The outermost is the first."""
-        outer = self.folder.outer if self.folder and self.entry.is_folder else self.folder
-        return [each.found for each in reversed([*_chain(outer)]) if each.found]
+        parent = self.directory.parent if self.directory and self.entry.is_directory else self.directory
+        return [each.local_entry for each in reversed([*_self_and_ancestors(parent)]) if each.local_entry]
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
-class Left:
+class SkippedEntry:
     """What isn't at the receiver as it should be, and why."""
 
     path: str
@@ -109,35 +109,35 @@ class Left:
 
 
 @dataclass(kw_only=True, slots=True)
-class Portion:
+class Batch:
     """So much of a listing as is worked on at a time."""
 
-    typed: list[Found] = field(default_factory=list)
+    top_level: list[LocalEntry] = field(default_factory=list)
     """What is no folder, and in none."""
-    folders: list[Folder] = field(default_factory=list)
+    directories: list[LocalDirectory] = field(default_factory=list)
     """Each before those that are in it."""
-    ended: list[Folder] = field(default_factory=list)
+    completed: list[LocalDirectory] = field(default_factory=list)
     """Those of this portion and of earlier ones of which no more will come."""
     _count: int = 0
 
-    def add(self, folder: Folder) -> None:
-        self.folders.append(folder)
-        self._count += len(folder.members) + 1
+    def add(self, directory: LocalDirectory) -> None:
+        self.directories.append(directory)
+        self._count += len(directory.members) + 1
 
-    def join(self, following: Portion) -> None:
-        self.typed += following.typed
-        self.ended += following.ended
-        for folder in following.folders:
-            self.add(folder)
+    def merge(self, following: Batch) -> None:
+        self.top_level += following.top_level
+        self.completed += following.completed
+        for directory in following.directories:
+            self.add(directory)
 
     @property
     def is_full(self) -> bool:
-        return self._count >= PORTION
+        return self._count >= BATCH_ENTRIES
 
 
 CAPABILITIES: Final = "capabilities"
 ACLS: Final = "access control lists"
-OTHERS: Final = "extended attributes"
+OTHER_ATTRIBUTES: Final = "extended attributes"
 LINKS: Final = "hard links"
 
 _KINDS: Final = {
@@ -147,13 +147,13 @@ _KINDS: Final = {
 }
 
 
-def kinds_of(extended: bytes) -> set[str]:
+def attribute_kinds(extended: bytes) -> set[str]:
     """What an older receiver doesn't take of a file, folder or link."""
-    return {_KINDS.get(name, OTHERS) for name, _ in extended_attributes.unpack(extended)}
+    return {_KINDS.get(name, OTHER_ATTRIBUTES) for name, _ in extended_attributes.unpack(extended)}
 
 
-_NO_FILE: Final = "not a regular file, a directory, or a symlink to either"
-_CIRCLE: Final = "the symlink points to one of its parent directories"
+_UNSUPPORTED_TYPE: Final = "not a regular file, a directory, or a symlink to either"
+_SYMLINK_LOOP: Final = "the symlink points to one of its parent directories"
 
 
 class _Owners(NamedTuple):
@@ -169,10 +169,10 @@ class Listing:
 
     archive: bool
     filters: Filters = field(default_factory=Filters)
-    within: Path | None = None
+    served_root: Path | None = None
     """The folder that is served: links are followed where they lead to what may be reached in it."""
-    left: list[Left] = field(default_factory=list)
-    left_behind: Counter[str] = field(default_factory=Counter)
+    skipped: list[SkippedEntry] = field(default_factory=list)
+    dropped_metadata: Counter[str] = field(default_factory=Counter)
     """What an archive doesn't carry: for each kind of it, how many files, folders and links have it."""
     files: int = 0
     size: int = 0
@@ -181,209 +181,225 @@ class Listing:
     _first_names: dict[tuple[int, int], str] = field(default_factory=dict)
     """Of the files of an archive that have several, by device and inode."""
 
-    def portions(self, sources: Iterable[Source]) -> Iterator[Portion]:
+    def batches(self, sources: Iterable[SourcePath]) -> Iterator[Batch]:
         """What lies under paths."""
-        portion = Portion()
+        batch = Batch()
         for source in sources:
-            folder = self._begin(source, portion)
-            around: list[tuple[Folder, Iterator[Folder]]] = []
-            while folder is not None or around:
-                if folder is not None:
-                    around.append((folder, iter(self._look_into(folder))))
-                    portion.add(folder)
-                    if portion.is_full:
-                        yield portion
-                        portion = Portion()
-                folder = next(around[-1][1], None)
-                if folder is None:
-                    portion.ended.append(around.pop()[0])
-        yield portion
+            directory = self._list_source(source, batch)
+            stack: list[tuple[LocalDirectory, Iterator[LocalDirectory]]] = []
+            while directory is not None or stack:
+                if directory is not None:
+                    stack.append((directory, iter(self._read_directory(directory))))
+                    batch.add(directory)
+                    if batch.is_full:
+                        yield batch
+                        batch = Batch()
+                directory = next(stack[-1][1], None)
+                if directory is None:
+                    batch.completed.append(stack.pop()[0])
+        yield batch
 
-    def _begin(self, source: Source, portion: Portion) -> Folder | None:
+    def _list_source(self, source: SourcePath, batch: Batch) -> LocalDirectory | None:
         """The folder that was typed; all else goes into the portion."""
-        path, name, own = source
+        path, name, filter_path = source
         try:
             # A Path would lose the slash by which a link to a folder means the folder.
             status = os.stat(path, follow_symlinks=not self.archive)  # noqa: PTH116
-            is_folder = stat.S_ISDIR(status.st_mode)
-            if own and self.filters.excludes(own, is_folder=is_folder):
+            is_directory = stat.S_ISDIR(status.st_mode)
+            if filter_path and self.filters.excludes(filter_path, is_directory=is_directory):
                 return None
             extended = extended_attributes.read(path) if self.archive else b""
-            if is_folder:
+            if is_directory:
                 self.is_empty = False
-                below = f"{own}/" if own else ""
-                return Folder(path=path, name=name, status=status, below=below, extended=extended)
+                filter_prefix = f"{filter_path}/" if filter_path else ""
+                return LocalDirectory(
+                    path=path, name=name, status=status, filter_prefix=filter_prefix, extended=extended
+                )
             if not (self.archive or stat.S_ISREG(status.st_mode) or stat.S_ISBLK(status.st_mode)):
-                self.left.append(Left(path=path, reason=_NO_FILE))
+                self.skipped.append(SkippedEntry(path=path, reason=_UNSUPPORTED_TYPE))
                 return None
             entry = self._entry(path, name, status, extended)
         except OSError as error:
-            self._leave(path, error)
+            self._skip(path, error)
             return None
         self.is_empty = False
         self.files += entry.is_file
         self.size += entry.size
-        portion.typed.append(Found(path=path, entry=entry))
+        batch.top_level.append(LocalEntry(path=path, entry=entry))
         return None
 
-    def _look_into(self, folder: Folder) -> list[Folder]:
+    def _read_directory(self, directory: LocalDirectory) -> list[LocalDirectory]:
         """Find its members. Those that are folders."""
-        leaves_out = self._leaves_out(folder.below)
+        is_excluded = self._exclusion_check(directory.filter_prefix)
         try:
             if self.archive:
-                folder.members, folder.digest = directory_digest.of_folder(
-                    folder.path, self._label, leaves_out=leaves_out, unreadable=self._leave
+                directory.members, directory.digest = directory_digest.digest_directory(
+                    directory.path, self._label, is_excluded=is_excluded, on_unreadable=self._skip
                 )
             else:
-                folder.members = list(self._followed(folder, leaves_out))
+                directory.members = list(self._members_following_symlinks(directory, is_excluded))
         except OSError as error:
-            self._leave(folder.path, error)
-            folder.is_read = False
+            self._skip(directory.path, error)
+            directory.is_readable = False
             return []
         # Comprehensions: there may be millions of files.
-        sizes = [status.st_size for _, status, _ in folder.members if stat.S_ISREG(status.st_mode)]
+        sizes = [status.st_size for _, status, _ in directory.members if stat.S_ISREG(status.st_mode)]
         self.files += len(sizes)
         self.size += sum(sizes)
         if self.archive:
-            for name, status, _ in [each for each in folder.members if each[1].st_nlink > 1]:
+            for name, status, _ in [each for each in directory.members if each[1].st_nlink > 1]:
                 if stat.S_ISREG(status.st_mode):
-                    first = f"{folder.name}/{name}" if folder.name else name
+                    first = f"{directory.name}/{name}" if directory.name else name
                     self._first_names.setdefault((status.st_dev, status.st_ino), first)
-        if len(sizes) == len(folder.members):
+        if len(sizes) == len(directory.members):
             return []
-        base, there = folder.path.rstrip("/"), f"{folder.name}/" if folder.name else ""
-        inner = [
-            Folder(
+        base, name_prefix = directory.path.rstrip("/"), f"{directory.name}/" if directory.name else ""
+        subdirectories = [
+            LocalDirectory(
                 path=f"{base}/{name}",
-                name=there + name,
-                outer=folder,
+                name=name_prefix + name,
+                parent=directory,
                 status=status,
-                below=f"{folder.below}{name}/",
+                filter_prefix=f"{directory.filter_prefix}{name}/",
                 extended=extended,
-                is_alike=folder.is_alike,
+                may_collide=directory.may_collide,
             )
-            for name, status, extended in folder.members
+            for name, status, extended in directory.members
             if stat.S_ISDIR(status.st_mode)
         ]
-        for group in names_alike(os.fsencode(each.name) for each in inner):
-            for place in group:
-                inner[place].is_alike = True
-        return inner
+        for group in colliding_names(os.fsencode(each.name) for each in subdirectories):
+            for index in group:
+                subdirectories[index].may_collide = True
+        return subdirectories
 
-    def _followed(self, folder: Folder, leaves_out: Callable[[str, bool], bool] | None) -> Iterator[Member]:
+    def _members_following_symlinks(
+        self, directory: LocalDirectory, is_excluded: Callable[[str, bool], bool] | None
+    ) -> Iterator[Member]:
         """What is in a folder where links are followed."""
-        around = {(each.status.st_dev, each.status.st_ino) for each in _chain(folder)}
-        with os.scandir(folder.path) as found:
-            listed = sorted(found, key=lambda member: member.name)
+        ancestors = {(each.status.st_dev, each.status.st_ino) for each in _self_and_ancestors(directory)}
+        with os.scandir(directory.path) as scan:
+            listed = sorted(scan, key=lambda member: member.name)
         for member in listed:
             try:
-                if self.within is not None and member.is_symlink() and not lead(self.within, [member.path]):
-                    raise RefusedError(_CIRCLE)
+                if (
+                    self.served_root is not None
+                    and member.is_symlink()
+                    and not resolve_within(self.served_root, [member.path])
+                ):
+                    raise PathRefusedError(_SYMLINK_LOOP)
                 status = member.stat()
-                is_folder = stat.S_ISDIR(status.st_mode)
-                if leaves_out is not None and leaves_out(member.name, is_folder):
+                is_directory = stat.S_ISDIR(status.st_mode)
+                if is_excluded is not None and is_excluded(member.name, is_directory):
                     continue
-                if is_folder and (status.st_dev, status.st_ino) in around:
-                    raise RefusedError(_CIRCLE)
-                if not is_folder and not stat.S_ISREG(status.st_mode):
-                    raise RefusedError(_NO_FILE)
+                if is_directory and (status.st_dev, status.st_ino) in ancestors:
+                    raise PathRefusedError(_SYMLINK_LOOP)
+                if not is_directory and not stat.S_ISREG(status.st_mode):
+                    raise PathRefusedError(_UNSUPPORTED_TYPE)
                 yield member.name, status, b""
             except OSError as error:
-                self._leave(member.path, error)
-            except RefusedError as error:
-                self.left.append(Left(path=member.path, reason=str(error)))
+                self._skip(member.path, error)
+            except PathRefusedError as error:
+                self.skipped.append(SkippedEntry(path=member.path, reason=str(error)))
 
-    def leave_extended(self, portion: Portion) -> None:
+    def record_dropped_attributes(self, batch: Batch) -> None:
         """Note that the receiver takes no extended attributes."""
-        for each in portion.typed:
-            self.left_behind.update(kinds_of(each.entry.extended))
-        for folder in portion.folders:
-            if folder.outer is None:
-                self.left_behind.update(kinds_of(folder.extended))
-            for _, _, extended in folder.members:
-                self.left_behind.update(kinds_of(extended))
+        for local in batch.top_level:
+            self.dropped_metadata.update(attribute_kinds(local.entry.extended))
+        for directory in batch.directories:
+            if directory.parent is None:
+                self.dropped_metadata.update(attribute_kinds(directory.extended))
+            for _, _, extended in directory.members:
+                self.dropped_metadata.update(attribute_kinds(extended))
 
-    def expand(self, portion: Portion) -> list[Found]:
+    def expand(self, batch: Batch) -> list[LocalEntry]:
         """Each folder, before what is in it: what may be another one there, and large files in any case."""
-        found = list(portion.typed)
-        for folder in portion.folders:
-            some = () if folder.is_same else folder.different
+        entries = list(batch.top_level)
+        for directory in batch.directories:
+            changed = () if directory.is_unchanged else directory.changed_members
             files = [
                 each
-                for position, each in enumerate(folder.members)
-                if (some is None or position in some or each[1].st_size >= LARGE_BYTES)
+                for position, each in enumerate(directory.members)
+                if (changed is None or position in changed or each[1].st_size >= LARGE_BYTES)
                 and not stat.S_ISDIR(each[1].st_mode)
             ]
-            outer = folder.outer
-            if folder.name and (files or not folder.is_same or (outer and not outer.is_same)):
-                entry = self._entry(folder.path, folder.name, folder.status, folder.extended)
-                if outer is not None:
+            parent = directory.parent
+            if directory.name and (
+                files or not directory.is_unchanged or (parent and not parent.is_unchanged)
+            ):
+                entry = self._entry(directory.path, directory.name, directory.status, directory.extended)
+                if parent is not None:
                     # A link that has the name of the outermost folder is the receiver's own, and followed.
-                    may = self._may_go(folder.below.removesuffix("/"), is_folder=False)
-                    content = Content.HERE if self.archive else entry.content
-                    entry = entry._replace(content=content).replacing(may=may)
-                folder.found = Found(path=folder.path, entry=entry, folder=folder)
-                found.append(folder.found)
-            base, below = folder.path.rstrip("/"), f"{folder.name}/" if folder.name else ""
+                    allowed = self._may_replace(directory.filter_prefix.removesuffix("/"), is_directory=False)
+                    content = ContentMode.INLINE if self.archive else entry.content
+                    entry = entry._replace(content=content).replacing(allowed=allowed)
+                directory.local_entry = LocalEntry(path=directory.path, entry=entry, directory=directory)
+                entries.append(directory.local_entry)
+            base, name_prefix = directory.path.rstrip("/"), f"{directory.name}/" if directory.name else ""
             for name, status, extended in files:
                 path = f"{base}/{name}"
                 try:
-                    may = self._may_go(folder.below + name, is_folder=True)
-                    entry = self._entry(path, below + name, status, extended).replacing(may=may)
+                    allowed = self._may_replace(directory.filter_prefix + name, is_directory=True)
+                    entry = self._entry(path, name_prefix + name, status, extended).replacing(allowed=allowed)
                 except OSError as error:
-                    self._leave(path, error)
+                    self._skip(path, error)
                     continue
                 first = self._first_names.get((status.st_dev, status.st_ino)) if status.st_nlink > 1 else None
-                linked = os.fsencode(first) if first is not None and first != below + name else b""
-                found.append(Found(path, entry, folder, linked))
-        return found
+                hard_link_to = (
+                    os.fsencode(first) if first is not None and first != name_prefix + name else b""
+                )
+                entries.append(LocalEntry(path, entry, directory, hard_link_to))
+        return entries
 
-    def compared(self, folder: Folder) -> Found:
+    def directory_query(self, directory: LocalDirectory) -> LocalEntry:
         """What asks whether all that is in a folder is there."""
-        entry = self._entry(folder.path, folder.name, folder.status, folder.extended)
+        entry = self._entry(directory.path, directory.name, directory.status, directory.extended)
         # What lies behind a link that it replaces is not what it has.
-        entry = entry if folder.outer is None else entry.replacing()
-        return Found(path=folder.path, entry=entry._replace(link=folder.digest, content=Content.THERE))
+        entry = entry if directory.parent is None else entry.replacing()
+        return LocalEntry(
+            path=directory.path, entry=entry._replace(link=directory.digest, content=ContentMode.PRESENT)
+        )
 
-    def compared_by_member(self, folder: Folder) -> list[Entry]:
+    def member_queries(self, directory: LocalDirectory) -> list[Entry]:
         """What asks which members of a folder are there. None where it has others by now."""
         try:
-            members, digests = directory_digest.of_members(
-                folder.path, self._label, leaves_out=self._leaves_out(folder.below)
+            members, digests = directory_digest.digest_members(
+                directory.path, self._label, is_excluded=self._exclusion_check(directory.filter_prefix)
             )
         except OSError:
             return []
-        if [name for name, _, _ in members] != [name for name, _, _ in folder.members]:
+        if [name for name, _, _ in members] != [name for name, _, _ in directory.members]:
             return []
-        entry = self._entry(folder.path, folder.name, folder.status)
+        entry = self._entry(directory.path, directory.name, directory.status)
         return [
-            entry._replace(content=Content.MEMBERS, link=b"".join(digests[first : first + MOST_MEMBERS]))
-            for first in range(0, len(digests), MOST_MEMBERS)
+            entry._replace(
+                content=ContentMode.MEMBERS, link=b"".join(digests[first : first + MAX_MEMBERS_PER_QUERY])
+            )
+            for first in range(0, len(digests), MAX_MEMBERS_PER_QUERY)
         ]
 
-    def _leaves_out(self, below: str) -> Callable[[str, bool], bool] | None:
+    def _exclusion_check(self, filter_prefix: str) -> Callable[[str, bool], bool] | None:
         """What the filters leave out of a folder, whose members have `below` before their names for them."""
         if not self.filters.rules:
             return None
         excludes = self.filters.excludes
-        return lambda name, is_folder: excludes(f"{below}{name}", is_folder=is_folder)
+        return lambda name, is_directory: excludes(f"{filter_prefix}{name}", is_directory=is_directory)
 
     def _label(self, user: int, group: int) -> bytes:
-        return self._called(user, group).label
+        return self._owner_names(user, group).label
 
-    def _called(self, user: int, group: int) -> _Owners:
-        if known := self._owners.get((user, group)):
-            return known
+    def _owner_names(self, user: int, group: int) -> _Owners:
+        if cached := self._owners.get((user, group)):
+            return cached
         user_name, group_name = owners.name_of(user, is_user=True), owners.name_of(group, is_user=False)
-        label = directory_digest.label(user, user_name, group, group_name)
+        label = directory_digest.owner_label(user, user_name, group, group_name)
         return self._owners.setdefault((user, group), _Owners(user_name, group_name, label))
 
-    def _may_go(self, own: str, *, is_folder: bool) -> bool:
+    def _may_replace(self, filter_path: str, *, is_directory: bool) -> bool:
         """Whether what the receiver may have under a name is not what the filters leave out."""
-        return not self.filters.rules or not self.filters.excludes(own, is_folder=is_folder)
+        return not self.filters.rules or not self.filters.excludes(filter_path, is_directory=is_directory)
 
-    def _leave(self, path: str, error: OSError) -> None:
-        self.left.append(Left(path=path, reason=(error.strerror or str(error)).lower()))
+    def _skip(self, path: str, error: OSError) -> None:
+        self.skipped.append(SkippedEntry(path=path, reason=(error.strerror or str(error)).lower()))
 
     def _entry(self, path: str, name: str, status: os.stat_result, extended: bytes = b"") -> Entry:
         if stat.S_ISBLK(status.st_mode) and not self.archive:
@@ -392,16 +408,16 @@ class Listing:
         if not self.archive:
             size = status.st_size if stat.S_ISREG(status.st_mode) else 0
             return Entry(os.fsencode(name), status.st_mode, size=size)
-        called = self._called(status.st_uid, status.st_gid)
+        owner_names = self._owner_names(status.st_uid, status.st_gid)
         return Entry(
             os.fsencode(name),
             status.st_mode,
             size=status.st_size if stat.S_ISREG(status.st_mode) else 0,
-            modified=file_time(status.st_mtime_ns),
+            modified=clamp_file_time(status.st_mtime_ns),
             user=status.st_uid,
             group=status.st_gid,
-            user_name=called.user_name,
-            group_name=called.group_name,
+            user_name=owner_names.user_name,
+            group_name=owner_names.group_name,
             device=(os.major(status.st_rdev), os.minor(status.st_rdev)) if status.st_rdev else (0, 0),
             link=os.fsencode(os.readlink(path)) if stat.S_ISLNK(status.st_mode) else b"",  # noqa: PTH115 - a Path would write it otherwise
             extended=extended,
@@ -416,48 +432,50 @@ def _size_of_device(path: str) -> int:
         os.close(device)
 
 
-def _chain(folder: Folder | None) -> Iterator[Folder]:
+def _self_and_ancestors(directory: LocalDirectory | None) -> Iterator[LocalDirectory]:
     """A folder and those that it is in."""
-    while folder is not None:
-        yield folder
-        folder = folder.outer
+    while directory is not None:
+        yield directory
+        directory = directory.parent
 
 
-def is_here(name: str, sources: Iterable[Source], filters: Filters) -> bool:
+def exists_locally(name: str, sources: Iterable[SourcePath], filters: Filters) -> bool:
     """Whether any of the sources has what would be called so at the receiver, or may have it."""
     return any(
         source.name.startswith(f"{name}/")
         or (
-            (inner := source.inner(name)) is not None
+            (descendant := source.descendant(name)) is not None
             # Nobody knows what would be in something that is gone.
-            and (_has(inner, filters) or not os.path.lexists(source.path))
+            and (_exists(descendant, filters) or not os.path.lexists(source.path))
         )
         for source in sources
     )
 
 
-def _has(source: Source, filters: Filters) -> bool:
+def _exists(source: SourcePath, filters: Filters) -> bool:
     try:
         status = os.lstat(source.path)
     except (FileNotFoundError, NotADirectoryError):
         return False
     except OSError:
         return True
-    return not source.own or not filters.excludes(source.own, is_folder=stat.S_ISDIR(status.st_mode))
+    return not source.filter_path or not filters.excludes(
+        source.filter_path, is_directory=stat.S_ISDIR(status.st_mode)
+    )
 
 
-def names_alike(names: Iterable[bytes]) -> list[list[int]]:
+def colliding_names(names: Iterable[bytes]) -> list[list[int]]:
     """Groups of two or more names that some file systems take for one, by their places: they differ only by
     case or by how an accent is written."""
-    folded = [name.lower() if name.isascii() else _folded(name) for name in names]
+    folded = [name.lower() if name.isascii() else _casefolded(name) for name in names]
     if len(set(folded)) == len(folded):
         return []
     groups: dict[bytes, list[int]] = defaultdict(list)
-    for place, name in enumerate(folded):
-        groups[name].append(place)
+    for index, name in enumerate(folded):
+        groups[name].append(index)
     return [group for group in groups.values() if len(group) > 1]
 
 
-def _folded(name: bytes) -> bytes:
+def _casefolded(name: bytes) -> bytes:
     text = unicodedata.normalize("NFD", os.fsdecode(name)).casefold()
     return os.fsencode(unicodedata.normalize("NFC", text))

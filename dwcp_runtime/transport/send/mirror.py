@@ -6,49 +6,56 @@ import stat
 from collections.abc import Sequence
 
 from dwcp_runtime.transport import removal
-from dwcp_runtime.transport.query.client import Asker
-from dwcp_runtime.transport.removal import Plan, Sent
+from dwcp_runtime.transport.query.client import QueryClient
+from dwcp_runtime.transport.removal import RemovalPlan, SentDirectory
 from dwcp_runtime.transport.send.filters import Filters
-from dwcp_runtime.transport.send.listing import Folder, Source, is_here
+from dwcp_runtime.transport.send.listing import LocalDirectory, SourcePath, exists_locally
 
 
-class Mirror:
+class MirrorPlanner:
     """Looks at folders at the receiver, each after those that it is in."""
 
-    def __init__(self, asker: Asker, sources: Sequence[Source], filters: Filters, *, follows: bool) -> None:
-        self._asker = asker
+    def __init__(
+        self,
+        query_client: QueryClient,
+        sources: Sequence[SourcePath],
+        filters: Filters,
+        *,
+        follows_symlinks: bool,
+    ) -> None:
+        self._query_client = query_client
         self._sources = sources
         self._filters = filters
-        self._follows = follows
-        self._elsewhere: set[str] = set()
+        self._follows_symlinks = follows_symlinks
+        self._shadowed: set[str] = set()
 
-    async def plan(self, folders: Sequence[Folder]) -> Plan:
+    async def plan(self, directories: Sequence[LocalDirectory]) -> RemovalPlan:
         """See `removal.plan`. DwcpError."""
-        sent: dict[str, Sent] = {}
-        for folder in folders:
+        sent: dict[str, SentDirectory] = {}
+        for directory in directories:
             # Of one that couldn't be read, or that is new there, nothing can be too much.
-            if folder.is_read and not folder.is_same and not folder.is_absent:
-                members = sent.setdefault(folder.name, Sent(folder.below, {})).members
-                members.update({name: stat.S_ISDIR(status.st_mode) for name, status, _ in folder.members})
+            if directory.is_readable and not directory.is_unchanged and not directory.is_absent:
+                members = sent.setdefault(directory.name, SentDirectory(directory.filter_prefix, {})).members
+                members.update({name: stat.S_ISDIR(status.st_mode) for name, status, _ in directory.members})
         if not sent:
-            return Plan()
-        listed = (await self._asker.ask("list", list(sent))).entries
-        there = removal.members(listed)
-        inner = [
+            return RemovalPlan()
+        listed = (await self._query_client.query("list", list(sent))).entries
+        remote = removal.group_by_directory(listed)
+        subdirectories = [
             name
             for name, mode, path, _ in removal.candidates(
-                sent, there, set(self._elsewhere), follows=self._follows
+                sent, remote, set(self._shadowed), follows_symlinks=self._follows_symlinks
             )
-            if stat.S_ISDIR(mode) and not self._filters.excludes(path, is_folder=True)
+            if stat.S_ISDIR(mode) and not self._filters.excludes(path, is_directory=True)
         ]
-        if inner:
-            listed += (await self._asker.ask("list", inner, deep=True)).entries
-            there = removal.members(listed)
+        if subdirectories:
+            listed += (await self._query_client.query("list", subdirectories, deep=True)).entries
+            remote = removal.group_by_directory(listed)
         return removal.plan(
             sent,
-            there,
+            remote,
             self._filters,
-            elsewhere=self._elsewhere,
-            follows=self._follows,
-            is_here=lambda name: is_here(name, self._sources, self._filters),
+            shadowed=self._shadowed,
+            follows_symlinks=self._follows_symlinks,
+            exists_locally=lambda name: exists_locally(name, self._sources, self._filters),
         )

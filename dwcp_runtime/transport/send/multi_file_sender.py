@@ -13,23 +13,41 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from dwcp_runtime.encoding.block_digest import digest
-from dwcp_runtime.transport.bundle import LARGE_BYTES, Content, Entry, unsayable
+from dwcp_runtime.transport.bundle import LARGE_BYTES, ContentMode, Entry, substitute_name
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.progress import Progress
-from dwcp_runtime.transport.query.client import Asker
-from dwcp_runtime.transport.removal import Plan, Tree, is_below
-from dwcp_runtime.transport.send.batch_prefetcher import LookAhead
-from dwcp_runtime.transport.send.bundle_sender import BundleSender, Item
+from dwcp_runtime.transport.query.client import QueryClient
+from dwcp_runtime.transport.removal import RemovalPlan, Tree, is_below
+from dwcp_runtime.transport.send.batch_prefetcher import BatchPrefetcher
+from dwcp_runtime.transport.send.bundle_sender import BundleItem, BundleSender
 from dwcp_runtime.transport.send.changes import Change
-from dwcp_runtime.transport.send.combined_progress import JointProgress
+from dwcp_runtime.transport.send.combined_progress import CombinedProgress
 from dwcp_runtime.transport.send.comparison import Comparison
-from dwcp_runtime.transport.send.file_content import AHEAD, content_digest, content_of, read_ahead
+from dwcp_runtime.transport.send.file_content import (
+    READ_AHEAD_FILES,
+    content_digest,
+    read_ahead,
+    read_small_file,
+)
 from dwcp_runtime.transport.send.filters import Filters
-from dwcp_runtime.transport.send.listing import Folder, Found, Left, Listing, Portion, Source, names_alike
-from dwcp_runtime.transport.send.mirror import Mirror
+from dwcp_runtime.transport.send.listing import (
+    Batch,
+    Listing,
+    LocalDirectory,
+    LocalEntry,
+    SkippedEntry,
+    SourcePath,
+    colliding_names,
+)
+from dwcp_runtime.transport.send.mirror import MirrorPlanner
 from dwcp_runtime.transport.send.request import SendRequest
-from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, LacksError, NoBundlesError
+from dwcp_runtime.transport.wire.errors import (
+    BundlesUnsupportedError,
+    DwcpError,
+    ErrorCode,
+    UnsupportedByPeerError,
+)
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
 
@@ -38,18 +56,18 @@ T = TypeVar("T")
 BUNDLE_BYTES: Final = 32 << 20
 """Bytes of files in one bundle, which lies in memory; the last file may go beyond."""
 
-LARGE_AT_A_TIME: Final = 4
+MAX_CONCURRENT_LARGE_FILES: Final = 4
 """Large files that are sent at a time: each spends a few round trips on its beginning and end."""
 
-_ONE_FILE: Final = frozenset(
+_PER_FILE_ERRORS: Final = frozenset(
     {ErrorCode.SOURCE_CHANGED, ErrorCode.BAD_NAME, ErrorCode.LIMIT, ErrorCode.IO, ErrorCode.ROOT_MISMATCH}
 )
 """Errors that concern a single file: the others go on."""
 
-_OLDER: Final = "the receiver runs an older version that accepts only regular files"
+_OLD_RECEIVER: Final = "the receiver runs an older version that accepts only regular files"
 
 
-class ManySender:
+class MultiFileSender:
     """Sends `sources`, paths with their names at the receiver. `request` says how, and what to call all of
     it. `run` may be called once. What didn't get there is in `left`.
 
@@ -73,34 +91,39 @@ class ManySender:
         archive: bool,
         checksum: bool = False,
         filters: Filters | None = None,
-        dry: bool = False,
-        lists: bool = True,
-        deletes: int | None = None,
+        dry_run: bool = False,
+        list_changes: bool = True,
+        max_deletes: int | None = None,
         dial: Dial,
     ) -> None:
         self._request = request
-        self._sources = [Source.typed(*each) for each in sources]
-        self._dry = dry
-        self._deletes = deletes
+        self._sources = [SourcePath.from_argument(*each) for each in sources]
+        self._dry_run = dry_run
+        self._max_deletes = max_deletes
         filters = filters or Filters()
-        self._listing = Listing(archive=archive, filters=filters, within=request.within)
+        self._listing = Listing(archive=archive, filters=filters, served_root=request.served_root)
         self._lifetime = Lifetime()
-        self._joint = JointProgress(name=request.name, peer=request.peer)
+        self._progress = CombinedProgress(name=request.name, peer=request.peer)
         self._bundles = BundleSender(
-            request, self._listing, dry=dry, lists=lists, dial=dial, joint=self._joint
+            request,
+            self._listing,
+            dry_run=dry_run,
+            list_changes=list_changes,
+            dial=dial,
+            progress=self._progress,
         )
-        self._comparison = Comparison(self._listing, self._bundles, self._joint, checksum=checksum)
-        self._asker = Asker(dial=dial, peer=request.peer, patience=request.patience)
-        self._mirror = Mirror(self._asker, self._sources, filters, follows=not archive)
-        self._disk = asyncio.Lock()
-        self._removal = Plan()
-        self._barred: set[bytes] = set()
+        self._comparison = Comparison(self._listing, self._bundles, self._progress, checksum=checksum)
+        self._query_client = QueryClient(dial=dial, peer=request.peer, retry_timeout=request.retry_timeout)
+        self._mirror = MirrorPlanner(self._query_client, self._sources, filters, follows_symlinks=not archive)
+        self._disk_lock = asyncio.Lock()
+        self._removal = RemovalPlan()
+        self._blocked: set[bytes] = set()
         """Names for which there is no room yet, or never, since something else is there."""
-        self._mirrored: dict[str, Found] = {}
+        self._mirrored: dict[str, LocalEntry] = {}
         """Folders in which something is to be removed, and those around: their attributes come last."""
         self._sending: asyncio.Task[None] | None = None
         """The last bundle: the next one is read meanwhile."""
-        self._alike: list[Found] = []
+        self._colliding: list[LocalEntry] = []
         """Files whose names some file systems take for those of others."""
         self._one_by_one = False
         """Whether the receiver doesn't know bundles."""
@@ -129,13 +152,13 @@ class ManySender:
         return self._bundles.changes
 
     @property
-    def left_behind(self) -> dict[str, int]:
+    def dropped_metadata(self) -> dict[str, int]:
         """What an archive doesn't carry, by kind, and of how many files."""
-        return dict(sorted(self._listing.left_behind.items()))
+        return dict(sorted(self._listing.dropped_metadata.items()))
 
     @property
-    def left(self) -> list[Left]:
-        return [*self._listing.left, *self._bundles.left]
+    def skipped(self) -> list[SkippedEntry]:
+        return [*self._listing.skipped, *self._bundles.skipped]
 
     async def run(self) -> Progress:
         """To the end. The outcome is in the progress and in `left`; raises CancelledError only."""
@@ -145,323 +168,336 @@ class ManySender:
     async def _run(self) -> None:
         try:
             await self._send_all(self._sources)
-            if self._deletes is not None:
-                await self._remove(self._removal.limited(self._deletes))
-            await self._sent()
+            if self._max_deletes is not None:
+                await self._remove(self._removal.limited(self._max_deletes))
+            await self._wait_for_bundle()
         finally:
             if self._sending is not None:
                 self._sending.cancel()
                 await asyncio.gather(self._sending, return_exceptions=True)
-        if self._listing.is_empty and self.left:
+        if self._listing.is_empty and self.skipped:
             raise DwcpError(ErrorCode.IO, "nothing could be sent")
-        if not self._dry:
-            for each in await self._comparison.displaced(self._alike):
-                self._bundles.leave(
-                    each.path,
+        if not self._dry_run:
+            for local in await self._comparison.find_overwritten(self._colliding):
+                self._bundles.skip(
+                    local.path,
                     "the name collides with another file at the receiver, which ignores case or accents",
                 )
 
-    async def _send_all(self, sources: Iterable[Source]) -> None:
+    async def _send_all(self, sources: Iterable[SourcePath]) -> None:
         """While one portion is sent, the receiver compares the next one, and others are looked for here."""
-        portions = self._listing.portions(sources)
-        ahead = LookAhead(lambda: self._on_disk(next, portions, None))
-        comparing = asyncio.ensure_future(self._compared(ahead))
+        batches = self._listing.batches(sources)
+        prefetcher = BatchPrefetcher(lambda: self._run_disk_work(next, batches, None))
+        comparing = asyncio.ensure_future(self._next_compared_batch(prefetcher))
         try:
-            while (portion := await comparing) is not None:
-                comparing = asyncio.ensure_future(self._compared(ahead))
-                await self._send_portion(portion)
+            while (batch := await comparing) is not None:
+                comparing = asyncio.ensure_future(self._next_compared_batch(prefetcher))
+                await self._send_batch(batch)
         finally:
             comparing.cancel()
-            await asyncio.gather(comparing, ahead.close(), return_exceptions=True)
+            await asyncio.gather(comparing, prefetcher.close(), return_exceptions=True)
 
-    async def _compared(self, ahead: LookAhead) -> Portion | None:
+    async def _next_compared_batch(self, prefetcher: BatchPrefetcher) -> Batch | None:
         """What is to be sent next. Each step takes round trips, so where little has changed, several portions
         are asked about at once, and what is left of them goes together."""
-        portion = await ahead.next()
-        if portion is None:
+        batch = await prefetcher.next()
+        if batch is None:
             return None
-        joined, others = Portion(), list[Folder]()
-        while portion is not None:
-            self._joint.size = self._listing.size
+        joined, changed = Batch(), list[LocalDirectory]()
+        while batch is not None:
+            self._progress.size = self._listing.size
             if not self._one_by_one:
                 try:
-                    others += await self._comparison.folders(portion)
-                except NoBundlesError:
+                    changed += await self._comparison.compare_directories(batch)
+                except BundlesUnsupportedError:
                     self._one_by_one = True
-            joined.join(portion)
-            portion = None if joined.is_full else await ahead.next(all_found=True)
-        await self._comparison.members(others)
+            joined.merge(batch)
+            batch = None if joined.is_full else await prefetcher.next(merge_ready=True)
+        await self._comparison.compare_members(changed)
         return joined
 
-    async def _on_disk(self, work: Callable[..., T], *given: Any) -> T:
+    async def _run_disk_work(self, work: Callable[..., T], *args: Any) -> T:
         """Look for files or read them in a thread, one at a time: two would hand Python's lock to and fro at
         each file, which takes longer than to wait."""
-        async with self._disk:
-            return await asyncio.to_thread(work, *given)
+        async with self._disk_lock:
+            return await asyncio.to_thread(work, *args)
 
-    async def _send_portion(self, portion: Portion) -> None:
+    async def _send_batch(self, batch: Batch) -> None:
         if not self._one_by_one:
             try:
-                await self._send_changes(portion)
-            except NoBundlesError:
+                await self._send_changes(batch)
+            except BundlesUnsupportedError:
                 self._one_by_one = True
         if self._one_by_one:
-            await self._send_one_by_one(portion)
-        elif self._listing.archive and not self._bundles.knows_trees:
-            self._listing.leave_extended(portion)
-        for folder in portion.folders:
+            await self._send_one_by_one(batch)
+        elif self._listing.archive and not self._bundles.supports_trees:
+            self._listing.record_dropped_attributes(batch)
+        for directory in batch.directories:
             # Those that they are in stay known.
-            folder.members = []
+            directory.members = []
 
-    async def _send_changes(self, portion: Portion) -> None:
-        found = self._listing.expand(portion)
-        if self._deletes is not None:
-            await self._plan_removal(portion)
-        if self._barred:
-            found = [each for each in found if not is_below(each.entry.name, self._barred)]
-        lacking = await self._comparison.lacking(found)
-        self._alike += _alike([each for each in found if each.entry.is_file])
-        if linked := [] if self._dry else [each for each in lacking if each[0].linked]:
-            await self._send_contents([each for each in lacking if not each[0].linked])
-            lacking = await self._link(linked)
-        await self._send_contents(lacking, portion.ended)
+    async def _send_changes(self, batch: Batch) -> None:
+        entries = self._listing.expand(batch)
+        if self._max_deletes is not None:
+            await self._plan_removal(batch)
+        if self._blocked:
+            entries = [each for each in entries if not is_below(each.entry.name, self._blocked)]
+        missing = await self._comparison.find_missing(entries)
+        self._colliding += _possibly_colliding([each for each in entries if each.entry.is_file])
+        if linked := [] if self._dry_run else [each for each in missing if each[0].hard_link_to]:
+            await self._send_contents([each for each in missing if not each[0].hard_link_to])
+            missing = await self._link(linked)
+        await self._send_contents(missing, batch.completed)
 
     async def _send_contents(
-        self, lacking: Sequence[tuple[Found, bytes]], ended: Sequence[Folder] = ()
+        self, missing: Sequence[tuple[LocalEntry, bytes]], completed: Sequence[LocalDirectory] = ()
     ) -> None:
         """Send files, each with the digest that the receiver told, and give folders that have `ended` their
         attributes."""
-        large = [each for each, _ in lacking if each.entry.size >= LARGE_BYTES]
-        if self._dry:
-            for place in await self._comparison.others(large):
-                self._bundles.note(large[place].entry.name, Change.CONTENT)
-        last = [] if self._dry else await self._send_each(large)
-        small = deque([(each, known) for each, known in lacking if each.entry.size < LARGE_BYTES])
+        large = [each for each, _ in missing if each.entry.size >= LARGE_BYTES]
+        if self._dry_run:
+            for index in await self._comparison.find_different_content(large):
+                self._bundles.record_change(large[index].entry.name, Change.CONTENT)
+        last = [] if self._dry_run else await self._send_separately(large)
+        small = deque(
+            [(each, remote_digest) for each, remote_digest in missing if each.entry.size < LARGE_BYTES]
+        )
         items = await self._next_bundle(small)
         while small:
             # Files are read while others are sent.
-            await self._send_soon(items)
+            await self._start_bundles(items)
             items = await self._next_bundle(small)
-        last += [each for folder in ended if (each := self._to_correct(folder))]
-        await self._send_soon([*items, *((each, b"") for each in last)])
+        last += [each for directory in completed if (each := self._entry_to_restore(directory))]
+        await self._start_bundles([*items, *((each, b"") for each in last)])
 
-    async def _link(self, files: Sequence[tuple[Found, bytes]]) -> list[tuple[Found, bytes]]:
+    async def _link(self, files: Sequence[tuple[LocalEntry, bytes]]) -> list[tuple[LocalEntry, bytes]]:
         """Have files made that are others under another name. Those whose content has to be sent."""
-        await self._sent()
-        lacking: list[tuple[Found, bytes]] = []
+        await self._wait_for_bundle()
+        missing: list[tuple[LocalEntry, bytes]] = []
         for first in range(0, len(files), MAX_BUNDLED):
-            some = files[first : first + MAX_BUNDLED]
-            places = await self._bundles.link([each for each, _ in some])
-            lacking += [some[place] for place in places]
-            for place in set(range(len(some))).difference(places):
-                found, known = some[place]
-                self._joint.note_sent(found.entry.size)
-                if not known or content_digest(found.path, found.entry.size, follow=False) != known.hex():
-                    self._bundles.note(found.entry.name, Change.CONTENT)
-        return lacking
+            chunk = files[first : first + MAX_BUNDLED]
+            indices = await self._bundles.link([each for each, _ in chunk])
+            missing += [chunk[index] for index in indices]
+            for index in set(range(len(chunk))).difference(indices):
+                local, remote_digest = chunk[index]
+                self._progress.record_sent(local.entry.size)
+                if (
+                    not remote_digest
+                    or content_digest(local.path, local.entry.size, follow=False) != remote_digest.hex()
+                ):
+                    self._bundles.record_change(local.entry.name, Change.CONTENT)
+        return missing
 
-    def _to_correct(self, folder: Folder) -> Found | None:
+    def _entry_to_restore(self, directory: LocalDirectory) -> LocalEntry | None:
         """What gives a folder its attributes again. None where nothing has changed them."""
-        found = folder.found
-        if found is None or not self._listing.archive or folder.name in self._mirrored:
+        local = directory.local_entry
+        if local is None or not self._listing.archive or directory.name in self._mirrored:
             return None
-        is_touched = found.entry.name in self._bundles.touched or not self._bundles.knows_trees
-        self._bundles.touched.discard(found.entry.name)
-        return found if is_touched or found.entry.mode & 0o700 != 0o700 else None
+        is_touched = local.entry.name in self._bundles.touched or not self._bundles.supports_trees
+        self._bundles.touched.discard(local.entry.name)
+        return local if is_touched or local.entry.mode & 0o700 != 0o700 else None
 
-    async def _send_soon(self, items: Sequence[Item]) -> None:
+    async def _start_bundles(self, items: Sequence[BundleItem]) -> None:
         """Begin to send bundles, each once the one before is there."""
         for first in range(0, len(items), MAX_BUNDLED):
-            await self._sent()
+            await self._wait_for_bundle()
             self._sending = asyncio.ensure_future(self._send_bundle(items[first : first + MAX_BUNDLED]))
 
-    async def _sent(self) -> None:
+    async def _wait_for_bundle(self) -> None:
         if self._sending is not None:
             await self._sending
 
-    async def _plan_removal(self, portion: Portion) -> None:
+    async def _plan_removal(self, batch: Batch) -> None:
         """Note what is to be removed in these folders, and what has to wait for that."""
-        found = await self._mirror.plan(portion.folders)
-        self._removal.add(found)
-        self._barred |= {
-            os.fsencode(name) for name in (*found.refused, *(each.name for each in found.before))
-        }
-        inside = {each.name.rpartition("/")[0] for each in (*found.before, *found.after)}
-        for folder in portion.folders:
-            if folder.name in inside and folder.found:
-                around = [*folder.found.around(), folder.found]
-                self._mirrored |= {os.fsdecode(each.entry.name): each for each in around}
+        plan = await self._mirror.plan(batch.directories)
+        self._removal.add(plan)
+        self._blocked |= {os.fsencode(name) for name in (*plan.refused, *(each.name for each in plan.before))}
+        inside = {each.name.rpartition("/")[0] for each in (*plan.before, *plan.after)}
+        for directory in batch.directories:
+            if directory.name in inside and directory.local_entry:
+                ancestors = [*directory.local_entry.ancestors(), directory.local_entry]
+                self._mirrored |= {os.fsdecode(each.entry.name): each for each in ancestors}
 
-    async def _remove(self, removal: Plan) -> None:
+    async def _remove(self, removal: RemovalPlan) -> None:
         """Remove what only the receiver has, and send what something there was in the way of."""
         if removal.reason:
-            self._bundles.leave("--delete", removal.reason)
+            self._bundles.skip("--delete", removal.reason)
         self._bundles.changes.removed |= {os.fsencode(each) for each in removal.names}
         refused = removal.refused | dict(await self._remove_trees(removal.before))
         for name, reason in refused.items():
-            self._bundles.leave(name, reason)
-        self._barred = {os.fsencode(name) for name in refused}
+            self._bundles.skip(name, reason)
+        self._blocked = {os.fsencode(name) for name in refused}
         waiting = [
-            inner
+            descendant
             for tree in removal.before
             if tree.name not in refused
             for source in self._sources
-            if (inner := source.inner(tree.name)) is not None and os.path.lexists(inner.path)
+            if (descendant := source.descendant(tree.name)) is not None and os.path.lexists(descendant.path)
         ]
         files, size = self._listing.files, self._listing.size
-        if self._dry:
-            for portion in self._listing.portions(waiting):
-                for each in self._listing.expand(portion):
+        if self._dry_run:
+            for batch in self._listing.batches(waiting):
+                for each in self._listing.expand(batch):
                     change = Change.CONTENT if each.entry.is_file else Change.NEW
-                    self._bundles.note(each.entry.name, change)
+                    self._bundles.record_change(each.entry.name, change)
         else:
             await self._send_all(waiting)
         # They were counted before.
         self._listing.files, self._listing.size = files, size
-        self._joint.size = size
-        await self._sent()
+        self._progress.size = size
+        await self._wait_for_bundle()
         for name, reason in await self._remove_trees(removal.after):
-            self._bundles.leave(name, reason)
+            self._bundles.skip(name, reason)
         if self._listing.archive:
-            await self._send_soon([(each, b"") for each in self._mirrored.values()])
+            await self._start_bundles([(each, b"") for each in self._mirrored.values()])
 
     async def _remove_trees(self, trees: Sequence[Tree]) -> list[tuple[str, str]]:
         """What wasn't removed, and why."""
-        if self._dry or not trees:
+        if self._dry_run or not trees:
             return []
-        refused = (await self._asker.remove(trees)).refused
+        refused = (await self._query_client.remove(trees)).refused
         names = {name for name, _ in refused}
-        tops = {os.fsencode(tree.name) for tree in trees if tree.name in names}
+        roots = {os.fsencode(tree.name) for tree in trees if tree.name in names}
         changes = self._bundles.changes
-        changes.removed = {name for name in changes.removed if not is_below(name, tops)}
+        changes.removed = {name for name in changes.removed if not is_below(name, roots)}
         return refused
 
-    async def _next_bundle(self, small: deque[tuple[Found, bytes]]) -> list[Item]:
+    async def _next_bundle(self, small: deque[tuple[LocalEntry, bytes]]) -> list[BundleItem]:
         """The files of the next bundle, taken from `small`, where each has the digest that the receiver told.
         Those whose content it has go without that, for their attributes."""
-        items, same = await self._on_disk(self._read_bundle, small)
-        self._comparison.note_unchanged(same)
-        for found, _ in items:
-            if found.entry.content is Content.HERE:
-                self._bundles.note(found.entry.name, Change.CONTENT)
+        items, unchanged_sizes = await self._run_disk_work(self._read_bundle, small)
+        self._comparison.record_unchanged(unchanged_sizes)
+        for local, _ in items:
+            if local.entry.content is ContentMode.INLINE:
+                self._bundles.record_change(local.entry.name, Change.CONTENT)
         return items
 
-    def _read_bundle(self, small: deque[tuple[Found, bytes]]) -> tuple[list[Item], list[int]]:
+    def _read_bundle(self, small: deque[tuple[LocalEntry, bytes]]) -> tuple[list[BundleItem], list[int]]:
         """The same, with the sizes of the files that the receiver has."""
-        items: list[Item] = []
-        same: list[int] = []
+        items: list[BundleItem] = []
+        unchanged_sizes: list[int] = []
         size, ahead, follow = 0, 0, not self._listing.archive
         while small and size < BUNDLE_BYTES and len(items) < MAX_BUNDLED:
             if not ahead:
-                read_ahead((each.path for each, _ in islice(small, AHEAD)), follow=follow)
-            ahead = (ahead + 1) % AHEAD
-            found, known = small.popleft()
+                read_ahead((each.path for each, _ in islice(small, READ_AHEAD_FILES)), follow=follow)
+            ahead = (ahead + 1) % READ_AHEAD_FILES
+            local, remote_digest = small.popleft()
             try:
-                status, content = content_of(found.path, follow=follow, within=self._request.within)
+                status, content = read_small_file(
+                    local.path, follow=follow, served_root=self._request.served_root
+                )
             except OSError as error:
-                self._bundles.leave(found.path, (error.strerror or str(error)).lower())
+                self._bundles.skip(local.path, (error.strerror or str(error)).lower())
                 continue
-            is_there, length = bool(known) and digest(memoryview(content)) == known, len(content)
-            if is_there:
-                same.append(length)
+            is_present, length = (
+                bool(remote_digest) and digest(memoryview(content)) == remote_digest,
+                len(content),
+            )
+            if is_present:
+                unchanged_sizes.append(length)
                 if not self._listing.archive:
                     continue
                 content = b""
-            kind = Content.THERE if is_there else Content.HERE
+            kind = ContentMode.PRESENT if is_present else ContentMode.INLINE
             entry = (
-                found.entry.with_status(status, kind)
+                local.entry.with_status(status, kind)
                 if self._listing.archive
-                else found.entry._replace(size=length, content=kind)
+                else local.entry._replace(size=length, content=kind)
             )
-            items.append((found.sent_as(entry), content))
+            items.append((local.with_entry(entry), content))
             size += len(content)
-        return items, same
+        return items, unchanged_sizes
 
-    async def _send_bundle(self, items: Sequence[Item]) -> None:
-        if self._dry:
+    async def _send_bundle(self, items: Sequence[BundleItem]) -> None:
+        if self._dry_run:
             return
-        for index, outcome, _ in await self._bundles.send(items, carries=True):
+        for index, outcome, _ in await self._bundles.send(items, carries_content=True):
             if outcome is not Outcome.REFUSED:
-                self._bundles.leave(
+                self._bundles.skip(
                     items[index][0].path,
                     "the file was modified at the receiver during the transfer; send it again",
                 )
-        self._joint.note_sent(sum(len(content) for _, content in items))
+        self._progress.record_sent(sum(len(content) for _, content in items))
 
-    async def _send_each(self, files: Sequence[Found]) -> list[Found]:
+    async def _send_separately(self, files: Sequence[LocalEntry]) -> list[LocalEntry]:
         """Send files as transfers of their own. Those with which something is still to be done there."""
-        if self._request.rate_limit or self._request.rate_now():
-            await self._sent()
+        if self._request.rate_limit or self._request.current_rate_limit():
+            await self._wait_for_bundle()
         # What the user limits is limited for all of them together.
         low, high = self._request.streams
-        at_a_time = (
+        concurrency = (
             1
-            if self._request.rate_limit or self._request.rate_now()
-            else max(1, min(LARGE_AT_A_TIME, len(files), high))
+            if self._request.rate_limit or self._request.current_rate_limit()
+            else max(1, min(MAX_CONCURRENT_LARGE_FILES, len(files), high))
         )
-        request = replace(self._request, streams=(max(1, low // at_a_time), high // at_a_time))
-        turns = asyncio.Semaphore(at_a_time)
+        request = replace(self._request, streams=(max(1, low // concurrency), high // concurrency))
+        slots = asyncio.Semaphore(concurrency)
         async with asyncio.TaskGroup() as group:
-            sending = [group.create_task(self._send_large(found, request, turns)) for found in files]
+            sending = [group.create_task(self._send_large(local, request, slots)) for local in files]
         entries = [task.result() for task in sending]
-        return [found.sent_as(entry) for found, entry in zip(files, entries, strict=True) if entry]
+        return [local.with_entry(entry) for local, entry in zip(files, entries, strict=True) if entry]
 
-    async def _send_large(self, found: Found, request: SendRequest, turns: asyncio.Semaphore) -> Entry | None:
+    async def _send_large(
+        self, local: LocalEntry, request: SendRequest, slots: asyncio.Semaphore
+    ) -> Entry | None:
         """Send one of them. What is still to be done with it, as an entry of a bundle."""
-        entry = found.entry
+        entry = local.entry
         name = os.fsdecode(entry.name)
-        is_sayable = name.isprintable()
-        if not is_sayable:
-            name = unsayable(entry.name).decode()
-        async with turns:
-            sender = await self._bundles.run(replace(request, path=Path(found.path), name=name), carries=True)
+        is_printable = name.isprintable()
+        if not is_printable:
+            name = substitute_name(entry.name).decode()
+        async with slots:
+            sender = await self._bundles.run(
+                replace(request, path=Path(local.path), name=name), carries_content=True
+            )
         if (error := sender.error) is not None:
-            if error.code in _ONE_FILE:
-                self._bundles.leave(found.path, error.told)
+            if error.code in _PER_FILE_ERRORS:
+                self._bundles.skip(local.path, error.display_message)
                 return None
             raise error
-        self._joint.note_sent(entry.size)
+        self._progress.record_sent(entry.size)
         if sender.progress().wire or not entry.size:
-            self._bundles.note(entry.name, Change.CONTENT)
+            self._bundles.record_change(entry.name, Change.CONTENT)
         else:
             self._comparison.unchanged += 1
         if self._listing.archive and sender.status is not None:
             # It may have changed since it was listed.
             entry = entry.with_status(sender.status, entry.content)
-        if not is_sayable:
-            return entry._replace(content=Content.THERE, link=os.fsencode(name))
-        return entry._replace(content=Content.THERE) if self._listing.archive else None
+        if not is_printable:
+            return entry._replace(content=ContentMode.PRESENT, link=os.fsencode(name))
+        return entry._replace(content=ContentMode.PRESENT) if self._listing.archive else None
 
-    async def _send_one_by_one(self, portion: Portion) -> None:
+    async def _send_one_by_one(self, batch: Batch) -> None:
         """To a receiver that doesn't know bundles."""
         if self._listing.archive:
-            self._bundles.leave("--archive", f"{_OLDER}, without their timestamps and owners")
-        if self._dry or self._deletes is not None:
-            raise LacksError(
+            self._bundles.skip("--archive", f"{_OLD_RECEIVER}, without their timestamps and owners")
+        if self._dry_run or self._max_deletes is not None:
+            raise UnsupportedByPeerError(
                 ErrorCode.VERSION,
-                f"{_OLDER} and supports neither --dry-run nor --delete; upgrade NovaCron there",
+                f"{_OLD_RECEIVER} and supports neither --dry-run nor --delete; upgrade NovaCron there",
             )
-        everything = self._listing.expand(portion)
-        for found in everything:
-            is_full = found.entry.is_folder and found.folder and found.folder.members
-            if not found.entry.is_file and not is_full:
-                self._bundles.leave(found.path, _OLDER)
-        for found in await self._send_each([each for each in everything if each.entry.is_file]):
-            if found.entry.link:
-                self._bundles.leave(
-                    found.path, f"{_OLDER}; the file was stored there as {os.fsdecode(found.entry.link)}"
+        everything = self._listing.expand(batch)
+        for local in everything:
+            has_members = local.entry.is_directory and local.directory and local.directory.members
+            if not local.entry.is_file and not has_members:
+                self._bundles.skip(local.path, _OLD_RECEIVER)
+        for local in await self._send_separately([each for each in everything if each.entry.is_file]):
+            if local.entry.link:
+                self._bundles.skip(
+                    local.path,
+                    f"{_OLD_RECEIVER}; the file was stored there as {os.fsdecode(local.entry.link)}",
                 )
 
     def progress(self) -> Progress:
-        found = self._joint.now(self._lifetime.elapsed)
-        return replace(found, **self._lifetime.fields()) if self._lifetime.ended else found
+        combined = self._progress.snapshot(self._lifetime.elapsed)
+        return replace(combined, **self._lifetime.progress_fields()) if self._lifetime.ended else combined
 
 
-def _alike(files: Sequence[Found]) -> list[Found]:
+def _possibly_colliding(files: Sequence[LocalEntry]) -> list[LocalEntry]:
     """Those whose names some file systems may take for those of others."""
-    places = {place for group in names_alike(each.entry.name for each in files) for place in group}
+    indices = {index for group in colliding_names(each.entry.name for each in files) for index in group}
     return [
         each
-        for place, each in enumerate(files)
-        if place in places or (each.folder is not None and each.folder.is_alike)
+        for index, each in enumerate(files)
+        if index in indices or (each.directory is not None and each.directory.may_collide)
     ]

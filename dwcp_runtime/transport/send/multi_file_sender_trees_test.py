@@ -11,43 +11,43 @@ import pytest
 from dwcp_runtime.transport import owners
 from dwcp_runtime.transport.bundle import LARGE_BYTES
 from dwcp_runtime.transport.progress import State
-from dwcp_runtime.transport.query.server import AskServer
+from dwcp_runtime.transport.query.server import QueryServer
 from dwcp_runtime.transport.receive.target_file import TargetFile
 from dwcp_runtime.transport.send import bundle_sender, comparison, listing
 from dwcp_runtime.transport.send.changes import Change
 from dwcp_runtime.transport.send.comparison import Comparison
-from dwcp_runtime.transport.send.file_source import Source
-from dwcp_runtime.transport.send.filters import Filters, rules
-from dwcp_runtime.transport.send.multi_file_sender import ManySender
-from dwcp_runtime.transport.send.multi_file_sender_test import many
+from dwcp_runtime.transport.send.file_source import FileSource
+from dwcp_runtime.transport.send.filters import Filters, parse_rules
+from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
+from dwcp_runtime.transport.send.multi_file_sender_test import make_sender
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from tests.fakes.transfer_ends import image, receiving
 
-OLD = Offer(capabilities=ALL & ~Capability.TREES)
+OFFER_WITHOUT_TREES = Offer(capabilities=ALL & ~Capability.TREES)
 
 
 @pytest.fixture
-def folder(tmp_path):
-    here = tmp_path / "here"
+def source_tree(tmp_path):
+    source_dir = tmp_path / "here"
     for name in "abc":
-        (here / name / "in").mkdir(parents=True)
+        (source_dir / name / "in").mkdir(parents=True)
         for number in range(5):
-            image(here / name / "in" / f"{number}", 100 + number, seed=number)
-    image(here / "b/large", LARGE_BYTES + 1)
-    (here / "link").symlink_to("a")
-    return here
+            image(source_dir / name / "in" / f"{number}", 100 + number, seed=number)
+    image(source_dir / "b/large", LARGE_BYTES + 1)
+    (source_dir / "link").symlink_to("a")
+    return source_dir
 
 
-async def sent(ends, folder, *, archive=True, **options):
-    ends.receiver.on_ask = AskServer(ends.folder).serve
-    sender = many(ends, folder, archive=archive, **options)
+async def send_tree(ends, directory, *, archive=True, **options):
+    ends.receiver.on_ask = QueryServer(ends.directory).serve
+    sender = make_sender(ends, directory, archive=archive, **options)
     progress = await sender.run()
-    assert (progress.state, progress.error, sender.left) == (State.DONE, None, [])
+    assert (progress.state, progress.error, sender.skipped) == (State.DONE, None, [])
     return sender
 
 
-def tree(top):
+def tree_state(top):
     """Names, kinds, permissions, times and contents of all in a folder."""
     return {
         path.relative_to(top).as_posix(): (
@@ -61,164 +61,174 @@ def tree(top):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("archive", [False, True])
-async def test_a_dry_run_lists_what_the_real_one_does_and_changes_nothing(tmp_path, ends, folder, archive):
-    there = tmp_path / "there/there"
+async def test_dry_run_lists_the_same_changes_as_a_real_run_and_changes_nothing(
+    tmp_path, ends, source_tree, archive
+):
+    target_dir = tmp_path / "there/there"
     for _ in range(2):
-        before = tree(there) if there.exists() else {}
-        dry = await sent(ends, folder, archive=archive, dry=True, deletes=100)
-        assert (tree(there) if there.exists() else {}) == before
-        real = await sent(ends, folder, archive=archive, deletes=100)
+        before = tree_state(target_dir) if target_dir.exists() else {}
+        dry = await send_tree(ends, source_tree, archive=archive, dry_run=True, max_deletes=100)
+        assert (tree_state(target_dir) if target_dir.exists() else {}) == before
+        real = await send_tree(ends, source_tree, archive=archive, max_deletes=100)
         assert list(dry.changes) == list(real.changes) != []
-        (folder / "a/in/3").write_bytes(b"new")
-        (folder / "b/in/2").chmod(0o600)
-        image(folder / "b/large", LARGE_BYTES + 1, seed=2)
-        if (folder / "c/in").is_dir():
-            shutil.rmtree(folder / "c/in")
-        (folder / "c/in").write_bytes(b"now a file")
+        (source_tree / "a/in/3").write_bytes(b"new")
+        (source_tree / "b/in/2").chmod(0o600)
+        image(source_tree / "b/large", LARGE_BYTES + 1, seed=2)
+        if (source_tree / "c/in").is_dir():
+            shutil.rmtree(source_tree / "c/in")
+        (source_tree / "c/in").write_bytes(b"now a file")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [3, LARGE_BYTES])
 @pytest.mark.parametrize("archive", [False, True])
-async def test_a_file_that_became_a_folder_is_replaced_and_the_reverse(tmp_path, ends, folder, archive, size):
-    await sent(ends, folder, archive=archive)
-    shutil.rmtree(folder / "a/in")
-    image(folder / "a/in", size)
-    (folder / "b/large").unlink()
-    (folder / "b/large").mkdir()
-    (folder / "b/large/x").write_bytes(b"x")
-    await sent(ends, folder, archive=archive, deletes=100)
-    there = tmp_path / "there/there"
-    assert (there / "a/in").read_bytes() == (folder / "a/in").read_bytes()
-    assert (there / "b/large/x").read_bytes() == b"x"
+async def test_delete_replaces_file_with_directory_and_directory_with_file(
+    tmp_path, ends, source_tree, archive, size
+):
+    await send_tree(ends, source_tree, archive=archive)
+    shutil.rmtree(source_tree / "a/in")
+    image(source_tree / "a/in", size)
+    (source_tree / "b/large").unlink()
+    (source_tree / "b/large").mkdir()
+    (source_tree / "b/large/x").write_bytes(b"x")
+    await send_tree(ends, source_tree, archive=archive, max_deletes=100)
+    target_dir = tmp_path / "there/there"
+    assert (target_dir / "a/in").read_bytes() == (source_tree / "a/in").read_bytes()
+    assert (target_dir / "b/large/x").read_bytes() == b"x"
     assert not list((tmp_path / "there/.dwcp/incoming").glob("*.files"))
 
 
 @pytest.mark.slow
-async def test_whole_folders_are_compared_and_only_what_differs_is_asked_for(
-    tmp_path, ends, folder, monkeypatch
+async def test_directory_digests_limit_queries_to_changed_and_large_files(
+    tmp_path, ends, source_tree, monkeypatch
 ):
-    monkeypatch.setattr(comparison, "WORTH_COMPARING", 1)
-    await sent(ends, folder)
-    assert tree(tmp_path / "there/there") == tree(folder)
-    nothing = await sent(ends, folder)
-    assert (nothing.unchanged, nothing.unchanged_by_time, [*nothing.changes]) == (16, 15, [])
-    (folder / "a/in/3").write_bytes(b"new")
+    monkeypatch.setattr(comparison, "MIN_FILES_FOR_DIRECTORY_DIGESTS", 1)
+    await send_tree(ends, source_tree)
+    assert tree_state(tmp_path / "there/there") == tree_state(source_tree)
+    no_changes = await send_tree(ends, source_tree)
+    assert (no_changes.unchanged, no_changes.unchanged_by_time, [*no_changes.changes]) == (16, 15, [])
+    (source_tree / "a/in/3").write_bytes(b"new")
     (tmp_path / "there/there/c/in/4").unlink()
     (tmp_path / "there/there/b/in").chmod(0o700)
-    asked = []
-    lacking = comparison.Comparison.lacking
+    queried = []
+    find_missing = comparison.Comparison.find_missing
     monkeypatch.setattr(
-        comparison.Comparison, "lacking", lambda self, files: asked.extend(files) or lacking(self, files)
+        comparison.Comparison,
+        "find_missing",
+        lambda self, files: queried.extend(files) or find_missing(self, files),
     )
-    again = await sent(ends, folder)
+    again = await send_tree(ends, source_tree)
     assert [name for name, change in again.changes if change is Change.CONTENT] == [
         "there/a/in/3",
         "there/c/in/4",
     ]
-    names = {os.fsdecode(each.entry.name) for each in asked if each.entry.is_file}
+    names = {os.fsdecode(each.entry.name) for each in queried if each.entry.is_file}
     assert names == {"there/a/in/3", "there/c/in/4", "there/b/large"}
     assert (again.files, again.unchanged, again.unchanged_by_time) == (16, 14, 13)
-    assert tree(tmp_path / "there/there") == tree(folder)
+    assert tree_state(tmp_path / "there/there") == tree_state(source_tree)
 
 
-async def test_what_patterns_leave_out_is_not_sent(tmp_path, ends, folder):
-    filters = Filters(rules([("/here/a/", False), ("large", False), ("[1-9]", False)]))
-    await sent(ends, folder, filters=filters)
-    found = {path.name for path in (tmp_path / "there/there").rglob("*")}
-    assert found == {"b", "c", "in", "0", "link"}
+async def test_excluded_files_are_not_sent(tmp_path, ends, source_tree):
+    filters = Filters(parse_rules([("/here/a/", False), ("large", False), ("[1-9]", False)]))
+    await send_tree(ends, source_tree, filters=filters)
+    names = {path.name for path in (tmp_path / "there/there").rglob("*")}
+    assert names == {"b", "c", "in", "0", "link"}
 
 
 @pytest.mark.slow
-async def test_extended_attributes_go_along_and_are_named_for_an_older_receiver(tmp_path, folder):
-    os.setxattr(folder / "a/in/1", "user.note", b"mine")
+async def test_extended_attributes_are_preserved_or_reported_as_dropped_by_old_receiver(
+    tmp_path, source_tree
+):
+    os.setxattr(source_tree / "a/in/1", "user.note", b"mine")
     async with receiving(tmp_path / "there") as ends:
-        assert (await sent(ends, folder)).left_behind == {}
-        os.setxattr(folder / "b", "user.note", b"later")
-        await sent(ends, folder)
-        there = tmp_path / "there/there"
-        assert os.getxattr(there / "a/in/1", "user.note") == b"mine"
-        assert os.getxattr(there / "b", "user.note") == b"later"
-    async with receiving(tmp_path / "older", offer=OLD) as ends:
-        assert (await sent(ends, folder)).left_behind == {"extended attributes": 2}
-        assert tree(tmp_path / "older/there") == tree(folder)
+        assert (await send_tree(ends, source_tree)).dropped_metadata == {}
+        os.setxattr(source_tree / "b", "user.note", b"later")
+        await send_tree(ends, source_tree)
+        target_dir = tmp_path / "there/there"
+        assert os.getxattr(target_dir / "a/in/1", "user.note") == b"mine"
+        assert os.getxattr(target_dir / "b", "user.note") == b"later"
+    async with receiving(tmp_path / "older", offer=OFFER_WITHOUT_TREES) as ends:
+        assert (await send_tree(ends, source_tree)).dropped_metadata == {"extended attributes": 2}
+        assert tree_state(tmp_path / "older/there") == tree_state(source_tree)
 
 
 def acl(*, user):
     """That of a file which another user may read: acl(5), and posix_acl_xattr.h of Linux."""
     entries = [(1, 6, -1), (2, 4, user), (4, 0, -1), (16, 4, -1), (32, 0, -1)]
     return b"\2\0\0\0" + b"".join(
-        tag.to_bytes(2, "little") + rights.to_bytes(2, "little") + who.to_bytes(4, "little", signed=True)
-        for tag, rights, who in entries
+        tag.to_bytes(2, "little")
+        + permissions.to_bytes(2, "little")
+        + owner_id.to_bytes(4, "little", signed=True)
+        for tag, permissions, owner_id in entries
     )
 
 
-async def test_an_access_control_list_goes_by_name_and_is_known_again(tmp_path, ends, folder, monkeypatch):
+async def test_acl_is_mapped_by_user_name_and_unchanged_on_resend(tmp_path, ends, source_tree, monkeypatch):
     name = "system.posix_acl_access"
-    os.setxattr(folder / "a/in/1", name, acl(user=1234))
-    there = {1234: b"ada", 4321: b"ada"}
-    monkeypatch.setattr(owners, "name_of", lambda number, is_user: there.get(number, b""))
-    monkeypatch.setattr(owners, "number_of", lambda number, name, is_user: 4321 if name == b"ada" else number)
-    await sent(ends, folder)
+    os.setxattr(source_tree / "a/in/1", name, acl(user=1234))
+    user_names = {1234: b"ada", 4321: b"ada"}
+    monkeypatch.setattr(owners, "name_of", lambda number, is_user: user_names.get(number, b""))
+    monkeypatch.setattr(owners, "id_of", lambda number, name, is_user: 4321 if name == b"ada" else number)
+    await send_tree(ends, source_tree)
     assert os.getxattr(tmp_path / "there/there/a/in/1", name) == acl(user=4321)
-    assert list((await sent(ends, folder)).changes) == []
+    assert list((await send_tree(ends, source_tree)).changes) == []
 
 
 @pytest.mark.parametrize("size", [3, LARGE_BYTES])
-async def test_a_file_that_is_replaced_keeps_its_access_control_list(tmp_path, ends, size):
+async def test_replaced_file_keeps_its_acl(tmp_path, ends, size):
     name = "system.posix_acl_access"
     old = tmp_path / "there/there"
     old.write_bytes(b"old")
     os.setxattr(old, name, acl(user=1234))
     new = image(tmp_path / "new", size)
-    await sent(ends, new, archive=False)
+    await send_tree(ends, new, archive=False)
     assert old.read_bytes() == new.read_bytes()
     assert os.getxattr(old, name) == acl(user=1234)
     assert stat.S_IMODE(old.stat().st_mode) == 0o640
 
 
 @pytest.mark.slow
-async def test_a_folder_that_a_link_stood_for_arrives_whole_where_all_are_compared(
-    tmp_path, ends, folder, monkeypatch
+async def test_directory_replacing_a_symlink_arrives_complete_with_directory_digests(
+    tmp_path, ends, source_tree, monkeypatch
 ):
-    monkeypatch.setattr(comparison, "WORTH_COMPARING", 1)
-    (folder / "latest").symlink_to("a")
-    await sent(ends, folder)
-    (folder / "latest").unlink()
-    shutil.copytree(folder / "a", folder / "latest")
-    await sent(ends, folder)
-    assert tree(tmp_path / "there/there") == tree(folder)
+    monkeypatch.setattr(comparison, "MIN_FILES_FOR_DIRECTORY_DIGESTS", 1)
+    (source_tree / "latest").symlink_to("a")
+    await send_tree(ends, source_tree)
+    (source_tree / "latest").unlink()
+    shutil.copytree(source_tree / "a", source_tree / "latest")
+    await send_tree(ends, source_tree)
+    assert tree_state(tmp_path / "there/there") == tree_state(source_tree)
 
 
-async def test_what_several_paths_bring_into_one_folder_is_not_removed_as_that_of_others(
-    tmp_path, ends, folder
-):
-    ends.receiver.on_ask = AskServer(ends.folder).serve
+async def test_delete_keeps_files_from_other_sources_in_the_same_directory(tmp_path, ends, source_tree):
+    ends.receiver.on_ask = QueryServer(ends.directory).serve
     (tmp_path / "there/x/old").mkdir(parents=True)
-    sources = [(f"{folder}/a/in/", "x"), (f"{folder}/b/", "x"), (str(folder / "c/in/0"), "x/notes")]
+    sources = [
+        (f"{source_tree}/a/in/", "x"),
+        (f"{source_tree}/b/", "x"),
+        (str(source_tree / "c/in/0"), "x/notes"),
+    ]
     for _ in range(2):
-        request = SendRequest(path=folder, name="x", peer="test", patience=5.0)
-        sender = ManySender(request, sources, archive=True, deletes=100, dial=ends.dial)
+        request = SendRequest(path=source_tree, name="x", peer="test", retry_timeout=5.0)
+        sender = MultiFileSender(request, sources, archive=True, max_deletes=100, dial=ends.dial)
         assert (await sender.run()).state is State.DONE
         names = {path.name for path in (tmp_path / "there/x").iterdir()}
         assert names == {*"01234", "in", "large", "notes"}
 
 
 @pytest.mark.slow
-async def test_a_log_that_grows_all_the_time_arrives_as_it_was_and_a_mirror_goes_on(
-    tmp_path, ends, monkeypatch
-):
-    here = tmp_path / "here"
-    here.mkdir()
+async def test_growing_log_arrives_as_a_prefix_and_delete_still_runs(tmp_path, ends, monkeypatch):
+    source_dir = tmp_path / "here"
+    source_dir.mkdir()
     sizes = {"small.log": 1000, "large.log": LARGE_BYTES}
     for name, size in sizes.items():
-        image(here / name, size)
-    await sent(ends, here)
+        image(source_dir / name, size)
+    await send_tree(ends, source_dir)
     (tmp_path / "there/there/gone").touch()
-    read, settle = os.pread, Source._settle
+    read, settle = os.pread, FileSource._settle
 
     def grow(name):
-        with (here / name).open("ab") as log:
+        with (source_dir / name).open("ab") as log:
             log.write(b"more")
 
     def read_and_grow(file, size, offset):
@@ -231,138 +241,148 @@ async def test_a_log_that_grows_all_the_time_arrives_as_it_was_and_a_mirror_goes
             grow("large.log")
 
     monkeypatch.setattr(os, "pread", read_and_grow)
-    monkeypatch.setattr(Source, "_settle", settle_and_grow)
+    monkeypatch.setattr(FileSource, "_settle", settle_and_grow)
     for name in sizes:
         grow(name)
-    await sent(ends, here, deletes=10)
+    await send_tree(ends, source_dir, max_deletes=10)
     for name, size in sizes.items():
-        there = (tmp_path / "there/there" / name).read_bytes()
-        assert len(there) > size
-        assert (here / name).read_bytes().startswith(there)
+        received = (tmp_path / "there/there" / name).read_bytes()
+        assert len(received) > size
+        assert (source_dir / name).read_bytes().startswith(received)
     assert not (tmp_path / "there/there/gone").exists()
 
 
 @pytest.mark.parametrize("archive", [False, True])
-async def test_what_cannot_be_read_or_sent_stays_there_and_the_rest_is_mirrored(
-    tmp_path, ends, folder, monkeypatch, archive
+async def test_delete_keeps_unreadable_entries_and_mirrors_the_rest(
+    tmp_path, ends, source_tree, monkeypatch, archive
 ):
-    (folder / "link").unlink()
-    await sent(ends, folder, archive=archive)
-    there = tmp_path / "there/there"
+    (source_tree / "link").unlink()
+    await send_tree(ends, source_tree, archive=archive)
+    target_dir = tmp_path / "there/there"
     for name in ("a/in/gone", "b/in/gone", "c/gone"):
-        (there / name).touch()
-    read, look, writes = os.pread, os.scandir, itertools.count()
+        (target_dir / name).touch()
+    read, scandir, writes = os.pread, os.scandir, itertools.count()
 
     def rewritten(file, size, offset):
         content = read(file, size, offset)
-        (folder / "a/in/1").write_text(f"{next(writes):0200}")
+        (source_tree / "a/in/1").write_text(f"{next(writes):0200}")
         return content
 
     def denied(path):
-        if os.path.samefile(path, folder / "b/in"):  # noqa: PTH121 - it may be a descriptor
+        if os.path.samefile(path, source_tree / "b/in"):  # noqa: PTH121 - it may be a descriptor
             raise PermissionError(errno.EACCES, "Permission denied", path)
-        return look(path)
+        return scandir(path)
 
-    (folder / "a/in/1").write_text("changed")
+    (source_tree / "a/in/1").write_text("changed")
     monkeypatch.setattr(os, "pread", rewritten)
     monkeypatch.setattr(os, "scandir", denied)
-    sender = many(ends, folder, archive=archive, deletes=100)
+    sender = make_sender(ends, source_tree, archive=archive, max_deletes=100)
     assert (await sender.run()).state is State.DONE
-    assert {left.path for left in sender.left} == {str(folder / "a/in/1"), str(folder / "b/in")}
-    assert {path.name for path in (there / "b/in").iterdir()} == {*"01234", "gone"}
-    assert {path.name for path in (there / "a/in").iterdir()} == {*"01234"}
-    assert not (there / "c/gone").exists()
+    assert {skipped.path for skipped in sender.skipped} == {
+        str(source_tree / "a/in/1"),
+        str(source_tree / "b/in"),
+    }
+    assert {path.name for path in (target_dir / "b/in").iterdir()} == {*"01234", "gone"}
+    assert {path.name for path in (target_dir / "a/in").iterdir()} == {*"01234"}
+    assert not (target_dir / "c/gone").exists()
 
 
-async def test_the_next_portion_is_compared_while_one_is_sent(tmp_path, ends, folder, monkeypatch):
-    monkeypatch.setattr(listing, "PORTION", 4)
-    compare, ask, compared, met = Comparison.folders, Comparison.lacking, [], []
+async def test_next_batch_is_compared_while_one_is_sent(tmp_path, ends, source_tree, monkeypatch):
+    monkeypatch.setattr(listing, "BATCH_ENTRIES", 4)
+    compare, find_missing, compared, compared_counts = (
+        Comparison.compare_directories,
+        Comparison.find_missing,
+        [],
+        [],
+    )
 
-    async def comparing(self, portion):
-        others = await compare(self, portion)
-        compared.append(portion)
-        return others
+    async def recording_compare(self, batch):
+        changed = await compare(self, batch)
+        compared.append(batch)
+        return changed
 
-    async def asking(self, files):
-        lacking = await ask(self, files)
-        met.append(len(compared))
-        return lacking
+    async def recording_find_missing(self, files):
+        missing = await find_missing(self, files)
+        compared_counts.append(len(compared))
+        return missing
 
-    monkeypatch.setattr(Comparison, "folders", comparing)
-    monkeypatch.setattr(Comparison, "lacking", asking)
-    await sent(ends, folder, archive=True)
-    assert met[0] == 2
+    monkeypatch.setattr(Comparison, "compare_directories", recording_compare)
+    monkeypatch.setattr(Comparison, "find_missing", recording_find_missing)
+    await send_tree(ends, source_tree, archive=True)
+    assert compared_counts[0] == 2
 
 
 @pytest.mark.slow
-async def test_few_changes_in_many_portions_travel_together(tmp_path, ends, monkeypatch):
-    monkeypatch.setattr(listing, "PORTION", 100)
-    monkeypatch.setattr(comparison, "WORTH_COMPARING", 1)
-    here = tmp_path / "here"
+async def test_few_changes_across_many_batches_are_sent_in_one_bundle(tmp_path, ends, monkeypatch):
+    monkeypatch.setattr(listing, "BATCH_ENTRIES", 100)
+    monkeypatch.setattr(comparison, "MIN_FILES_FOR_DIRECTORY_DIGESTS", 1)
+    source_dir = tmp_path / "here"
     for number in range(500):
-        (here / f"{number // 20}").mkdir(parents=True, exist_ok=True)
-        (here / f"{number // 20}/{number}").write_text("old")
-    await sent(ends, here)
+        (source_dir / f"{number // 20}").mkdir(parents=True, exist_ok=True)
+        (source_dir / f"{number // 20}/{number}").write_text("old")
+    await send_tree(ends, source_dir)
     for number in (0, 200, 499):
-        (here / f"{number // 20}/{number}").write_text("newer")
+        (source_dir / f"{number // 20}/{number}").write_text("newer")
     send, carrying = bundle_sender.BundleSender.run, []
 
-    async def counted(self, request, *, carries):
-        carrying.append(carries)
-        return await send(self, request, carries=carries)
+    async def counted(self, request, *, carries_content):
+        carrying.append(carries_content)
+        return await send(self, request, carries_content=carries_content)
 
     monkeypatch.setattr(bundle_sender.BundleSender, "run", counted)
-    again = await sent(ends, here)
+    again = await send_tree(ends, source_dir)
     assert (again.unchanged, carrying.count(True)) == (497, 1)
-    assert tree(ends.folder / "there") == tree(here)
+    assert tree_state(ends.directory / "there") == tree_state(source_dir)
 
 
 @pytest.mark.slow
-async def test_names_of_one_file_stay_that_and_snapshots_do_not_grow(tmp_path, ends):
-    here, there = tmp_path / "here", tmp_path / "there/there"
+async def test_hard_links_are_preserved_and_snapshots_send_no_content(tmp_path, ends):
+    source_dir, target_dir = tmp_path / "here", tmp_path / "there/there"
     for name, size in (("small", 100), ("large", LARGE_BYTES)):
-        (here / "1").mkdir(parents=True, exist_ok=True)
-        image(here / "1" / name, size)
+        (source_dir / "1").mkdir(parents=True, exist_ok=True)
+        image(source_dir / "1" / name, size)
 
     def snapshot(name):
-        shutil.copytree(here / "1", here / name, copy_function=os.link)
+        shutil.copytree(source_dir / "1", source_dir / name, copy_function=os.link)
 
     snapshot("2")
-    await sent(ends, here)
+    await send_tree(ends, source_dir)
     snapshot("3")
-    assert (await sent(ends, here)).progress().wire < 5000
-    assert tree(there) == tree(here)
+    assert (await send_tree(ends, source_dir)).progress().wire < 5000
+    assert tree_state(target_dir) == tree_state(source_dir)
     for name in ("small", "large"):
-        assert {(there / each / name).stat().st_ino for each in "123"} == {(there / "1" / name).stat().st_ino}
+        assert {(target_dir / each / name).stat().st_ino for each in "123"} == {
+            (target_dir / "1" / name).stat().st_ino
+        }
     # A neighbour puts another file in the first one's place, of the same size: nothing is linked to that.
     snapshot("4")
     other = image(tmp_path / "other", 100, seed=5)
-    other.rename(there / "1/small")
-    os.utime(there / "1/small", ns=(0, 0))
-    await sent(ends, here)
-    assert tree(there) == tree(here)
+    other.rename(target_dir / "1/small")
+    os.utime(target_dir / "1/small", ns=(0, 0))
+    await send_tree(ends, source_dir)
+    assert tree_state(target_dir) == tree_state(source_dir)
 
 
-async def test_an_older_receiver_gets_each_name_as_a_file_of_its_own(tmp_path, folder):
-    (folder / "c/linked").hardlink_to(folder / "a/in/1")
+async def test_receiver_without_hard_link_support_gets_separate_files(tmp_path, source_tree):
+    (source_tree / "c/linked").hardlink_to(source_tree / "a/in/1")
     async with receiving(tmp_path / "there", offer=Offer(capabilities=ALL & ~Capability.LINKS)) as ends:
-        assert (await sent(ends, folder)).left_behind == {"hard links": 1}
-        assert tree(tmp_path / "there/there") == tree(folder)
+        assert (await send_tree(ends, source_tree)).dropped_metadata == {"hard links": 1}
+        assert tree_state(tmp_path / "there/there") == tree_state(source_tree)
 
 
-async def test_a_large_file_that_the_receiver_cannot_store_is_named_and_the_others_arrive(
-    tmp_path, ends, folder, monkeypatch
+async def test_large_file_that_cannot_be_stored_is_skipped_and_others_arrive(
+    tmp_path, ends, source_tree, monkeypatch
 ):
-    put = TargetFile.put
+    put = TargetFile.publish
 
-    def denied(target, *given):
+    def denied(target, *args):
         if target.path.name == "large":
             raise PermissionError(errno.EACCES, "Permission denied")
-        put(target, *given)
+        put(target, *args)
 
-    monkeypatch.setattr(TargetFile, "put", denied)
-    image(folder / "c/other", LARGE_BYTES)
-    sender = many(ends, folder, archive=True)
+    monkeypatch.setattr(TargetFile, "publish", denied)
+    image(source_tree / "c/other", LARGE_BYTES)
+    sender = make_sender(ends, source_tree, archive=True)
     assert (await sender.run()).state is State.DONE
-    assert [left.path for left in sender.left] == [str(folder / "b/large")]
+    assert [skipped.path for skipped in sender.skipped] == [str(source_tree / "b/large")]
     assert (tmp_path / "there/there/c/other").stat().st_size == LARGE_BYTES

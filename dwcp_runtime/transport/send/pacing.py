@@ -20,7 +20,7 @@ Stream = TypeVar("Stream", bound=Hashable)
 FAIR_FACTOR: Final = 1.5
 """Each stream may always pace at this many times its equal part of what the path carries, to probe."""
 
-OWN_FACTOR: Final = 2.0
+OWN_RATE_FACTOR: Final = 2.0
 """Each stream may pace at this many times what it delivered itself, to make up for slower ones."""
 
 GROWTH_FACTOR: Final = 1.25
@@ -30,7 +30,7 @@ QUEUE_SHARE: Final = 0.1
 """Share of the round trip that packets should wait in the queue. With some packets there the path is never
 idle, and a queue that has room for a fifth of a round trip does not overflow."""
 
-LEAST_QUEUE_SECONDS: Final = 0.005
+MIN_QUEUE_SECONDS: Final = 0.005
 """Seconds that packets should wait there at least: a busy CPU alone costs a millisecond or two."""
 
 CORRECTION_PER_SECOND: Final = 1.5
@@ -45,7 +45,7 @@ DRAIN_SECONDS: Final = 4.0
 """Seconds that a queue has to come down to twice what is wanted: at `DRAIN_SHARE` one of 300 ms does. If it
 stays longer, others fill it, and for as long again this transfer takes its part of the path as they do."""
 
-KEPT_SHARE: Final = 0.75
+MIN_PEAK_SHARE: Final = 0.75
 """Share of the rate of the last minute below which the rate does not fall: round trips also grow when a CPU
 is busy, and then the path carries as much as before."""
 
@@ -75,10 +75,10 @@ class PacingCaps:
     what is sent twice costs more than the time to find its rate; None leaves that to BBR.
     """
 
-    def __init__(self, *, begin: float | None = None) -> None:
+    def __init__(self, *, initial_rate: float | None = None) -> None:
         self.queued = False
         """Whether there was a queue at the last look, also where it was no longer than wanted."""
-        self._begin = begin
+        self._initial_rate = initial_rate
         self._best = 0.0
         """The best rate of a single look, fading."""
         self._smooth = 0.0
@@ -86,9 +86,9 @@ class PacingCaps:
         """The best smoothed rate, fading."""
         self._filled = False
         """Whether the path was seen to be full."""
-        self._empty = 0.0
+        self._empty_seconds = 0.0
         """Seconds since there was a queue."""
-        self._long = 0.0
+        self._long_queue_seconds = 0.0
         """Seconds since the queue was no longer than twice what is wanted."""
 
     def update(
@@ -106,35 +106,35 @@ class PacingCaps:
         self._best = max(total, before * 0.5 ** (seconds / _BEST_HALF_LIFE_SECONDS))
         self._smooth += (total - self._smooth) * (1 - 0.5 ** (seconds / _SMOOTH_HALF_LIFE_SECONDS))
         self._peak = max(self._smooth, self._peak * 0.5 ** (seconds / _PEAK_HALF_LIFE_SECONDS))
-        wanted = max(QUEUE_SHARE * rtt, LEAST_QUEUE_SECONDS)
-        self.queued = queue > wanted / 2
-        self._empty = self._empty + seconds if queue < wanted / 4 else 0.0
-        self._long = self._long + seconds if queue > 2 * wanted else 0.0
-        if self._filled and clean and self._empty >= max(_EMPTY_ROUND_TRIPS * rtt, _EMPTY_SECONDS):
-            self._filled, self._begin = False, None
+        target_queue = max(QUEUE_SHARE * rtt, MIN_QUEUE_SECONDS)
+        self.queued = queue > target_queue / 2
+        self._empty_seconds = self._empty_seconds + seconds if queue < target_queue / 4 else 0.0
+        self._long_queue_seconds = self._long_queue_seconds + seconds if queue > 2 * target_queue else 0.0
+        if self._filled and clean and self._empty_seconds >= max(_EMPTY_ROUND_TRIPS * rtt, _EMPTY_SECONDS):
+            self._filled, self._initial_rate = False, None
         # Until something arrives there is nothing to judge by.
         elif not self._filled and self.queued and total > 0:
             if total >= GROWTH_FACTOR * before:
                 return _capped(rates, self._best * GROWTH_FACTOR, GROWTH_FACTOR)
             self._filled, self._smooth = True, max(self._smooth, total)
         if not self._filled:
-            if self._begin is None:
+            if self._initial_rate is None:
                 return None
-            self._begin = max(self._begin, 2 * total)
-            return dict.fromkeys(rates, max(1, int(self._begin / len(rates))))
-        others = self._long % (2 * DRAIN_SECONDS) >= DRAIN_SECONDS
-        if others or (not clean and queue < wanted):
-            return _capped(rates, self._best * FAIR_FACTOR, OWN_FACTOR)
-        gain = max(DRAIN_SHARE, 1 + CORRECTION_PER_SECOND * (wanted - queue))
-        return _capped(rates, max(self._smooth, KEPT_SHARE * self._peak) * gain, gain)
+            self._initial_rate = max(self._initial_rate, 2 * total)
+            return dict.fromkeys(rates, max(1, int(self._initial_rate / len(rates))))
+        competing = self._long_queue_seconds % (2 * DRAIN_SECONDS) >= DRAIN_SECONDS
+        if competing or (not clean and queue < target_queue):
+            return _capped(rates, self._best * FAIR_FACTOR, OWN_RATE_FACTOR)
+        gain = max(DRAIN_SHARE, 1 + CORRECTION_PER_SECOND * (target_queue - queue))
+        return _capped(rates, max(self._smooth, MIN_PEAK_SHARE * self._peak) * gain, gain)
 
 
-def _capped(rates: Mapping[Stream, float], together: float, own: float) -> dict[Stream, int]:
-    fair = together / len(rates)
-    return {stream: max(1, int(max(fair, own * rate))) for stream, rate in rates.items()}
+def _capped(rates: Mapping[Stream, float], total_rate: float, own_rate_factor: float) -> dict[Stream, int]:
+    fair = total_rate / len(rates)
+    return {stream: max(1, int(max(fair, own_rate_factor * rate))) for stream, rate in rates.items()}
 
 
-LOOK_SECONDS: Final = 0.0625
+SAMPLE_INTERVAL_SECONDS: Final = 0.0625
 """Seconds between two looks. Streams that fill a path double their rate with each round trip. At 150 ms, what
 they send too much between two looks fits into a queue that holds half a round trip."""
 
@@ -150,8 +150,8 @@ class Pacer(Generic[Stream]):
     the totals of both would be compared.
     """
 
-    def __init__(self, *, begin: float | None = None) -> None:
-        self._caps = PacingCaps(begin=begin)
+    def __init__(self, *, initial_rate: float | None = None) -> None:
+        self._caps = PacingCaps(initial_rate=initial_rate)
         self._before: Mapping[Stream, TcpInfo] = {}
         self._last = 0.0
         self._capped: frozenset[Stream] = frozenset()
@@ -171,17 +171,17 @@ class Pacer(Generic[Stream]):
         seconds = now - last
         if not streams or seconds <= 0:
             return {}
-        shortest = min(found.min_rtt or found.rtt for found in streams.values())
+        shortest = min(info.min_rtt or info.rtt for info in streams.values())
         if shortest <= SHORT_RTT_SECONDS:
             return {}
         rates = {
-            stream: found.bytes_delivered_since(before[stream]) / seconds
-            for stream, found in streams.items()
-            if stream in before and (found.unacked or found.notsent)
+            stream: info.bytes_delivered_since(before[stream]) / seconds
+            for stream, info in streams.items()
+            if stream in before and (info.unacked or info.notsent)
         }
         if not rates:
             return {}
-        rtt = sorted(found.rtt for found in streams.values())[len(streams) // 2]
+        rtt = sorted(info.rtt for info in streams.values())[len(streams) // 2]
         caps = self._caps.update(
             rates, seconds=seconds, rtt=shortest, queue=max(0.0, rtt - shortest), clean=clean
         )
@@ -195,7 +195,7 @@ class Pacer(Generic[Stream]):
 LOSS_SHARE: Final = 0.003
 """Share of the bytes that had to be sent again from which on more streams help."""
 
-LEAST_BYTES: Final = 20 * 1448
+MIN_RETRANSMITTED_BYTES: Final = 20 * 1448
 """Bytes that must have been sent again before anything is concluded: twenty packets."""
 
 RECOVERY_SECONDS: Final = 1.0
@@ -203,7 +203,7 @@ RECOVERY_SECONDS: Final = 1.0
 round trips later, when the queue may be gone."""
 
 
-class RandomLoss:
+class RandomLossDetector:
     """Whether a path loses packets by itself, and not because its queue is full. Feed
     it what was sent and sent again from look to look, in bytes. `seen` stays once it is.
 
@@ -212,18 +212,20 @@ class RandomLoss:
     quarter in eight round trips. More streams begin together from more."""
 
     def __init__(self) -> None:
-        self.seen = False
+        self.detected = False
         self._sent = 0
-        self._again = 0
-        self._queued: float | None = None
+        self._retransmitted = 0
+        self._last_queued_at: float | None = None
 
-    def update(self, now: float, sent: int, again: int, *, queued: bool) -> bool:
+    def update(self, now: float, sent: int, retransmitted: int, *, queued: bool) -> bool:
         """Whether it has been seen, at `now` (seconds). Nothing is learned while packets wait in a queue,
         which may be full: then the path is used whole, and more streams would bring nothing either."""
         if queued:
-            self._queued = now
-        elif self._queued is None or now - self._queued > RECOVERY_SECONDS:
+            self._last_queued_at = now
+        elif self._last_queued_at is None or now - self._last_queued_at > RECOVERY_SECONDS:
             self._sent += sent
-            self._again += again
-            self.seen = self.seen or self._again >= max(LEAST_BYTES, LOSS_SHARE * self._sent)
-        return self.seen
+            self._retransmitted += retransmitted
+            self.detected = self.detected or self._retransmitted >= max(
+                MIN_RETRANSMITTED_BYTES, LOSS_SHARE * self._sent
+            )
+        return self.detected

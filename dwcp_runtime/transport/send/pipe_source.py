@@ -17,13 +17,13 @@ from dwcp_runtime.transport.wire.limits import ID
 PIPE_BLOCK: Final = 4 << 20
 """Bytes of a block. More than for files, since the receiver remembers each of the most that may come."""
 
-MOST_BYTES: Final = PIPE_BLOCK << 20
+MAX_PIPE_BYTES: Final = PIPE_BLOCK << 20
 """The most that may come by a pipe."""
 
-_KEPT_BLOCKS: Final = 32
+_MAX_BUFFERED_BLOCKS: Final = 32
 """Blocks that are kept in memory until the receiver has them on disk."""
 
-_WAIT_SECONDS: Final = 0.2
+_READ_TIMEOUT_SECONDS: Final = 0.2
 """How long a thread waits for the pipe at a time."""
 
 
@@ -50,14 +50,14 @@ class PipeSource(BlockSource):
 
     @property
     def is_full(self) -> bool:
-        return len(self._blocks) >= _KEPT_BLOCKS
+        return len(self._blocks) >= _MAX_BUFFERED_BLOCKS
 
     def read_more(self) -> None:
         """Read until another block is there, the pipe ends, or some time has passed."""
         with self._reading:
-            end = time.monotonic() + _WAIT_SECONDS
+            end = time.monotonic() + _READ_TIMEOUT_SECONDS
             while not self.ended and self._filled < PIPE_BLOCK and time.monotonic() < end:
-                if not select.select([self._pipe], [], [], _WAIT_SECONDS)[0]:
+                if not select.select([self._pipe], [], [], _READ_TIMEOUT_SECONDS)[0]:
                     continue
                 try:
                     count = os.readv(self._pipe, [memoryview(self._next)[self._filled :]])
@@ -75,7 +75,7 @@ class PipeSource(BlockSource):
                 self._next, self._filled = bytearray(PIPE_BLOCK), 0
                 self.size += PIPE_BLOCK
 
-    def forget(self, is_durable: Callable[[int], bool]) -> None:
+    def release_durable(self, is_durable: Callable[[int], bool]) -> None:
         """Let go of the blocks that the receiver has."""
         for index in [index for index in self._blocks if is_durable(index)]:
             del self._blocks[index]

@@ -11,20 +11,20 @@ from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frames import Wish
+from dwcp_runtime.transport.wire.frames import StoreFlags
 from tests.fakes.transfer_ends import random_bytes, receiving, until
 
 
-def pouring(ends, source, name="dump"):
+def pipe_sender(ends, source, name="dump"):
     """A sender of what comes by a pipe."""
     request = SendRequest(
         source=lambda: source,
         name=name,
         peer="test",
-        patience=5.0,
+        retry_timeout=5.0,
         streams=(1, 2),
         block_size=PIPE_BLOCK,
-        wishes=Wish.UNENDED,
+        store_flags=StoreFlags.UNKNOWN_SIZE,
         needs=Capability.PUT,
     )
     return Sender(request, dial=ends.dial)
@@ -36,61 +36,61 @@ def write(pipe, *parts):
             file.write(part)
 
 
-async def poured(ends, *parts, **options):
+async def send_through_pipe(ends, *parts, **options):
     """How the transfer of these parts ended, which a thread writes."""
-    out, into = os.pipe()
-    threading.Thread(target=write, args=(into, *parts)).start()
-    done = await pouring(ends, PipeSource(out, **options)).run()
-    os.close(out)
+    read_end, write_end = os.pipe()
+    threading.Thread(target=write, args=(write_end, *parts)).start()
+    done = await pipe_sender(ends, PipeSource(read_end, **options)).run()
+    os.close(read_end)
     return done
 
 
 @pytest.mark.parametrize("size", [0, 1, PIPE_BLOCK, 2 * PIPE_BLOCK + 17])
-async def test_what_comes_by_a_pipe_is_stored_as_long_as_it_was(ends, size):
+async def test_piped_data_is_stored_with_its_exact_length(ends, size):
     content = random_bytes(size)
-    done = await poured(ends, content)
+    done = await send_through_pipe(ends, content)
     assert (done.state, done.error) == (State.DONE, None)
-    assert ends.published() == {"dump": content}
+    assert ends.received_files() == {"dump": content}
     assert ends.ended[0].size == size
 
 
 @pytest.mark.slow
-async def test_zeros_of_a_pipe_become_holes_and_a_lost_connection_costs_no_byte(tmp_path, ends):
+async def test_piped_zeros_become_holes_and_a_reconnect_loses_no_data(tmp_path, ends):
     content = random_bytes(3 * PIPE_BLOCK) + bytes(8 * PIPE_BLOCK) + b"end"
-    out, into = os.pipe()
-    sending = asyncio.ensure_future(pouring(ends, PipeSource(out)).run())
-    await asyncio.to_thread(os.write, into, content[:65536])
+    read_end, write_end = os.pipe()
+    sending = asyncio.ensure_future(pipe_sender(ends, PipeSource(read_end)).run())
+    await asyncio.to_thread(os.write, write_end, content[:65536])
     await until(lambda: bool(ends.receiver._running))
-    ends.cut_control()
-    writing = threading.Thread(target=write, args=(into, content[65536:]))
+    ends.close_control_connections()
+    writing = threading.Thread(target=write, args=(write_end, content[65536:]))
     writing.start()
     done = await sending
-    os.close(out)
+    os.close(read_end)
     assert (done.state, done.error) == (State.DONE, None)
-    assert ends.published() == {"dump": content}
+    assert ends.received_files() == {"dump": content}
     assert (tmp_path / "there/dump").stat().st_blocks * 512 < 5 * PIPE_BLOCK
 
 
-async def test_a_pipe_whose_program_failed_leaves_what_was_there(tmp_path, ends):
+async def test_failed_pipe_command_keeps_the_existing_file(tmp_path, ends):
     failed = Mock(side_effect=DwcpError(ErrorCode.SOURCE_CHANGED, "the command failed"))
     (tmp_path / "there/dump").write_bytes(b"yesterday")
-    ended = await poured(ends, b"half of it", check_end=failed)
+    ended = await send_through_pipe(ends, b"half of it", check_end=failed)
     assert (ended.state, ended.code) == (State.FAILED, "source-changed")
-    assert ends.published() == {"dump": b"yesterday"}
+    assert ends.received_files() == {"dump": b"yesterday"}
 
 
-async def test_what_yesterdays_dump_had_goes_as_references(tmp_path, ends):
+async def test_piped_data_that_the_receiver_has_is_sent_as_references(tmp_path, ends):
     content = random_bytes(2 * PIPE_BLOCK)
     (tmp_path / "there/dump").write_bytes(content)
     await until(lambda: bool(ends.receiver._images.inventory and ends.receiver._images.inventory.pages))
-    done = await poured(ends, content, b"new")
-    assert ends.published() == {"dump": content + b"new"}
+    done = await send_through_pipe(ends, content, b"new")
+    assert ends.received_files() == {"dump": content + b"new"}
     assert done.wire < 100_000
     assert done.elapsed < 10
 
 
-async def test_an_older_receiver_is_told_nothing_of_a_pipe(tmp_path):
+async def test_pipe_to_an_older_receiver_fails_before_a_transfer_is_opened(tmp_path):
     async with receiving(tmp_path / "there", offer=Offer(capabilities=ALL & ~Capability.PUT)) as ends:
-        ended = await poured(ends)
+        ended = await send_through_pipe(ends)
         assert (ended.code, ends.ended) == ("version", [])
         assert "upgrade" in ended.error

@@ -17,7 +17,7 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Have
 
 
-async def compare(
+async def compare_existing_blocks(
     control: ControlConnection, have: int, *, file: FileState, source: BlockSource, threads: Executor
 ) -> bool:
     """Hear of the `have` blocks that the receiver has, and note which are the file's. Whether it has older
@@ -25,9 +25,9 @@ async def compare(
     count = file.schedule.count
     if have > count:
         raise DwcpError(ErrorCode.MALFORMED, "the receiver reported more blocks than the file has")
-    there = bytearray(count)
+    present = bytearray(count)
     outdated = False
-    over = Event()
+    stopped = Event()
     try:
         while have > 0:
             frame = await control.next()
@@ -36,40 +36,40 @@ async def compare(
             entries = [entry for entry in frame.entries if entry[0] < count]
             unread = [index for index, _ in entries if file.digest(index) is None]
             reading = asyncio.get_running_loop().run_in_executor(
-                threads, _digests, unread, file, source, over
+                threads, _digests, unread, file, source, stopped
             )
-            for index, found in await control.with_pings(reading):
-                file.set_digest(index, found)
-            for index, found in entries:
-                if file.digest(index) != found:
+            for index, block_digest in await control.with_pings(reading):
+                file.set_digest(index, block_digest)
+            for index, block_digest in entries:
+                if file.digest(index) != block_digest:
                     outdated = True
                 else:
-                    there[index] = 1
-                    news = file.confirm((index, 1))
+                    present[index] = 1
+                    new_bytes = file.confirm((index, 1))
                     # What an earlier session of this run sent was not there before it.
-                    file.resumed += 0 if file.schedule.was_sent(index) else news
+                    file.resumed += 0 if file.schedule.was_sent(index) else new_bytes
             have -= len(frame.entries)
     finally:
-        over.set()
-    file.has_only(there)
+        stopped.set()
+    file.requeue_missing(present)
     return outdated
 
 
 def _digests(
-    indices: Iterable[int], file: FileState, source: BlockSource, over: Event
+    indices: Iterable[int], file: FileState, source: BlockSource, stopped: Event
 ) -> list[tuple[int, bytes]]:
     buffer = page_buffer(file.block_size)
-    found: list[tuple[int, bytes]] = []
+    digests: list[tuple[int, bytes]] = []
     for index in indices:
-        if over.is_set():
+        if stopped.is_set():
             # The end of the session waits for this thread, which may have gigabytes before it.
             break
         offset, length = index * file.block_size, file.length(index)
         if source.is_hole(offset, length):
-            found.append((index, zero_digest(length)))
+            digests.append((index, zero_digest(length)))
             continue
         content = buffer[:length]
         source.read(offset, content)
         # A device has no holes, and is mostly zeros.
-        found.append((index, zero_digest(length) if is_zero(content) else digest(content)))
-    return found
+        digests.append((index, zero_digest(length) if is_zero(content) else digest(content)))
+    return digests

@@ -22,14 +22,14 @@ from dwcp_runtime.transport.file_version import Version
 from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.send.block_source import BlockSource
-from dwcp_runtime.transport.send.file_source import Source
+from dwcp_runtime.transport.send.file_source import FileSource
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.pipe_source import PipeSource
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.retry import Retry
-from dwcp_runtime.transport.send.session import SendSession, SmallerBlocksError
+from dwcp_runtime.transport.send.session import BlockSizeTooLargeError, SendSession
 from dwcp_runtime.transport.send.steering import SendSteering
-from dwcp_runtime.transport.target_name import INVENTORY, check_size, components
+from dwcp_runtime.transport.target_name import INVENTORY_DIR, check_size, components
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_STREAMS
@@ -48,7 +48,7 @@ class Sender:
         *,
         dial: Dial,
         available: Callable[[], int] = lambda: MAX_STREAMS,
-        wants: Callable[[int], None] = lambda streams: None,
+        on_demand: Callable[[int], None] = lambda streams: None,
         share: Callable[[], int | None] = lambda: None,
     ) -> None:
         self._request = request
@@ -57,14 +57,14 @@ class Sender:
         self._file = FileState(size=0, block_size=request.block_size)
         self._session: SendSession | None = None
         self._baseline: Baseline | None = None
-        self._steering = SendSteering(request, available=available, wants=wants, share=share)
+        self._steering = SendSteering(request, available=available, on_demand=on_demand, share=share)
         self._transfer = b""
         self._cancelled = asyncio.Event()
         self._last_error: DwcpError | None = None
-        self._left = False
+        self._stopped = False
         self.status: os.stat_result | None = None
         """Of the file as it is sent; None before it was opened, and for what is no file."""
-        self._begun: float | None = None
+        self._started_at: float | None = None
 
     @property
     def error(self) -> DwcpError | None:
@@ -89,12 +89,12 @@ class Sender:
     async def run(self) -> Progress:
         """To the end. The outcome is in the progress; raises CancelledError only."""
         with traces.span("send"):
-            self._begun = time.time()
+            self._started_at = time.time()
             await self._lifetime.run(self._run())
             if self._cancelled.is_set() and self.error and self.error.code is ErrorCode.CANCELLED:
                 self._lifetime.state = State.CANCELLED
             last = self.progress()
-            spans.sent(last)
+            spans.record_sent(last)
             return last
 
     def cancel(self) -> None:
@@ -103,7 +103,7 @@ class Sender:
         self._cancelled.set()
 
     async def _run(self) -> None:
-        components(self._request.name, stored=self._request.was_asked_for)
+        components(self._request.name, stored=self._request.is_download)
         loop = asyncio.get_running_loop()
         threads = ThreadPoolExecutor(max_workers=2 * processors.usable() + 2, thread_name_prefix="send")
         try:
@@ -111,7 +111,7 @@ class Sender:
             try:
                 await self._send(source, threads)
             finally:
-                self._left = True
+                self._stopped = True
                 # A worker may still read into its buffer.
                 await asyncio.shield(loop.run_in_executor(None, threads.shutdown))
                 source.close()
@@ -125,16 +125,18 @@ class Sender:
             return self._request.source()
         assert self._request.path is not None
         request = self._request
-        file = Source(self._request.path, force_mounted=request.force_mounted, within=request.within)
+        file = FileSource(
+            self._request.path, force_mounted=request.force_mounted, served_root=request.served_root
+        )
         self.status = file.status
         return file
 
     async def _send(self, source: BlockSource, threads: ThreadPoolExecutor) -> None:
         loop = asyncio.get_running_loop()
-        self._cut_into_blocks(source, self._request.block_size)
+        self._split_into_blocks(source, self._request.block_size)
         if self._request.baseline is not None:
             await loop.run_in_executor(threads, self._open_baseline, self._request.baseline)
-        retry = Retry(self._request.patience, loop.time())
+        retry = Retry(self._request.retry_timeout, loop.time())
         while True:
             self._session = SendSession(
                 self._request,
@@ -148,22 +150,22 @@ class Sender:
                 version=self._version,
             )
             if self._cancelled.is_set():
-                raise self._file.cancelled(self._request.peer)
+                raise self._file.cancellation_error(self._request.peer)
             self._lifetime.state = State.RUNNING
             before = self._file.gained
             try:
                 return await self._session.run()
-            except SmallerBlocksError as smaller:
-                self._cut_into_blocks(source, smaller.largest)
+            except BlockSizeTooLargeError as smaller:
+                self._split_into_blocks(source, smaller.max_block_size)
                 continue
             except DwcpError as error:
-                pause = retry.after(error, loop.time(), progressed=self._file.gained > before)
+                backoff = retry.next_delay(error, loop.time(), progressed=self._file.gained > before)
                 self._lifetime.state, self._last_error = State.CONNECTING, error
             with suppress(TimeoutError):
-                async with asyncio.timeout(pause):
+                async with asyncio.timeout(backoff):
                     await self._cancelled.wait()
 
-    def _cut_into_blocks(self, source: BlockSource, block_size: int) -> None:
+    def _split_into_blocks(self, source: BlockSource, block_size: int) -> None:
         """What has been sent in blocks of another size is not looked for again."""
         check_size(self._request.name, size=source.size, block_size=block_size)
         self._file = FileState(size=source.size, block_size=block_size)
@@ -179,8 +181,8 @@ class Sender:
 
         try:
             # A receiver whose folder it lies in has read it already.
-            kept_in = [folder / INVENTORY for folder in path.resolve().parents]
-            self._baseline = Baseline(path, on_progress=self._raise_if_cancelled, kept_in=kept_in)
+            index_dirs = [directory / INVENTORY_DIR for directory in path.resolve().parents]
+            self._baseline = Baseline(path, on_progress=self._raise_if_cancelled, index_dirs=index_dirs)
         except OSError as error:
             raise DwcpError(
                 ErrorCode.IO, f"cannot read the baseline {path}: {error.strerror or error}"
@@ -188,7 +190,7 @@ class Sender:
 
     def _raise_if_cancelled(self, read: int) -> None:
         """Called while a baseline is read."""
-        if self._left or self._cancelled.is_set():
+        if self._stopped or self._cancelled.is_set():
             raise DwcpError(
                 ErrorCode.CANCELLED,
                 f"the transfer was cancelled after {read} bytes of the baseline were read",
@@ -211,12 +213,12 @@ class Sender:
             wire=file.tally.wire,
             resent=file.resent,
             duplicated=file.duplicated,
-            begun=self._begun,
-            ended=self._begun + elapsed if has_ended and self._begun else None,
+            begun=self._started_at,
+            ended=self._started_at + elapsed if has_ended and self._started_at else None,
             version=self._version,
             rate=rate,
             streams=len(self._session.streams.running) if self._session else 0,
-            most_streams=steering.most_streams,
+            most_streams=steering.peak_streams,
             lost_streams=file.lost_streams,
             source_changed=file.source_changed,
             baseline_used=file.baseline_used,
@@ -227,11 +229,11 @@ class Sender:
             limit=steering.limited.last,
             limited={limit.value: round(spent, 3) for limit, spent in steering.limited.seconds.items()},
             level=steering.level,
-            **self._lifetime.fields(self._last_error),
-            **file.tally.fields(),
+            **self._lifetime.progress_fields(self._last_error),
+            **file.tally.progress_fields(),
         )
 
     @property
     def _version(self) -> Version | None:
-        name, status = self._request.own_name, self.status
-        return None if name is None or status is None else Version.of(name, status)
+        name, status = self._request.source_name, self.status
+        return None if name is None or status is None else Version.from_stat(name, status)

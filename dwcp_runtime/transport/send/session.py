@@ -17,9 +17,9 @@ from dwcp_runtime.process import traces
 from dwcp_runtime.transport import spans
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import Dial
-from dwcp_runtime.transport.connection.frame_connection import greet
-from dwcp_runtime.transport.connection.in_thread import drop_failure
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.frame_connection import negotiate
+from dwcp_runtime.transport.connection.in_thread import discard_exception
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.file_version import Origin, Version
 from dwcp_runtime.transport.first_error import first_error
 from dwcp_runtime.transport.send.block_feed import WORKERS, BlockFeed
@@ -27,43 +27,48 @@ from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.send.connections import ControlConnection, DataConnections
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.known_pages import KnownPages
-from dwcp_runtime.transport.send.pipe_source import MOST_BYTES, PipeSource
+from dwcp_runtime.transport.send.pipe_source import MAX_PIPE_BYTES, PipeSource
 from dwcp_runtime.transport.send.request import SendRequest
-from dwcp_runtime.transport.send.resume_by_content import compare
+from dwcp_runtime.transport.send.resume_by_content import compare_existing_blocks
 from dwcp_runtime.transport.send.steering import SendSteering
-from dwcp_runtime.transport.send.stream_supervisor import StreamKeeper
+from dwcp_runtime.transport.send.stream_supervisor import StreamSupervisor
 from dwcp_runtime.transport.wire import frames
 from dwcp_runtime.transport.wire.capabilities import Capability
-from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, LacksError, NoBundlesError
-from dwcp_runtime.transport.wire.frame_codec import block_head, encode
+from dwcp_runtime.transport.wire.errors import (
+    BundlesUnsupportedError,
+    DwcpError,
+    ErrorCode,
+    UnsupportedByPeerError,
+)
+from dwcp_runtime.transport.wire.frame_codec import encode, encode_block_prefix
 from dwcp_runtime.transport.wire.frames import Open, Opened, Outcome, Review
-from dwcp_runtime.transport.wire.runs import merged
+from dwcp_runtime.transport.wire.runs import merge_runs
 
 if TYPE_CHECKING:
     from dwcp_runtime.encoding.baseline import Baseline
 
-ANSWER_SECONDS: Final = 10.0
+CANCEL_TIMEOUT_SECONDS: Final = 10.0
 """Seconds in which a receiver may still say FINISHED to a transfer that is cancelled after FINISH: it may be
 publishing the file, which takes a sync."""
 
-_FULL_SECONDS: Final = 0.01
+_PIPE_POLL_INTERVAL_SECONDS: Final = 0.01
 """Seconds between two looks at whether more of a pipe can be kept in memory."""
 
-MOST_REFUSALS: Final = 3
+MAX_REJECTIONS: Final = 3
 """Times that one block may be refused: for its references, and for copies that were on their way."""
 
-_CHANGED_SECONDS: Final = 1.0
+_SOURCE_CHECK_INTERVAL_SECONDS: Final = 1.0
 """From one look at whether the source was written to, to the next."""
 
 _CONTROL_STREAM: Final = 0
 
 
-class SmallerBlocksError(Exception):
+class BlockSizeTooLargeError(Exception):
     """The receiver takes blocks of `largest` bytes at most, fewer than the file was cut into."""
 
-    def __init__(self, largest: int) -> None:
-        super().__init__(f"the maximum block size is {largest} bytes")
-        self.largest = largest
+    def __init__(self, max_block_size: int) -> None:
+        super().__init__(f"the maximum block size is {max_block_size} bytes")
+        self.max_block_size = max_block_size
 
 
 class SendSession:
@@ -82,7 +87,7 @@ class SendSession:
         cancelled: asyncio.Event,
         version: Version | None = None,
     ) -> None:
-        self.ended = asyncio.Event()
+        self.published = asyncio.Event()
         """Set when the receiver has published the file."""
         self.outcomes: list[tuple[int, Outcome, bytes]] = []
         """What it says of the files of a bundle."""
@@ -96,26 +101,26 @@ class SendSession:
         self._version = version
         self._transfer = source.transfer_id(request.name, file.block_size)
         # What changed, in blocks of the size that the receiver takes.
-        self._since = request.since if file.block_size == request.block_size else None
+        self._delta = request.delta if file.block_size == request.block_size else None
         self._cancelled = cancelled
         self._loop = asyncio.get_running_loop()
         self._channel: Channel | None = None
         self._connection: ControlConnection | None = None
         self._outdated = False
         """Whether the receiver has older content of a block."""
-        self._known: KnownPages | None = None
+        self._known_pages: KnownPages | None = None
         self._feed: BlockFeed | None = None
-        self._refused: Counter[int] = Counter()
+        self._rejections: Counter[int] = Counter()
         self._all_sent = asyncio.Event()
         self._root = b""
-        self._connections = DataConnections(dial, offer=request.offer, plan=steering.plan)
-        self.streams = StreamKeeper(
+        self._connections = DataConnections(dial, offer=request.offer, plan=steering.socket_plan)
+        self.streams = StreamSupervisor(
             request,
             transfer=self._transfer,
             file=file,
             steering=steering,
             connections=self._connections,
-            sent=self._check_all_sent,
+            on_sent=self._check_all_sent,
         )
 
     async def run(self) -> None:
@@ -127,7 +132,7 @@ class SendSession:
         try:
             await asyncio.wait({work, cancelling}, return_when=asyncio.FIRST_COMPLETED)
             if not work.done():
-                await self._withdraw(work)
+                await self._cancel_at_receiver(work)
             await work
         finally:
             cancelling.cancel()
@@ -139,7 +144,9 @@ class SendSession:
                 self._feed.pool.close()
 
     async def _work(self) -> None:
-        with self._connections.ahead(0 if self._request.by_control else self._steering.streams_at_first):
+        with self._connections.predial(
+            0 if self._request.use_control_connection else self._steering.initial_streams
+        ):
             try:
                 with spans.phase("connect", self._transfer):
                     connection = await self._connect()
@@ -147,10 +154,10 @@ class SendSession:
                     while not isinstance(opened := await connection.next(), Opened):
                         pass
                 with spans.phase("compare", self._transfer):
-                    if self._since is not None and opened.baseline_known:
-                        self._file.has_all_but(self._since.changes)
+                    if self._delta is not None and opened.baseline_known:
+                        self._file.confirm_all_except(self._delta.changes)
                     else:
-                        self._outdated = await compare(
+                        self._outdated = await compare_existing_blocks(
                             connection,
                             opened.have,
                             file=self._file,
@@ -161,10 +168,12 @@ class SendSession:
                     await self._exchange(connection, opened)
                 except ExceptionGroup as group:
                     raise first_error(group) from None
-                if self._request.line is not None and self._request.line.keep(connection):
+                if self._request.connection_cache is not None and self._request.connection_cache.put(
+                    connection
+                ):
                     self._channel = None
                 else:
-                    await connection.channel.shut()
+                    await connection.channel.close_gracefully()
             except DwcpError as error:
                 if self._connection is not None:
                     await self._connection.fail(error)
@@ -172,43 +181,46 @@ class SendSession:
 
     async def _connect(self) -> ControlConnection:
         """The control connection, when both sides have said HELLO and this one OPEN."""
-        if self._request.line is not None and (kept := self._request.line.take()) is not None:
-            self._connection, self._channel = kept, kept.channel
-            self._steering.reached(kept.channel.sock)
-            await self._open(kept)
-            return kept
-        channel = self._channel = await self._dial(SocketPlan())
-        self._steering.reached(channel.sock)
-        opening = self._opening()
+        if (
+            self._request.connection_cache is not None
+            and (cached := self._request.connection_cache.take()) is not None
+        ):
+            self._connection, self._channel = cached, cached.channel
+            self._steering.on_connected(cached.channel.sock)
+            await self._open(cached)
+            return cached
+        channel = self._channel = await self._dial(SocketOptions())
+        self._steering.on_connected(channel.sock)
+        opening = self._open_frame()
         # A receiver that doesn't know what this is must not hear of it.
-        ahead = None if self._request.is_bundle or self._request.needs else opening
-        agreement = await greet(channel, self._request.offer, initiator=True, first=ahead)
-        if ahead is None and Capability.BUNDLES not in agreement.capabilities:
-            raise NoBundlesError(self._request.peer)
+        early_open = None if self._request.is_bundle or self._request.needs else opening
+        agreement = await negotiate(channel, self._request.offer, initiator=True, first=early_open)
+        if early_open is None and Capability.BUNDLES not in agreement.capabilities:
+            raise BundlesUnsupportedError(self._request.peer)
         if self._request.needs not in agreement.capabilities:
-            raise LacksError(
+            raise UnsupportedByPeerError(
                 ErrorCode.VERSION,
                 f"{self._request.peer} runs an older version that does not support this operation; upgrade "
                 "it",
             )
         if agreement.max_block < self._file.block_size:
             # OPEN went ahead of knowing that, and the receiver has refused it.
-            raise SmallerBlocksError(agreement.max_block)
+            raise BlockSizeTooLargeError(agreement.max_block)
         connection = self._connection = ControlConnection(channel, agreement, name=self._request.peer)
-        if ahead is None:
+        if early_open is None:
             await self._open(connection)
         return connection
 
     async def _open(self, connection: ControlConnection) -> None:
-        opening = encode(self._opening())
-        if self._since is not None:
-            opening += encode(frames.Changes(runs=self._since.changes))
+        opening = encode(self._open_frame())
+        if self._delta is not None:
+            opening += encode(frames.Changes(runs=self._delta.changes))
         await connection.send_encoded(opening)
 
-    async def _withdraw(self, work: asyncio.Task[None]) -> None:
+    async def _cancel_at_receiver(self, work: asyncio.Task[None]) -> None:
         """Have the receiver drop what it has. DwcpError `cancelled`, unless it had published the file."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(ANSWER_SECONDS):
+            async with asyncio.timeout(CANCEL_TIMEOUT_SECONDS):
                 if self._connection is not None:
                     # After FINISHED there is nobody to say it to.
                     with suppress(DwcpError):
@@ -216,13 +228,13 @@ class SendSession:
                 if self.streams.finishing:
                     # It hears this too late if it has every block by now, and says FINISHED.
                     await asyncio.wait({work})
-        if self.ended.is_set():
+        if self.published.is_set():
             return
-        answer = work.exception() if work.done() else None
-        dropped = isinstance(answer, DwcpError) and answer.code is ErrorCode.CANCELLED
+        failure = work.exception() if work.done() else None
+        dropped = isinstance(failure, DwcpError) and failure.code is ErrorCode.CANCELLED
         self._file.may_be_published |= self.streams.finishing and not dropped
         self.streams.finishing = False
-        error = self._file.cancelled(self._request.peer)
+        error = self._file.cancellation_error(self._request.peer)
         if not work.done():
             await self._stop(work)
             if self._connection is not None:
@@ -232,31 +244,31 @@ class SendSession:
     async def _stop(self, work: asyncio.Task[None]) -> None:
         work.cancel()
         await asyncio.wait({work})
-        drop_failure(work)
+        discard_exception(work)
 
-    def _opening(self) -> Open:
+    def _open_frame(self) -> Open:
         baseline = self._baseline.digest if self._baseline else None
         fields: dict[str, Any] = {
             "transfer": self._transfer,
-            "size": MOST_BYTES if isinstance(self._source, PipeSource) else self._file.size,
+            "size": MAX_PIPE_BYTES if isinstance(self._source, PipeSource) else self._file.size,
             "block_size": self._file.block_size,
             "mode": self._source.mode,
             "name": self._request.name,
-            "baseline": self._since.root if self._since else baseline,
+            "baseline": self._delta.root if self._delta else baseline,
         }
-        if self._request.wishes:
-            return frames.Put(wishes=self._request.wishes, **fields)
+        if self._request.store_flags:
+            return frames.Put(store_flags=self._request.store_flags, **fields)
         return frames.Unpack(**fields) if self._request.is_bundle else Open(**fields)
 
     async def _exchange(self, connection: ControlConnection, opened: Opened) -> None:
         """Until the receiver has published the file. ExceptionGroup of DwcpErrors."""
-        place = traces.context()
-        if place is not None and Capability.TRACE in connection.agreement.capabilities:
-            await connection.send(frames.Trace(context=place))
+        trace_context = traces.context()
+        if trace_context is not None and Capability.TRACE in connection.agreement.capabilities:
+            await connection.send(frames.Trace(context=trace_context))
         if self._version is not None and Capability.ORIGIN in connection.agreement.capabilities:
             origin = Origin(version=self._version, replaces=self._request.replaces)
-            await connection.send(frames.Origin(words=origin.words()))
-        feed = self._feed = self._begin_feed(connection, opened)
+            await connection.send(frames.Origin(body=origin.to_json()))
+        feed = self._feed = self._create_feed(connection, opened)
         tasks: set[asyncio.Task[None]] = set()
         async with asyncio.TaskGroup() as group:
 
@@ -269,39 +281,39 @@ class SendSession:
             start(self._watch_source())
             start(feed.run())
             if isinstance(self._source, PipeSource):
-                start(self._take_in(self._source, feed))
-            if self._known is not None:
-                start(self._known.run())
-            if self._request.by_control:
-                start(self._send_by(connection, feed))
+                start(self._read_pipe(self._source, feed))
+            if self._known_pages is not None:
+                start(self._known_pages.run())
+            if self._request.use_control_connection:
+                start(self._send_on_control_connection(connection, feed))
             else:
                 start(self.streams.run(connection, opened, feed, start))
             self._check_all_sent()
             with spans.phase("send blocks", self._transfer):
                 # Beside the blocks, as a file may have millions of holes; before FINISH, or nobody hears it.
-                await self._say_allocation(connection)
+                await self._send_allocation(connection)
                 await self._all_sent.wait()
             with spans.phase("finish", self._transfer):
                 await self._finish(connection)
-                await self.ended.wait()
+                await self.published.wait()
             for task in tasks:
                 task.cancel()
 
-    async def _send_by(self, connection: ControlConnection, feed: BlockFeed) -> None:
+    async def _send_on_control_connection(self, connection: ControlConnection, feed: BlockFeed) -> None:
         """Send blocks by the control connection: a few are not worth the handshake of another one."""
         free = asyncio.Event()
         free.set()
         while True:
             ready = await feed.next(free)
             encoded = ready.encoded
-            self._file.schedule.sending(_CONTROL_STREAM, ready.start, ready.count)
-            head = block_head(_CONTROL_STREAM, ready.start, ready.count, encoded)
+            self._file.schedule.mark_sending(_CONTROL_STREAM, ready.start, ready.count)
+            head = encode_block_prefix(_CONTROL_STREAM, ready.start, ready.count, encoded)
             await connection.send_encoded(head, *encoded.parts)
             feed.release(ready)
             self._file.count_sent(ready.start, ready.count, encoded, len(head) + encoded.body_length)
             self._check_all_sent()
 
-    async def _take_in(self, pipe: PipeSource, feed: BlockFeed) -> None:
+    async def _read_pipe(self, pipe: PipeSource, feed: BlockFeed) -> None:
         """Read the pipe to its end, as fast as the receiver takes what comes."""
         schedule = self._file.schedule
         while True:
@@ -309,9 +321,9 @@ class SendSession:
             feed.wake()
             if pipe.ended:
                 break
-            pipe.forget(schedule.is_durable)
+            pipe.release_durable(schedule.is_durable)
             if pipe.is_full:
-                await asyncio.sleep(_FULL_SECONDS)
+                await asyncio.sleep(_PIPE_POLL_INTERVAL_SECONDS)
             else:
                 await self._loop.run_in_executor(self._threads, pipe.read_more)
         schedule.growing = False
@@ -324,14 +336,14 @@ class SendSession:
             self._file.source_changed = await self._loop.run_in_executor(
                 self._threads, self._source.was_written
             )
-            await asyncio.sleep(_CHANGED_SECONDS)
+            await asyncio.sleep(_SOURCE_CHECK_INTERVAL_SECONDS)
 
-    async def _say_allocation(self, connection: ControlConnection) -> None:
+    async def _send_allocation(self, connection: ControlConnection) -> None:
         if Capability.ALLOCATION in connection.agreement.capabilities:
             stored = await self._loop.run_in_executor(self._threads, self._source.stored_bytes)
             await connection.send(frames.Allocation(stored=stored))
 
-    def _begin_feed(self, connection: ControlConnection, opened: Opened) -> BlockFeed:
+    def _create_feed(self, connection: ControlConnection, opened: Opened) -> BlockFeed:
         """What prepares the blocks, by what the receiver can and has."""
         capabilities = connection.agreement.capabilities
         usable = opened.baseline_known and Capability.PREFIX in capabilities
@@ -340,18 +352,22 @@ class SendSession:
             self._file.baseline_used = baseline is not None
         # The baseline is in the inventory, too. Where there is nothing else, nothing needs to be asked, nor
         # where all goes raw.
-        others = opened.inventory_pages - (baseline.pages if baseline is not None else 0)
-        if self._request.level and Capability.REFERENCES in capabilities and others > 0:
-            since = self._since if opened.baseline_known else None
-            self._known = KnownPages(
+        other_pages = opened.inventory_pages - (baseline.pages if baseline is not None else 0)
+        if self._request.level and Capability.REFERENCES in capabilities and other_pages > 0:
+            delta = self._delta if opened.baseline_known else None
+            self._known_pages = KnownPages(
                 self._file,
                 self._source,
-                ask=(lambda query: connection.send(Review.of(query))) if since else connection.send,
+                send_query=(lambda query: connection.send(Review.from_query(query)))
+                if delta
+                else connection.send,
                 threads=self._threads,
                 baseline=baseline,
-                written=since.written if since else None,
+                written=delta.written if delta else None,
             )
-        self._steering.encoding(threads=WORKERS, references=self._known is not None or baseline is not None)
+        self._steering.configure_encoding(
+            threads=WORKERS, references=self._known_pages is not None or baseline is not None
+        )
         return BlockFeed(
             self._file,
             self._source,
@@ -364,10 +380,10 @@ class SendSession:
             ),
             threads=self._threads,
             level=self._steering.next_level,
-            observe=self._steering.encoded,
+            observe=self._steering.on_encoded,
             sparse=Capability.SPARSE in capabilities,
             baseline=baseline,
-            known=self._known,
+            known=self._known_pages,
         )
 
     def _check_all_sent(self) -> None:
@@ -400,19 +416,19 @@ class SendSession:
             match frame:
                 case frames.Durable(runs=runs):
                     # One that names the same blocks again and again must not cost more than the file has.
-                    for start, count in merged(sorted(runs)):
+                    for start, count in merge_runs(sorted(runs)):
                         if start + count > file.schedule.count:
                             raise DwcpError(
                                 ErrorCode.MALFORMED, "the receiver reported blocks that do not exist"
                             )
                         if file.confirm((start, count)):
-                            self.streams.moved()
+                            self.streams.record_progress()
                     feed.wake()
                     self._check_all_sent()
                 case frames.Resend(index=index, reason=reason):
-                    self._refuse(index, reason, feed)
-                case frames.Answer() as answer if self._known is not None:
-                    self._known.answered(answer)
+                    self._on_block_rejected(index, reason, feed)
+                case frames.Answer() as response if self._known_pages is not None:
+                    self._known_pages.on_response(response)
                 case frames.Report() as report:
                     self._steering.reports.append(report)
                 case frames.Unpacked(entries=entries):
@@ -427,25 +443,25 @@ class SendSession:
                     # Together with the name, all of it became durable.
                     file.confirm((0, file.schedule.count))
                     if isinstance(self._source, PipeSource):
-                        file.end(self._source.length)
-                    self.ended.set()
+                        file.set_final_size(self._source.length)
+                    self.published.set()
                 case _:
                     pass
 
-    def _refuse(self, index: int, reason: ResendReason, feed: BlockFeed) -> None:
+    def _on_block_rejected(self, index: int, reason: ResendReason, feed: BlockFeed) -> None:
         """The receiver could not use a block: it goes again, without references, but not for ever."""
         if index >= self._file.schedule.count:
             raise DwcpError(ErrorCode.MALFORMED, f"the receiver rejected block {index}, which does not exist")
-        self._refused[index] += 1
+        self._rejections[index] += 1
         # A reference that is not known any more is no failure: the inventory may have changed meanwhile.
         self._file.tally.failures += reason in (ResendReason.DIGEST_MISMATCH, ResendReason.UNDECODABLE)
-        if self._refused[index] > MOST_REFUSALS:
+        if self._rejections[index] > MAX_REJECTIONS:
             raise DwcpError(
                 ErrorCode.CORRUPT,
-                f"{self._request.peer} rejected block {index} {MOST_REFUSALS + 1} times (last reason: "
+                f"{self._request.peer} rejected block {index} {MAX_REJECTIONS + 1} times (last reason: "
                 f"{reason.name.lower().replace('_', ' ')}); check both hosts for faulty memory",
                 retryable=False,
             )
-        feed.plain.add(index)
+        feed.rejected_blocks.add(index)
         if self._file.schedule.resend(index):
             feed.wake()

@@ -5,9 +5,9 @@ from contextlib import asynccontextmanager
 import pytest
 
 from dwcp_runtime.transport.connection.dial import dial
-from dwcp_runtime.transport.connection.frame_connection import FrameConnection, greet
+from dwcp_runtime.transport.connection.frame_connection import FrameConnection, negotiate
 from dwcp_runtime.transport.connection.listen import ConnectionLimits, listen
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive.staging import Staging
 from dwcp_runtime.transport.send import connections, stream_supervisor
@@ -16,7 +16,7 @@ from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import Offer
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import (
     Attached,
@@ -38,63 +38,63 @@ SLOW = {"level": 0, "rate_limit": 8_000_000, "streams": (2, 2), "congestion": "r
 
 
 @pytest.mark.parametrize(
-    ("problem", "patience"),
+    ("problem", "timeout"),
     [
         # One that another connection cannot mend ends it at once, whatever the patience.
         (DwcpError(ErrorCode.UNAUTHORISED, "this certificate has expired"), 60.0),
         (DwcpError(ErrorCode.CLOSED, "nobody listens there"), 0.3),
     ],
 )
-@pytest.mark.parametrize("begun", [False, True])
-async def test_a_control_connection_without_any_stream_does_not_keep_a_transfer_running(
-    tmp_path, ends, problem, patience, begun
+@pytest.mark.parametrize("started", [False, True])
+async def test_transfer_fails_if_only_the_control_connection_can_be_opened(
+    tmp_path, ends, problem, timeout, started
 ):
-    sender = ends.sender(image(tmp_path / "disk.img", SIZE), patience=patience, **SLOW)
-    whole = begun
+    sender = ends.sender(image(tmp_path / "disk.img", SIZE), retry_timeout=timeout, **SLOW)
+    dial_works = started
 
-    async def some(plan):
+    async def flaky_dial(plan):
         # Control connections are those that ask for nothing of the kernel.
-        if whole or plan == SocketPlan():
+        if dial_works or plan == SocketOptions():
             return await ends.dial(plan)
         raise problem
 
-    sender._dial = some
+    sender._dial = flaky_dial
     running = asyncio.ensure_future(sender.run())
-    if begun:
+    if started:
         await until(lambda: sender.progress().durable > 0)
-        whole = False
+        dial_works = False
         for stream in list(sender._session.streams.running.values()):
             stream.connection.channel.close()
     failed = await running
     assert (failed.state, failed.error) == (State.FAILED, problem.message)
 
 
-async def test_streams_that_stand_go_on_when_no_other_can_be_made(tmp_path, ends):
+async def test_existing_stream_continues_when_no_other_can_be_opened(tmp_path, ends):
     sender = ends.sender(image(tmp_path / "disk.img", SIZE), **SLOW)
     dialled = []
 
-    async def once(plan):
-        if plan != SocketPlan():
+    async def dial_one_stream(plan):
+        if plan != SocketOptions():
             dialled.append(plan)
             if len(dialled) > 1:
                 raise DwcpError(ErrorCode.CLOSED, "the name has no address", retryable=False)
         return await ends.dial(plan)
 
-    sender._dial = once
+    sender._dial = dial_one_stream
     done = await sender.run()
     assert (done.state, done.error, done.most_streams) == (State.DONE, None, 1)
 
 
 @asynccontextmanager
-async def scripted(script, stream=None):
+async def scripted_receiver(script, stream=None):
     """A receiver that does as `script` says with its control connection, and as `stream` with the others. The
     sender's way to it is given."""
 
     async def arrived(arrival):
-        agreement = await greet(arrival.channel, Offer(), initiator=False)
-        connection = FrameConnection(arrival.channel, agreement, Lane.UNDECIDED)
+        agreement = await negotiate(arrival.channel, Offer(), initiator=False)
+        connection = FrameConnection(arrival.channel, agreement, ConnectionRole.UNDECIDED)
         event = await connection.receive()
-        arrival.welcome()
+        arrival.mark_established()
         if event is not None and isinstance(event.frame, Open):
             await script(connection, event.frame)
         elif event is not None and stream is not None:
@@ -112,38 +112,38 @@ async def scripted(script, stream=None):
         await listener.close()
 
 
-def sender_of(path, dial, **request):
+def make_sender(path, dial, **request):
     return Sender(SendRequest(path=path, name="x", peer="test", block_size=MIN_BLOCK, **request), dial=dial)
 
 
-async def heard_until(connection, kind):
+async def receive_until(connection, kind):
     while not isinstance((event := await connection.receive()).frame, kind):
         pass
     return event.frame
 
 
-async def test_a_transfer_is_cancelled_also_while_the_receiver_looks_at_what_it_has(tmp_path):
-    asked, told = asyncio.Event(), asyncio.Event()
+async def test_cancel_works_while_the_receiver_verifies_its_partial_file(tmp_path):
+    opened, cancel_received = asyncio.Event(), asyncio.Event()
 
-    async def verify(connection, wanted):
-        asked.set()
-        await heard_until(connection, Cancel)
-        told.set()
+    async def verify(connection, open_frame):
+        opened.set()
+        await receive_until(connection, Cancel)
+        cancel_received.set()
 
-    async with scripted(verify) as dial:
-        sender = sender_of(image(tmp_path / "disk.img", SIZE), dial)
+    async with scripted_receiver(verify) as dial:
+        sender = make_sender(image(tmp_path / "disk.img", SIZE), dial)
         running = asyncio.ensure_future(sender.run())
-        await asked.wait()
+        await opened.wait()
         sender.cancel()
         assert (await running).state is State.CANCELLED
-        await told.wait()
+        await cancel_received.wait()
 
 
-async def test_a_transfer_is_cancelled_also_between_two_tries(tmp_path, deaf_port):
+async def test_cancel_works_during_backoff(tmp_path, refusing_port):
     async def nowhere(plan):
-        return await dial(LOOPBACK, deaf_port, contexts=None)
+        return await dial(LOOPBACK, refusing_port, contexts=None)
 
-    sender = sender_of(image(tmp_path / "disk.img", SIZE), nowhere)
+    sender = make_sender(image(tmp_path / "disk.img", SIZE), nowhere)
     running = asyncio.ensure_future(sender.run())
     # The pauses double: the next one is longer than this test may take.
     await asyncio.sleep(1.7)
@@ -152,54 +152,50 @@ async def test_a_transfer_is_cancelled_also_between_two_tries(tmp_path, deaf_por
         assert (await running).state is State.CANCELLED
 
 
-async def test_a_file_that_is_published_before_the_receiver_hears_of_the_cancel_is_said_to_be_there(
-    tmp_path, ends, halted
-):
-    publishing, go_on = halted(Staging, "publish")
+async def test_file_published_before_cancel_arrives_is_reported_as_done(tmp_path, ends, block_calls):
+    publishing, resume = block_calls(Staging, "publish")
     sender = ends.sender(image(tmp_path / "disk.img", SIZE))
     running = asyncio.ensure_future(sender.run())
     await until(lambda: bool(publishing))
     sender.cancel()
     await asyncio.sleep(0.3)
     assert not running.done()
-    go_on.set()
+    resume.set()
     assert (await running).state is State.DONE
     assert set(ends.published()) == {"disk.img"}
 
 
-async def test_a_transfer_that_is_cancelled_after_finished_is_done(tmp_path):
+async def test_cancel_after_finished_is_reported_as_done(tmp_path):
     cancelled = asyncio.Event()
 
-    async def publish(connection, wanted):
-        await connection.send(Opened(transfer=wanted.transfer, token=bytes(16), streams=1))
-        await connection.send(Finished(root=(await heard_until(connection, Finish)).root))
+    async def publish(connection, open_frame):
+        await connection.send(Opened(transfer=open_frame.transfer, token=bytes(16), streams=1))
+        await connection.send(Finished(root=(await receive_until(connection, Finish)).root))
         # The sender waits for this end of the connection.
         await cancelled.wait()
 
-    async with scripted(publish) as dial:
-        sender = sender_of(image(tmp_path / "disk.img", 0), dial)
+    async with scripted_receiver(publish) as dial:
+        sender = make_sender(image(tmp_path / "disk.img", 0), dial)
         running = asyncio.ensure_future(sender.run())
-        await until(lambda: sender._session is not None and sender._session.ended.is_set())
+        await until(lambda: sender._session is not None and sender._session.published.is_set())
         sender.cancel()
         await asyncio.sleep(0.1)
         cancelled.set()
         assert (await running).state is State.DONE
 
 
-async def test_a_receiver_that_says_nothing_of_the_cancel_after_finish_leaves_a_doubt_and_the_user_hears_it(
-    tmp_path, monkeypatch
-):
-    monkeypatch.setattr(send_session, "ANSWER_SECONDS", 0.2)
+async def test_unanswered_cancel_after_finish_warns_that_the_file_may_be_stored(tmp_path, monkeypatch):
+    monkeypatch.setattr(send_session, "CANCEL_TIMEOUT_SECONDS", 0.2)
     finishing = asyncio.Event()
 
-    async def silent(connection, wanted):
-        await connection.send(Opened(transfer=wanted.transfer, token=bytes(16), streams=1))
-        await heard_until(connection, Finish)
+    async def silent(connection, open_frame):
+        await connection.send(Opened(transfer=open_frame.transfer, token=bytes(16), streams=1))
+        await receive_until(connection, Finish)
         finishing.set()
         await asyncio.sleep(20)
 
-    async with scripted(silent) as dial:
-        sender = sender_of(image(tmp_path / "disk.img", 0), dial)
+    async with scripted_receiver(silent) as dial:
+        sender = make_sender(image(tmp_path / "disk.img", 0), dial)
         running = asyncio.ensure_future(sender.run())
         await finishing.wait()
         sender.cancel()
@@ -209,74 +205,72 @@ async def test_a_receiver_that_says_nothing_of_the_cancel_after_finish_leaves_a_
 
 
 @pytest.mark.parametrize("early", [False, True])
-async def test_a_receiver_that_finishes_another_file_than_was_sent_is_not_believed(tmp_path, early):
-    async def finish(connection, wanted):
-        await connection.send(Opened(transfer=wanted.transfer, token=bytes(16), streams=1))
+async def test_finished_with_a_wrong_root_digest_fails_as_malformed(tmp_path, early):
+    async def finish(connection, open_frame):
+        await connection.send(Opened(transfer=open_frame.transfer, token=bytes(16), streams=1))
         if not early:
-            await heard_until(connection, Finish)
+            await receive_until(connection, Finish)
         await connection.send(Finished(root=bytes(32)))
         await connection.receive()
 
-    async with scripted(finish) as dial:
-        failed = await sender_of(image(tmp_path / "disk.img", 0), dial).run()
+    async with scripted_receiver(finish) as dial:
+        failed = await make_sender(image(tmp_path / "disk.img", 0), dial).run()
         assert (failed.state, failed.code) == (State.FAILED, ErrorCode.MALFORMED.label)
 
 
-async def test_connections_made_ahead_are_made_anew_when_the_receiver_took_long_to_open_its_stage(
-    tmp_path, monkeypatch
-):
-    patience = 0.4
-    monkeypatch.setattr(connections, "FRESH_SECONDS", patience / 2)
+async def test_predialed_connections_are_replaced_if_the_stage_opens_slowly(tmp_path, monkeypatch):
+    timeout = 0.4
+    monkeypatch.setattr(connections, "MAX_IDLE_SECONDS", timeout / 2)
     real = Staging.open
 
     def slow(*arguments, **options):
-        time.sleep(1.5 * patience)
+        time.sleep(1.5 * timeout)
         return real(*arguments, **options)
 
     monkeypatch.setattr(Staging, "open", slow)
-    async with receiving(tmp_path / "there", limits=ConnectionLimits(greeting_seconds=patience)) as ends:
+    async with receiving(
+        tmp_path / "there", limits=ConnectionLimits(handshake_timeout_seconds=timeout)
+    ) as ends:
         done = await ends.send(image(tmp_path / "disk.img", SIZE), level=0, streams=(2, 2))
         assert (done.state, done.lost_streams, done.resent) == (State.DONE, 0, 0)
 
 
-async def test_a_stream_is_replaced_also_where_the_receiver_lets_no_other_in_beside_it(tmp_path, monkeypatch):
+async def test_stream_is_renewed_even_if_the_receiver_allows_only_one(tmp_path, monkeypatch):
     monkeypatch.setattr(stream_supervisor, "RENEW_BYTES", 10 * MIN_BLOCK)
     async with receiving(tmp_path / "there", streams=1) as ends:
         done = await ends.send(image(tmp_path / "disk.img", SIZE), **SLOW)
         assert (done.state, done.error, done.lost_streams) == (State.DONE, None, 0)
 
 
-async def test_a_frame_that_names_blocks_again_and_again_costs_no_more_than_naming_them_once(
-    tmp_path, monkeypatch
-):
-    confirm, seen = FileState.confirm, []
+async def test_repeated_runs_in_a_durable_frame_are_processed_once(tmp_path, monkeypatch):
+    confirm, confirmed = FileState.confirm, []
 
     def count(self, run):
-        seen.append(run)
+        confirmed.append(run)
         return confirm(self, run)
 
     monkeypatch.setattr(FileState, "confirm", count)
 
-    async def repeat(connection, wanted):
-        await connection.send(Opened(transfer=wanted.transfer, token=bytes(16), streams=1))
+    async def repeat(connection, open_frame):
+        await connection.send(Opened(transfer=open_frame.transfer, token=bytes(16), streams=1))
         await connection.send(Durable(runs=[(4, 2), *[(0, 3)] * 4095]))
         await asyncio.sleep(20)
 
-    async with scripted(repeat) as dial:
-        sender = sender_of(image(tmp_path / "disk.img", SIZE), dial)
+    async with scripted_receiver(repeat) as dial:
+        sender = make_sender(image(tmp_path / "disk.img", SIZE), dial)
         running = asyncio.ensure_future(sender.run())
-        await until(lambda: len(seen) >= 2)
+        await until(lambda: len(confirmed) >= 2)
         running.cancel()
         await asyncio.wait({running})
-        assert seen == [(0, 3), (4, 2)]
+        assert confirmed == [(0, 3), (4, 2)]
         assert sender.progress().durable == 5 * MIN_BLOCK
 
 
-async def test_a_transfer_whose_streams_are_all_cut_before_anything_arrives_ends(tmp_path, monkeypatch):
+async def test_transfer_fails_if_every_stream_closes_before_any_block_arrives(tmp_path, monkeypatch):
     monkeypatch.setattr(stream_supervisor, "STALL_SECONDS", 1.0)
 
-    async def alone(connection, wanted):
-        await connection.send(Opened(transfer=wanted.transfer, token=bytes(16), streams=2))
+    async def alone(connection, open_frame):
+        await connection.send(Opened(transfer=open_frame.transfer, token=bytes(16), streams=2))
         await asyncio.sleep(20)
 
     async def swallow(connection):
@@ -284,23 +278,25 @@ async def test_a_transfer_whose_streams_are_all_cut_before_anything_arrives_ends
         # Longer than the sender takes for another one.
         await asyncio.sleep(0.6)
 
-    async with scripted(alone, swallow) as dial:
-        sender = sender_of(image(tmp_path / "disk.img", SIZE), dial, level=0, streams=(2, 2), patience=0.5)
+    async with scripted_receiver(alone, swallow) as dial:
+        sender = make_sender(
+            image(tmp_path / "disk.img", SIZE), dial, level=0, streams=(2, 2), retry_timeout=0.5
+        )
         assert (await sender.run()).state is State.FAILED
 
 
-async def test_ping_is_answered_before_opened_and_while_blocks_are_compared(tmp_path):
-    answered = []
+async def test_ping_is_answered_before_opened_and_during_block_comparison(tmp_path):
+    nonces = []
 
-    async def ask(connection, wanted):
+    async def send_pings(connection, open_frame):
         await connection.send(Ping(nonce=7))
-        answered.append((await heard_until(connection, Pong)).nonce)
-        await connection.send(Opened(transfer=wanted.transfer, token=bytes(16), streams=1, have=1))
+        nonces.append((await receive_until(connection, Pong)).nonce)
+        await connection.send(Opened(transfer=open_frame.transfer, token=bytes(16), streams=1, have=1))
         await connection.send(Ping(nonce=8))
-        answered.append((await heard_until(connection, Pong)).nonce)
+        nonces.append((await receive_until(connection, Pong)).nonce)
 
-    async with scripted(ask) as dial:
-        running = asyncio.ensure_future(sender_of(image(tmp_path / "disk.img", SIZE), dial).run())
-        await until(lambda: answered == [7, 8])
+    async with scripted_receiver(send_pings) as dial:
+        running = asyncio.ensure_future(make_sender(image(tmp_path / "disk.img", SIZE), dial).run())
+        await until(lambda: nonces == [7, 8])
         running.cancel()
         await asyncio.wait({running})

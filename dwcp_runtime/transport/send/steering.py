@@ -12,15 +12,15 @@ from collections.abc import Callable, Collection
 from typing import Final
 
 from dwcp_runtime.encoding.encoded import Codec
-from dwcp_runtime.encoding.level_selector import LevelChoice
+from dwcp_runtime.encoding.level_selector import LevelSelector
 from dwcp_runtime.transport.connection import socket_options, tcp_info
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.progress import Limit
-from dwcp_runtime.transport.send.block_feed import WORKERS, BlockFeed, Ready
+from dwcp_runtime.transport.send.block_feed import WORKERS, BlockFeed, ReadyBlock
 from dwcp_runtime.transport.send.bottleneck import Interval, LimitedTime
-from dwcp_runtime.transport.send.endgame import Load
+from dwcp_runtime.transport.send.endgame import StreamLoad
 from dwcp_runtime.transport.send.file_state import FileState
-from dwcp_runtime.transport.send.pacing import Pacer, RandomLoss
+from dwcp_runtime.transport.send.pacing import Pacer, RandomLossDetector
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.stream import STALL_SECONDS, SendStream
 from dwcp_runtime.transport.send.stream_controller import Sample, StreamBounds, StreamController
@@ -28,34 +28,34 @@ from dwcp_runtime.transport.send.stream_readings import Reading, StreamReadings
 from dwcp_runtime.transport.wire.frames import Report
 from dwcp_runtime.transport.wire.limits import MAX_STREAMS
 
-FIRST_STREAMS: Final = 8
+INITIAL_STREAMS: Final = 8
 """Streams to begin with: together they find the rate of a path in a few round trips, also where loss slows
 each one down. Where fewer do as well, the controller goes down to them."""
 
-BBR_STREAMS: Final = 8
+MAX_BBR_STREAMS: Final = 8
 """Most streams under BBR, which loss does not slow down: more of them only fill the queue before the
 narrowest link, and lose what overflows. Over 1 Gbit/s and 150 ms with one packet in a hundred lost, iperf3
 carries 74 Mbit/s by one, 786 by 8 and 609 by 32."""
 
-LOSSY_STREAMS: Final = 16
+MAX_LOSSY_BBR_STREAMS: Final = 16
 """Most streams under BBR where the path loses packets by itself. Over 1 Gbit/s, 150 ms and one packet in a
 hundred lost, 625 MB took 13 to 17 s by 8 streams and 8.4 to 9.3 s by 16."""
 
-MAYBE_FAST_RTT_SECONDS: Final = 0.005
+MAX_FAST_PATH_RTT_SECONDS: Final = 0.005
 """Longest round trip in seconds at which a path may be as fast as memory, which sending raw shows."""
 
-FAR_LINK_BYTES_PER_SECOND: Final = 25e6
+ASSUMED_WAN_BYTES_PER_SECOND: Final = 25e6
 """What a path with a longer round trip is taken to carry until it is seen to carry more or less. Finding out
 by sending raw would cost as many bytes as the whole delta of an image."""
 
-CALM_SECONDS: Final = 20.0
+BBR_WARMUP_SECONDS: Final = 20.0
 """Seconds in which a transfer over BBR keeps the number of streams that it began with. They fill the path.
 Whether fewer would do is tried only in longer transfers, which gain from it."""
 
 HOLD_SECONDS: Final = 6.0
 """Seconds before the expected end from which on the number of streams stays: trying another takes as long."""
 
-BLOCK_SECONDS: Final = STALL_SECONDS / 4
+MAX_BLOCK_SECONDS: Final = STALL_SECONDS / 4
 """Most seconds that a block may take by a stream's part of a limited rate. A stream that takes
 `STALL_SECONDS` for one is given up, so this is well below."""
 
@@ -77,7 +77,7 @@ class SendSteering:
         request: SendRequest,
         *,
         available: Callable[[], int] = lambda: MAX_STREAMS,
-        wants: Callable[[int], None] = lambda streams: None,
+        on_demand: Callable[[int], None] = lambda streams: None,
         share: Callable[[], int | None] = lambda: None,
     ) -> None:
         self.rate = 0.0
@@ -85,52 +85,52 @@ class SendSteering:
         self.retransmits = 0
         self.segments = 0
         self.congestion = ""
-        self.most_streams = 0
+        self.peak_streams = 0
         self.limited = LimitedTime()
         self._request = request
         self._available = available
-        self._wants = wants
+        self._on_demand = on_demand
         self._share = share
-        self.let_in = MAX_STREAMS
+        self.receiver_max_streams = MAX_STREAMS
         """How many streams the receiver takes."""
         self._limited_rate = False
         """Whether the streams have been paced for a limit of the rate."""
-        self.streams_at_first = max(request.streams[0], min(FIRST_STREAMS, request.streams[1]))
-        self._controller = StreamController(start=self.streams_at_first)
-        self._level: LevelChoice | None = None
+        self.initial_streams = max(request.streams[0], min(INITIAL_STREAMS, request.streams[1]))
+        self._controller = StreamController(start=self.initial_streams)
+        self._level: LevelSelector | None = None
         self._readings = StreamReadings()
         self._began: float | None = None
         self._delivered = 0
-        self._link = 0.0
+        self._link_rate = 0.0
         """The best rate of an interval, fading by a tenth with each."""
         self._guessed = False
         """Whether the level choice has had a first guess of what the path carries, where it needs one."""
-        self._near = False
-        self.loads: list[Load] = []
+        self._low_latency = False
+        self.loads: list[StreamLoad] = []
         self._pacer: Pacer[SendStream] = Pacer()
-        self._loss = RandomLoss()
-        self._tuned_buffer = socket_options.tuned_send_buffer()
+        self._loss = RandomLossDetector()
+        self._tuned_buffer = socket_options.max_autotuned_send_buffer()
         self._feed: BlockFeed | None = None
         self._last: tuple[float, float, float, float, float, float, int] | None = None
         self.reports: list[Report] = []
 
-    def encoding(self, *, threads: int, references: bool) -> None:
+    def configure_encoding(self, *, threads: int, references: bool) -> None:
         """A session begins: how many blocks are encoded at a time, and whether any refer to something."""
         if self._request.level and self._level is None:
-            self._level = LevelChoice(
+            self._level = LevelSelector(
                 ceiling=self._request.level,
                 threads=threads,
                 references=references,
-                fast=self._near and not references,
+                fast=self._low_latency and not references,
             )
             if references:
-                self._pacer = Pacer(begin=FAR_LINK_BYTES_PER_SECOND / 2)
+                self._pacer = Pacer(initial_rate=ASSUMED_WAN_BYTES_PER_SECOND / 2)
 
     @property
     def rate_limit(self) -> int | None:
         limits = [
             each
-            for each in (self._request.rate_limit, self._request.rate_now(), self._share())
+            for each in (self._request.rate_limit, self._request.current_rate_limit(), self._share())
             if each is not None
         ]
         return min(limits, default=None)
@@ -140,8 +140,10 @@ class SendSteering:
         """How many streams there may be: each one's part of a limited rate must be enough for a block."""
         limit = self.rate_limit
         if limit is None:
-            return self.let_in
-        return max(1, min(self.let_in, int(limit * BLOCK_SECONDS / (8 * self._request.block_size))))
+            return self.receiver_max_streams
+        return max(
+            1, min(self.receiver_max_streams, int(limit * MAX_BLOCK_SECONDS / (8 * self._request.block_size)))
+        )
 
     @property
     def _desired(self) -> int:
@@ -154,125 +156,131 @@ class SendSteering:
     def next_level(self) -> int | None:
         return self._level.next() if self._level else None
 
-    def encoded(self, ready: Ready) -> None:
+    def on_encoded(self, ready: ReadyBlock) -> None:
         """A block was encoded: what it cost and gave."""
         if self._level is not None and ready.encoded.codec is not Codec.ZERO:
             self._level.observe(
                 ready.level, ready.encoded.raw_length, ready.encoded.body_length, ready.seconds
             )
 
-    def plan(self) -> SocketPlan:
+    def socket_plan(self) -> SocketOptions:
         """What to ask of the kernel for another data connection, by what the path was found to be."""
-        size = socket_options.buffer_for(self._link / self._desired, self.rtt, self._tuned_buffer)
-        return SocketPlan(congestion=self._request.congestion, send_buffer=size)
+        size = socket_options.required_buffer_size(
+            self._link_rate / self._desired, self.rtt, self._tuned_buffer
+        )
+        return SocketOptions(congestion=self._request.congestion, send_buffer=size)
 
-    def reached(self, sock: socket.socket) -> None:
+    def on_connected(self, sock: socket.socket) -> None:
         """The control connection stands. A near path gets a stream for each processor."""
-        found = tcp_info.read(sock)
-        self._near = found is not None and found.near
-        if self._began is None and self._near:
-            few = min(self.streams_at_first, WORKERS)
-            self._controller = StreamController(start=max(self._request.streams[0], few))
+        info = tcp_info.read(sock)
+        self._low_latency = info is not None and info.is_near
+        if self._began is None and self._low_latency:
+            count = min(self.initial_streams, WORKERS)
+            self._controller = StreamController(start=max(self._request.streams[0], count))
 
-    def prepare(self, sock: socket.socket) -> None:
+    def prepare_socket(self, sock: socket.socket) -> None:
         """A data connection begins."""
         if self.rate_limit is not None:
             self._pace(sock, self._desired)
-        self.congestion = socket_options.congestion(sock)
+        self.congestion = socket_options.congestion_control(sock)
 
     def _pace(self, sock: socket.socket, streams: int) -> None:
         limit = self.rate_limit
         # 0 would stop the stream for ever.
-        socket_options.pace(sock, None if limit is None else max(1, limit // 8 // streams))
+        socket_options.set_pacing_rate(sock, None if limit is None else max(1, limit // 8 // streams))
 
     def tick(self, now: float, streams: Collection[SendStream], feed: BlockFeed, file: FileState) -> int:
         """Look at everything, and say how many streams there should be."""
-        wanted = self._decide(now, streams, feed, file)
+        desired = self._decide(now, streams, feed, file)
         limited = self.rate_limit is not None
         if limited or self._limited_rate:
             for stream in streams:
-                self._pace(stream.connection.channel.sock, max(wanted, len(streams)))
+                self._pace(stream.connection.channel.sock, max(desired, len(streams)))
         self._limited_rate = limited
-        return wanted
+        return desired
 
     def _decide(self, now: float, streams: Collection[SendStream], feed: BlockFeed, file: FileState) -> int:
-        seen = self._readings.update(streams, file.block_size)
-        self.loads = seen.loads
-        self.segments += seen.segments
-        self.retransmits += seen.segments_again
-        self.rtt = self.rtt if seen.rtt is None else seen.rtt
-        self._delivered += seen.acked
-        seconds = self._attribute(now, len(streams), seen, feed, file)
+        reading = self._readings.update(streams, file.block_size)
+        self.loads = reading.loads
+        self.segments += reading.segments
+        self.retransmits += reading.segments_retransmitted
+        self.rtt = self.rtt if reading.rtt is None else reading.rtt
+        self._delivered += reading.acked
+        seconds = self._attribute(now, len(streams), reading, feed, file)
         if seconds > 0:
-            self._note_loss(now, seen)
-            self._link = max(seen.acked / seconds, 0.9 * self._link)
-            self._learn_link(seen.acked / seconds, seconds)
-        if self._calm(now) or self._nearly_done(file):
+            self._check_random_loss(now, reading)
+            self._link_rate = max(reading.acked / seconds, 0.9 * self._link_rate)
+            self._learn_link(reading.acked / seconds, seconds)
+        if self._is_warming_up(now) or self._nearly_done(file):
             return self._desired
-        wanted = self._controller.decide(
+        desired = self._controller.decide(
             Sample(
                 now=now,
                 delivered=self._delivered,
                 rtt=self.rtt,
-                loss=seen.loss,
+                loss=reading.loss,
                 limit=self.limited.last or Limit.LINK,
                 streams=len(streams),
             ),
             self._bounds(),
         )
-        self._wants(wanted)
-        return wanted
+        self._on_demand(desired)
+        return desired
 
-    def _learn_link(self, carried: float, seconds: float) -> None:
+    def _learn_link(self, link_rate: float, seconds: float) -> None:
         """For the level: what the link carried, in bytes per second, in the last `seconds`."""
         if self._level is None or self.rtt <= 0:
             return
-        if not self._guessed and self.rtt > MAYBE_FAST_RTT_SECONDS:
-            self._level.link(FAR_LINK_BYTES_PER_SECOND, limited_by_encoder=False, seconds=seconds)
+        if not self._guessed and self.rtt > MAX_FAST_PATH_RTT_SECONDS:
+            self._level.link(ASSUMED_WAN_BYTES_PER_SECOND, limited_by_encoder=False, seconds=seconds)
         self._guessed = True
         # Where a disk is the limit, nothing is learned of the link.
-        seen = 0.0 if self.limited.last in (Limit.DISK_SOURCE, Limit.DISK_SINK) else carried
-        self._level.link(seen, limited_by_encoder=self.limited.last is Limit.ENCODER, seconds=seconds)
+        observed_rate = 0.0 if self.limited.last in (Limit.DISK_SOURCE, Limit.DISK_SINK) else link_rate
+        self._level.link(
+            observed_rate, limited_by_encoder=self.limited.last is Limit.ENCODER, seconds=seconds
+        )
         self._level.sink(self.rate if self.limited.last is Limit.DISK_SINK else None)
 
     def pace(self, now: float, streams: Collection[SendStream]) -> None:
         """Keep BBR from pacing beyond what arrives. A limit of the rate is lower than that anyway."""
         if self.congestion != "bbr" or self.rate_limit is not None:
             return
-        found = {
+        infos = {
             stream: info for stream in streams if (info := tcp_info.read(stream.connection.channel.sock))
         }
-        for stream, cap in self._pacer.update(now, found, clean=not self._loss.seen).items():
-            socket_options.pace(stream.connection.channel.sock, cap)
+        for stream, cap in self._pacer.update(now, infos, clean=not self._loss.detected).items():
+            socket_options.set_pacing_rate(stream.connection.channel.sock, cap)
 
-    def _note_loss(self, now: float, seen: Reading) -> None:
+    def _check_random_loss(self, now: float, reading: Reading) -> None:
         """Over BBR: begin anew with more streams when the path is seen to lose packets by itself."""
-        if self.congestion != "bbr" or self._loss.seen:
+        if self.congestion != "bbr" or self._loss.detected:
             return
-        if not self._loss.update(now, seen.sent, seen.again, queued=self._pacer.queued):
+        if not self._loss.update(now, reading.sent, reading.retransmitted, queued=self._pacer.queued):
             return
-        wanted = self._bounds().high
-        self._controller = StreamController(start=wanted)
-        self._wants(wanted)
+        desired = self._bounds().high
+        self._controller = StreamController(start=desired)
+        self._on_demand(desired)
 
     def _bounds(self) -> StreamBounds:
         low, high = self._request.streams
         if self.congestion == "bbr":
-            high = max(low, min(high, LOSSY_STREAMS if self._loss.seen else BBR_STREAMS))
+            high = max(low, min(high, MAX_LOSSY_BBR_STREAMS if self._loss.detected else MAX_BBR_STREAMS))
         return StreamBounds(minimum=low, maximum=high, available=min(self._available(), self._allowed))
 
-    def _calm(self, now: float) -> bool:
+    def _is_warming_up(self, now: float) -> bool:
         """Whether a transfer over BBR is too young for trials."""
         self._began = now if self._began is None else self._began
-        return self.congestion == "bbr" and now - self._began < CALM_SECONDS
+        return self.congestion == "bbr" and now - self._began < BBR_WARMUP_SECONDS
 
     def _nearly_done(self, file: FileState) -> bool:
         """Whether what is left takes no longer than finding out what another count of streams would bring."""
         return self.rate > 0 and (file.size - file.durable) / self.rate < HOLD_SECONDS
 
-    def _attribute(self, now: float, streams: int, seen: Reading, feed: BlockFeed, file: FileState) -> float:
+    def _attribute(
+        self, now: float, streams: int, reading: Reading, feed: BlockFeed, file: FileState
+    ) -> float:
         """Find what limited the time since the last tick; how long that was."""
-        here = (
+        totals = (
             now,
             feed.starved_seconds,
             feed.source_seconds,
@@ -281,13 +289,13 @@ class SendSteering:
             time.thread_time(),
             file.durable,
         )
-        before, self._last = self._last, here
+        before, self._last = self._last, totals
         reports, self.reports = self.reports, []
         if before is None or feed is not self._feed:
             self._feed = feed
             return 0.0
-        seconds, starved, reading, encoding, sending, cpu, durable = (
-            a - b for a, b in zip(here, before, strict=True)
+        seconds, starved, read_seconds, encoding, sending, cpu, durable = (
+            a - b for a, b in zip(totals, before, strict=True)
         )
         if seconds <= 0:
             return 0.0
@@ -297,10 +305,10 @@ class SendSteering:
                 seconds=seconds,
                 streams=streams,
                 starved=starved,
-                busy=seen.busy,
-                rwnd_limited=seen.rwnd_limited,
-                sndbuf_limited=seen.sndbuf_limited,
-                reading=reading,
+                busy=reading.busy,
+                rwnd_limited=reading.rwnd_limited,
+                sndbuf_limited=reading.sndbuf_limited,
+                reading=read_seconds,
                 encoding=encoding,
                 loop_cpu=cpu,
                 sending=sending,

@@ -14,12 +14,12 @@ from contextlib import contextmanager, nullcontext, suppress
 from typing import Final
 
 from dwcp_runtime.transport.connection import tcp_info
-from dwcp_runtime.transport.connection.frame_connection import GREETING_SECONDS, FrameConnection
-from dwcp_runtime.transport.connection.in_thread import drop_failure
-from dwcp_runtime.transport.send.block_feed import BlockFeed, Ready
+from dwcp_runtime.transport.connection.frame_connection import HANDSHAKE_TIMEOUT_SECONDS, FrameConnection
+from dwcp_runtime.transport.connection.in_thread import discard_exception
+from dwcp_runtime.transport.send.block_feed import BlockFeed, ReadyBlock
 from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frame_codec import block_head
+from dwcp_runtime.transport.wire.frame_codec import encode_block_prefix
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.frames import Attached, Frame, Ping, Pong
 
@@ -43,22 +43,22 @@ class SendStream:
         number: int,
         feed: BlockFeed,
         file: FileState,
-        sent: Callable[[], None],
+        on_sent: Callable[[], None],
     ) -> None:
         self.connection = connection
         self.number = number
-        self.sent = 0
+        self.sent_bytes = 0
         """Bytes of all frames with blocks."""
-        self.since: float | None = None
+        self.sending_since: float | None = None
         """Since when a block is being sent; None between two."""
-        self.let_in = False
+        self.accepted = False
         """Whether the receiver said so. Blocks are sent before."""
         self._idle = False
         self._oldest: int | None = None
         self._waiting_since = 0.0
         self._feed = feed
         self._file = file
-        self._sent = sent
+        self._on_sent = on_sent
         self._free = asyncio.Event()
         self._free.set()
         self.retired = False
@@ -94,7 +94,7 @@ class SendStream:
             self._pumping.cancel()
             listening.cancel()
             await asyncio.gather(self._pumping, listening, return_exceptions=True)
-            await self.connection.channel.shut()
+            await self.connection.channel.close_gracefully()
 
     def hold(self, held: bool) -> None:
         """Take no further block while `held`."""
@@ -105,15 +105,15 @@ class SendStream:
 
     async def _pump(self) -> None:
         info = tcp_info.read(self.connection.channel.sock)
-        near = info is not None and info.near
-        with self._feed.near() if near else nullcontext():
+        low_latency = info is not None and info.is_near
+        with self._feed.low_latency_stream() if low_latency else nullcontext():
             while not self.retired:
-                if near and self._free.is_set() and self._feed.leaves_to_streams:
+                if low_latency and self._free.is_set() and self._feed.can_burst:
                     await self._burst()
                 else:
                     await self._send(await self._next())
 
-    async def _next(self) -> Ready:
+    async def _next(self) -> ReadyBlock:
         self._idle = True
         try:
             return await self._feed.next(self._free)
@@ -122,37 +122,39 @@ class SendStream:
 
     async def _burst(self) -> None:
         channel, feed = self.connection.channel, self._feed
-        sent: list[tuple[Ready, int]] = []
+        sent: list[tuple[ReadyBlock, int]] = []
         async with feed.burst() as buffer, self._writing:
-            self.since = self._loop.time()
-            lent = asyncio.ensure_future(channel.lend(feed.threads, self.send_now, buffer, sent))
+            self.sending_since = self._loop.time()
+            thread_work = asyncio.ensure_future(
+                channel.lend_to_thread(feed.threads, self.send_now, buffer, sent)
+            )
             try:
-                failure = await asyncio.shield(lent)
+                failure = await asyncio.shield(thread_work)
             except asyncio.CancelledError:
                 # Which blocks went by the stream must be noted before it is given up: so the thread has to
                 # end.
                 channel.close()
-                while not lent.done():
+                while not thread_work.done():
                     # This task may be cancelled again meanwhile.
                     with suppress(asyncio.CancelledError):
-                        await asyncio.wait({lent})
-                drop_failure(lent)
+                        await asyncio.wait({thread_work})
+                discard_exception(thread_work)
                 raise
             finally:
-                self.since = None
+                self.sending_since = None
                 for ready, wire in sent:
                     feed.observe(ready)
                     self._count(ready, wire)
-                self._sent()
+                self._on_sent()
         if failure is not None:
             feed.fail(failure)
 
-    def send_now(self, buffer: memoryview, sent: list[tuple[Ready, int]]) -> Exception | None:
+    def send_now(self, buffer: memoryview, sent: list[tuple[ReadyBlock, int]]) -> Exception | None:
         """In a thread: prepare and send until there is nothing to take, it is time to stop, or the stream is
         to end. Blocks go to `sent`, with their bytes on the wire. Why one could not be prepared, if that is
         so; DwcpError when the connection is lost."""
-        feed, until = self._feed, time.monotonic() + BURST_SECONDS
-        while not self.retired and self._free.is_set() and time.monotonic() < until:
+        feed, deadline = self._feed, time.monotonic() + BURST_SECONDS
+        while not self.retired and self._free.is_set() and time.monotonic() < deadline:
             if (index := feed.take()) is None:
                 break
             begin = time.perf_counter()
@@ -162,37 +164,38 @@ class SendStream:
                 return error
             feed.starved_seconds += time.perf_counter() - begin
             cpu = time.thread_time()
-            with self._on_its_way(ready) as head:
-                self.connection.channel.send_now(head, *ready.encoded.parts)
+            with self._sending(ready) as head:
+                self.connection.channel.send_blocking(head, *ready.encoded.parts)
             feed.sending_seconds += time.thread_time() - cpu
             sent.append((ready, len(head) + ready.encoded.body_length))
         return None
 
     @contextmanager
-    def _on_its_way(self, ready: Ready) -> Iterator[bytes]:
+    def _sending(self, ready: ReadyBlock) -> Iterator[bytes]:
         """While a block is sent: what its frame begins with."""
         schedule = self._file.schedule
-        schedule.sending(self.number, ready.start, ready.count)
+        schedule.mark_sending(self.number, ready.start, ready.count)
         try:
-            yield block_head(self.number, ready.start, ready.count, ready.encoded)
+            yield encode_block_prefix(self.number, ready.start, ready.count, ready.encoded)
         except BaseException:
-            schedule.broke_off(self.number, ready.start, ready.count)
+            schedule.send_failed(self.number, ready.start, ready.count)
             raise
 
-    def _count(self, ready: Ready, wire: int) -> None:
-        self.sent += wire
+    def _count(self, ready: ReadyBlock, wire: int) -> None:
+        self.sent_bytes += wire
         self._file.count_sent(ready.start, ready.count, ready.encoded, wire)
 
     async def _listen(self) -> None:
         """Hear that the stream was let in, answer PING, and raise why it ends."""
         try:
-            async with asyncio.timeout(GREETING_SECONDS):
+            async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
                 while not isinstance(await self._receive(), Attached):
                     pass
-            self.let_in = True
+            self.accepted = True
         except TimeoutError as error:
             raise DwcpError(
-                ErrorCode.TIMEOUT, f"stream {self.number} was not accepted within {GREETING_SECONDS:g} s"
+                ErrorCode.TIMEOUT,
+                f"stream {self.number} was not accepted within {HANDSHAKE_TIMEOUT_SECONDS:g} s",
             ) from error
         while True:
             await self._receive()
@@ -207,17 +210,17 @@ class SendStream:
                 await self.connection.send(Pong(nonce=event.frame.nonce))
         return event.frame
 
-    async def _send(self, ready: Ready) -> None:
+    async def _send(self, ready: ReadyBlock) -> None:
         try:
             if self._file.schedule.is_durable(ready.start, ready.count):
                 # It was to go again, and what was sent before has arrived meanwhile.
                 return
-            self.since = self._loop.time()
-            with self._on_its_way(ready) as head:
+            self.sending_since = self._loop.time()
+            with self._sending(ready) as head:
                 async with self._writing:
                     await self.connection.channel.send(head, *ready.encoded.parts)
         finally:
-            self.since = None
+            self.sending_since = None
             self._feed.release(ready)
         self._count(ready, len(head) + ready.encoded.body_length)
-        self._sent()
+        self._on_sent()

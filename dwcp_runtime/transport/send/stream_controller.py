@@ -16,7 +16,7 @@ from typing import Final
 
 from dwcp_runtime.transport.progress import Limit
 
-GROWS_UNDER: Final = frozenset({Limit.LINK, Limit.SEND_BUFFER, Limit.RECEIVER_WINDOW})
+LIFTABLE_LIMITS: Final = frozenset({Limit.LINK, Limit.SEND_BUFFER, Limit.RECEIVER_WINDOW})
 """Limits that more streams can lift: each stream has its own congestion window, buffer and receive window."""
 
 START_STREAMS: Final = 2
@@ -36,19 +36,19 @@ OBVIOUS_LOSS_SHARE: Final = 0.2
 SETTLE_ROUND_TRIPS: Final = 10
 """Round trips after a change before anything is measured."""
 
-LEAST_SETTLE_SECONDS: Final = 1.0
+MIN_SETTLE_SECONDS: Final = 1.0
 """Seconds that these count as at least."""
 
-MOST_SETTLE_SECONDS: Final = 4.0
+MAX_SETTLE_SECONDS: Final = 4.0
 """Seconds that these count as at most."""
 
 MEASURE_SECONDS: Final = 2.0
 """Seconds over which a count is measured."""
 
-GLANCE_SECONDS: Final = 0.5
+MIN_MEASURE_SECONDS: Final = 0.5
 """Seconds after which a measurement may end early, if its outcome is obvious."""
 
-JOIN_SECONDS: Final = 10.0
+JOIN_TIMEOUT_SECONDS: Final = 10.0
 """Seconds to wait for streams that were asked for; then those that came are measured."""
 
 MEMORY_SECONDS: Final = 120.0
@@ -126,13 +126,13 @@ class _Measurement:
 
     def add(self, sample: Sample) -> None:
         span = sample.now - self.last.now if self.last else 0.0
-        self.liftable += span if sample.limit in GROWS_UNDER else 0.0
+        self.liftable += span if sample.limit in LIFTABLE_LIMITS else 0.0
         self.lossy += span * sample.loss
         self.last = sample
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Path:
+class _PathConditions:
     """What the path was like when something was learned of it."""
 
     rate: float
@@ -148,14 +148,14 @@ class StreamController:
         self._phase = _Phase.STEADY
         self._measured: _Measurement | None = None
         self._reference = 0.0
-        self._from = self._count
+        self._previous_count = self._count
         self._stride = 2
-        self._short = 0
+        self._too_few = 0
         """The highest count that is known to be too few."""
-        self._useless: int | None = None
+        self._too_many: int | None = None
         """The lowest count that is known to bring no more than fewer streams do."""
-        self._path: _Path | None = None
-        self._learned = 0.0
+        self._path: _PathConditions | None = None
+        self._learned_at = 0.0
         self._memory = MEMORY_SECONDS
 
     @property
@@ -165,17 +165,17 @@ class StreamController:
     def decide(self, sample: Sample, bounds: StreamBounds) -> int:
         """Take a sample in and say how many streams there should be. Samples may come at any pace."""
         if self._measured is None:
-            self._learned = sample.now
+            self._learned_at = sample.now
             self._restart(sample.now)
         if not bounds.low <= self._count <= bounds.high:
             # Not an experiment: what was compared with is gone.
             self._phase = _Phase.STEADY
-            self._move(min(max(self._count, bounds.low), bounds.high), sample.now)
+            self._set_count(min(max(self._count, bounds.low), bounds.high), sample.now)
         measured = self._measured
         assert measured is not None
         if measured.begin is None:
             waited = sample.now - measured.changed
-            ready = sample.streams == self._count or waited >= JOIN_SECONDS
+            ready = sample.streams == self._count or waited >= JOIN_TIMEOUT_SECONDS
             if ready and waited >= _settle_seconds(sample.rtt):
                 measured.begin = measured.last = sample
             return self._count
@@ -185,9 +185,9 @@ class StreamController:
             return self._count
         measured.add(sample)
         if measured.seconds >= MEASURE_SECONDS or (
-            measured.seconds >= GLANCE_SECONDS and self._obvious(measured.rate)
+            measured.seconds >= MIN_MEASURE_SECONDS and self._obvious(measured.rate)
         ):
-            self._judge(measured, sample, bounds)
+            self._evaluate(measured, sample, bounds)
         return self._count
 
     def _obvious(self, rate: float) -> bool:
@@ -195,9 +195,9 @@ class StreamController:
             return rate >= self._reference * (1 + OBVIOUS_GAIN_SHARE)
         return self._phase is _Phase.SHRUNK and rate < self._reference * (1 - OBVIOUS_LOSS_SHARE)
 
-    def _judge(self, measured: _Measurement, sample: Sample, bounds: StreamBounds) -> None:
+    def _evaluate(self, measured: _Measurement, sample: Sample, bounds: StreamBounds) -> None:
         rate, now = measured.rate, sample.now
-        path = _Path(rate=rate, loss=measured.loss, liftable=measured.may_grow)
+        path = _PathConditions(rate=rate, loss=measured.loss, liftable=measured.may_grow)
         if rate <= 0:
             # Nothing arrives, whatever the count: an outage teaches nothing.
             self._phase = _Phase.STEADY
@@ -207,67 +207,67 @@ class StreamController:
             gained = rate - self._reference
             self._phase = _Phase.STEADY
             if gained >= GAIN_SHARE * self._reference:
-                self._short = self._from
+                self._too_few = self._previous_count
                 self._path = path
                 self._stride = 4 if gained >= OBVIOUS_GAIN_SHARE * self._reference else 2
             else:
-                self._useless = self._count
+                self._too_many = self._count
                 self._stride = 2
-                self._move(self._from, now)
+                self._set_count(self._previous_count, now)
                 return
         elif self._phase is _Phase.SHRUNK:
             self._phase = _Phase.STEADY
             if rate < (1 - TOLERANCE_SHARE) * self._reference:
-                self._short = self._count
-                self._move(self._from, now)
+                self._too_few = self._count
+                self._set_count(self._previous_count, now)
                 return
-            self._useless = self._from
+            self._too_many = self._previous_count
         else:
             self._reference = rate
-        self._notice(path, now)
-        if measured.may_grow and (target := self._more(bounds)) is not None:
-            self._try(_Phase.GROWN, target, rate, now)
-        elif (target := self._fewer(bounds)) is not None:
+        self._expire_results(path, now)
+        if measured.may_grow and (target := self._higher_count(bounds)) is not None:
+            self._start_trial(_Phase.GROWN, target, rate, now)
+        elif (target := self._lower_count(bounds)) is not None:
             # Through a series of steps down the first rate stays the measure, or small losses would add up.
-            self._try(_Phase.SHRUNK, target, max(rate, self._reference), now)
+            self._start_trial(_Phase.SHRUNK, target, max(rate, self._reference), now)
         else:
             self._restart(now)
 
-    def _more(self, bounds: StreamBounds) -> int | None:
+    def _higher_count(self, bounds: StreamBounds) -> int | None:
         """A higher count of which it is not known that it brings nothing."""
-        if self._count >= bounds.high or (self._useless is not None and self._useless <= self._count * 2):
+        if self._count >= bounds.high or (self._too_many is not None and self._too_many <= self._count * 2):
             return None
         target = min(self._count * self._stride, bounds.high)
-        return target if self._useless is None else min(target, self._useless - 1)
+        return target if self._too_many is None else min(target, self._too_many - 1)
 
-    def _fewer(self, bounds: StreamBounds) -> int | None:
+    def _lower_count(self, bounds: StreamBounds) -> int | None:
         """A lower count of which it is not known that it is too few; none where it would hardly save."""
-        low = max(self._short, bounds.low - 1)
+        low = max(self._too_few, bounds.low - 1)
         if self._count <= bounds.low or self._count - low <= max(1, self._count // 8):
             return None
         return (low + self._count) // 2 if low else self._count // 2
 
-    def _notice(self, path: _Path, now: float) -> None:
+    def _expire_results(self, path: _PathConditions, now: float) -> None:
         """Forget what does not hold any more: because the path changed, or because it was long ago."""
         known = self._path
         if known is not None and _changed(known, path):
             self._memory = MEMORY_SECONDS
             self._forget(now)
-        elif now - self._learned >= self._memory:
+        elif now - self._learned_at >= self._memory:
             self._memory = min(self._memory * 2, MEMORY_SECONDS * 8)
             self._forget(now)
         if self._path is None:
             self._path = path
 
     def _forget(self, now: float) -> None:
-        self._short, self._useless, self._path, self._stride = 0, None, None, 2
-        self._learned = now
+        self._too_few, self._too_many, self._path, self._stride = 0, None, None, 2
+        self._learned_at = now
 
-    def _try(self, phase: _Phase, target: int, rate: float, now: float) -> None:
-        self._phase, self._from, self._reference = phase, self._count, rate
-        self._move(target, now)
+    def _start_trial(self, phase: _Phase, target: int, rate: float, now: float) -> None:
+        self._phase, self._previous_count, self._reference = phase, self._count, rate
+        self._set_count(target, now)
 
-    def _move(self, count: int, now: float) -> None:
+    def _set_count(self, count: int, now: float) -> None:
         self._count = count
         self._restart(now)
 
@@ -276,10 +276,10 @@ class StreamController:
 
 
 def _settle_seconds(rtt: float) -> float:
-    return min(MOST_SETTLE_SECONDS, max(LEAST_SETTLE_SECONDS, SETTLE_ROUND_TRIPS * rtt))
+    return min(MAX_SETTLE_SECONDS, max(MIN_SETTLE_SECONDS, SETTLE_ROUND_TRIPS * rtt))
 
 
-def _changed(before: _Path, after: _Path) -> bool:
+def _changed(before: _PathConditions, after: _PathConditions) -> bool:
     """Whether a path is another than it was, beyond noise: loss by a factor, rate by a third, the limit."""
     floor = 2e-4
     worse, better = max(before.loss, after.loss, floor), max(min(before.loss, after.loss), floor)

@@ -21,7 +21,7 @@ GIGABIT = 125e6
 
 
 @dataclass(kw_only=True)
-class Link:
+class SimulatedLink:
     """A path with a virtual clock. Rates are bytes per second.
 
     CUBIC and Reno: a flow may carry MSS / RTT * 1.22 / sqrt(loss) (Mathis et al., 1997). BBR: what is lost is
@@ -38,7 +38,7 @@ class Link:
     now: float = 0.0
     delivered: float = 0.0
     flows: list[float] = field(default_factory=list)
-    chance: random.Random = field(default_factory=lambda: random.Random(4))
+    rng: random.Random = field(default_factory=lambda: random.Random(4))
 
     def flow(self) -> float:
         if self.bbr:
@@ -56,16 +56,16 @@ class Link:
     def step(self, count: int) -> Sample:
         self.flows = self.flows[:count] + [0.0] * (count - len(self.flows))
         share = self.steady(count) / count
-        near = 1 - math.exp(-TICK / (4 * self.rtt))
-        self.flows = [rate + (share - rate) * near for rate in self.flows]
-        rate = sum(self.flows) * self.chance.uniform(1 - self.noise, 1 + self.noise)
+        convergence = 1 - math.exp(-TICK / (4 * self.rtt))
+        self.flows = [rate + (share - rate) * convergence for rate in self.flows]
+        rate = sum(self.flows) * self.rng.uniform(1 - self.noise, 1 + self.noise)
         self.now += TICK
         self.delivered += rate * TICK
         return Sample(
             now=self.now,
             delivered=int(self.delivered),
             rtt=self.rtt,
-            loss=self.loss * self.chance.uniform(0.5, 1.5),
+            loss=self.loss * self.rng.uniform(0.5, 1.5),
             limit=self.limit if self.steady(count) >= self.ceiling else Limit.LINK,
             streams=count,
         )
@@ -96,10 +96,10 @@ PROFILES = [
 @pytest.mark.parametrize(("capacity", "rtt", "loss"), PROFILES)
 @pytest.mark.parametrize("bbr", [False, True])
 @pytest.mark.parametrize("noise", [0.0, 0.02])
-def test_after_25_seconds_a_minute_carries_95_percent_of_the_best_fixed_count(
+def test_controller_reaches_95_percent_of_the_best_fixed_count_after_25_seconds(
     capacity, rtt, loss, bbr, noise
 ):
-    link = Link(capacity=capacity, rtt=rtt, loss=loss, bbr=bbr, noise=noise)
+    link = SimulatedLink(capacity=capacity, rtt=rtt, loss=loss, bbr=bbr, noise=noise)
     controller = StreamController()
     drive(controller, link, 25)
     counts, share = drive(controller, link, 60)
@@ -109,8 +109,8 @@ def test_after_25_seconds_a_minute_carries_95_percent_of_the_best_fixed_count(
 
 
 @pytest.mark.parametrize(("capacity", "rtt", "loss"), PROFILES)
-def test_the_search_ends_with_hardly_more_streams_than_are_needed(capacity, rtt, loss):
-    link = Link(capacity=capacity, rtt=rtt, loss=loss)
+def test_search_ends_with_few_more_streams_than_needed(capacity, rtt, loss):
+    link = SimulatedLink(capacity=capacity, rtt=rtt, loss=loss)
     controller = StreamController()
     drive(controller, link, 80)
     needed = next(count for count in range(1, 513) if link.steady(count) >= 0.97 * link.best())
@@ -119,8 +119,8 @@ def test_the_search_ends_with_hardly_more_streams_than_are_needed(capacity, rtt,
 
 @pytest.mark.parametrize("noise", [0.0, 0.05])
 @pytest.mark.parametrize("loss", [0.0, 1e-3])
-def test_a_steady_path_sees_a_steady_count(loss, noise):
-    link = Link(loss=loss, noise=noise)
+def test_steady_path_gets_a_steady_count(loss, noise):
+    link = SimulatedLink(loss=loss, noise=noise)
     controller = StreamController()
     drive(controller, link, 80)
     counts, share = drive(controller, link, 3600)
@@ -129,8 +129,8 @@ def test_a_steady_path_sees_a_steady_count(loss, noise):
     assert share >= 0.95
 
 
-def test_streams_go_when_loss_ends_and_come_when_it_begins():
-    link = Link(loss=1e-3, noise=0.02)
+def test_count_falls_when_loss_stops_and_rises_when_it_starts():
+    link = SimulatedLink(loss=1e-3, noise=0.02)
     controller = StreamController()
     drive(controller, link, 60)
     many = controller.desired
@@ -149,15 +149,15 @@ def test_streams_go_when_loss_ends_and_come_when_it_begins():
 
 
 @pytest.mark.parametrize("limit", [Limit.DISK_SOURCE, Limit.DISK_SINK, Limit.ENCODER, Limit.CPU])
-def test_what_more_streams_cannot_lift_brings_none(limit):
-    link = Link(loss=1e-3, ceiling=1e6, limit=limit)
+def test_disk_encoder_or_cpu_bottleneck_adds_no_streams(limit):
+    link = SimulatedLink(loss=1e-3, ceiling=1e6, limit=limit)
     controller = StreamController()
     counts, _ = drive(controller, link, 300)
     assert max(counts) <= START_STREAMS
 
 
-def test_it_grows_again_when_the_disk_is_no_longer_the_limit():
-    link = Link(loss=1e-3, ceiling=3e6)
+def test_count_grows_when_the_disk_is_no_longer_the_bottleneck():
+    link = SimulatedLink(loss=1e-3, ceiling=3e6)
     controller = StreamController()
     drive(controller, link, 60)
     assert controller.desired <= 4
@@ -167,8 +167,8 @@ def test_it_grows_again_when_the_disk_is_no_longer_the_limit():
     assert share >= 0.95
 
 
-def test_a_pool_that_shrinks_takes_streams_at_once_and_one_that_grows_gives_them_back():
-    link = Link(loss=1e-3)
+def test_count_drops_immediately_when_the_pool_shrinks_and_recovers_when_it_grows():
+    link = SimulatedLink(loss=1e-3)
     controller = StreamController()
     drive(controller, link, 60)
     counts, _ = drive(controller, link, 20, StreamBounds(available=10))
@@ -178,8 +178,8 @@ def test_a_pool_that_shrinks_takes_streams_at_once_and_one_that_grows_gives_them
     assert counts[-1] > 60
 
 
-def test_an_outage_changes_nothing_by_itself():
-    link = Link(loss=1e-3)
+def test_outage_leaves_the_count_steady():
+    link = SimulatedLink(loss=1e-3)
     controller = StreamController()
     drive(controller, link, 60)
     before = controller.desired
@@ -191,8 +191,8 @@ def test_an_outage_changes_nothing_by_itself():
     assert counts[20] >= before / 4
 
 
-def test_streams_that_never_come_are_not_waited_for_without_end():
-    link = Link(loss=1e-2)
+def test_controller_stops_waiting_for_streams_that_never_connect():
+    link = SimulatedLink(loss=1e-2)
     controller = StreamController()
     counts = []
     for _ in range(800):
@@ -216,11 +216,11 @@ LIMITS = st.sampled_from(list(Limit))
         max_size=200,
     )
 )  # fmt: skip
-def test_whatever_comes_in_the_count_stays_within_its_bounds(steps):
+def test_count_stays_within_bounds_for_arbitrary_samples(steps):
     controller = StreamController()
     now, delivered = 0.0, 0
-    for passed, more, rtt, loss, limit, streams, minimum, maximum, available in steps:
-        now, delivered = now + passed, delivered + more
+    for elapsed, new_bytes, rtt, loss, limit, streams, minimum, maximum, available in steps:
+        now, delivered = now + elapsed, delivered + new_bytes
         bounds = StreamBounds(minimum=minimum, maximum=maximum, available=available)
         sample = Sample(now=now, delivered=delivered, rtt=rtt, loss=loss, limit=limit, streams=streams)
         assert bounds.low <= controller.decide(sample, bounds) <= bounds.high

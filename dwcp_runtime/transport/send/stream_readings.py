@@ -8,13 +8,13 @@ from typing import Final
 
 from dwcp_runtime.transport.connection import tcp_info
 from dwcp_runtime.transport.connection.tcp_info import TcpInfo
-from dwcp_runtime.transport.send.endgame import Load
+from dwcp_runtime.transport.send.endgame import StreamLoad
 from dwcp_runtime.transport.send.stream import SendStream
 
-_BUSY_SECONDS: Final = 0.02
+_MIN_BUSY_SECONDS: Final = 0.02
 """Seconds in which a stream must have had something to send: less says too little of its rate."""
 
-_MEMORY_SECONDS: Final = 0.6
+_SMOOTHING_SECONDS: Final = 0.6
 """Seconds for which the rate known so far counts, beside the seconds of the latest interval. Without it the
 rate would jump: intervals become short at the end, and acknowledgements come in bursts."""
 
@@ -27,11 +27,11 @@ class Reading:
     """Bytes that were acknowledged."""
     sent: int = 0
     """Bytes that were sent, for the first time or again."""
-    again: int = 0
+    retransmitted: int = 0
     """Bytes that were sent again."""
     segments: int = 0
     """Like `sent`, in segments."""
-    segments_again: int = 0
+    segments_retransmitted: int = 0
     """Like `again`, in segments."""
     busy: float = 0.0
     """Seconds with something to send."""
@@ -41,13 +41,13 @@ class Reading:
     """Seconds of `busy` in which the send buffer was too small."""
     rtt: float | None = None
     """The median of the round trips now, in seconds; None without streams."""
-    loads: list[Load] = field(default_factory=list)
+    loads: list[StreamLoad] = field(default_factory=list)
     """The streams one by one."""
 
     @property
     def loss(self) -> float:
         """Share of the bytes that were sent again: 0 to 1."""
-        return min(1.0, self.again / self.sent) if self.sent > 0 else 0.0
+        return min(1.0, self.retransmitted / self.sent) if self.sent > 0 else 0.0
 
 
 class StreamReadings:
@@ -59,17 +59,17 @@ class StreamReadings:
 
     def update(self, streams: Collection[SendStream], block_size: int) -> Reading:
         """Ask the kernel for each stream that it still knows."""
-        found = {
+        infos = {
             stream: info for stream in streams if (info := tcp_info.read(stream.connection.channel.sock))
         }
         reading = Reading()
-        for stream, info in found.items():
+        for stream, info in infos.items():
             if (before := self._before.get(stream)) is not None:
                 self._add(reading, stream, info, before)
-        self._before = found
-        self._rates = {stream: rate for stream, rate in self._rates.items() if stream in found}
-        reading.loads = [self._load(stream, info, block_size) for stream, info in found.items()]
-        rtts = sorted(info.rtt for info in found.values())
+        self._before = infos
+        self._rates = {stream: rate for stream, rate in self._rates.items() if stream in infos}
+        reading.loads = [self._load(stream, info, block_size) for stream, info in infos.items()]
+        rtts = sorted(info.rtt for info in infos.values())
         reading.rtt = rtts[len(rtts) // 2] if rtts else None
         return reading
 
@@ -77,27 +77,32 @@ class StreamReadings:
         busy = info.busy_time - before.busy_time
         reading.acked += info.bytes_acked - before.bytes_acked
         reading.sent += info.bytes_sent - before.bytes_sent
-        reading.again += info.bytes_retrans - before.bytes_retrans
+        reading.retransmitted += info.bytes_retrans - before.bytes_retrans
         reading.segments += info.segments_sent_since(before)
-        reading.segments_again += info.retrans_total - before.retrans_total
+        reading.segments_retransmitted += info.retrans_total - before.retrans_total
         reading.busy += busy
         reading.rwnd_limited += info.rwnd_limited - before.rwnd_limited
         reading.sndbuf_limited += info.sndbuf_limited - before.sndbuf_limited
         self._learn_rate(stream, info.bytes_delivered_since(before), busy)
 
     def _learn_rate(self, stream: SendStream, arrived: int, busy: float) -> None:
-        if busy < _BUSY_SECONDS:
+        if busy < _MIN_BUSY_SECONDS:
             return
-        known = self._rates.get(stream)
-        seen = arrived / busy
+        previous_rate = self._rates.get(stream)
+        observed_rate = arrived / busy
         # A stream on which nothing comes back is as slow as can be, and not one that nothing is known of.
-        weight = busy / (busy + _MEMORY_SECONDS)
-        self._rates[stream] = max(1.0, seen if known is None else known + weight * (seen - known))
+        weight = busy / (busy + _SMOOTHING_SECONDS)
+        self._rates[stream] = max(
+            1.0,
+            observed_rate
+            if previous_rate is None
+            else previous_rate + weight * (observed_rate - previous_rate),
+        )
 
-    def _load(self, stream: SendStream, info: TcpInfo, block: int) -> Load:
+    def _load(self, stream: SendStream, info: TcpInfo, block: int) -> StreamLoad:
         waiting = stream.connection.channel.bytes_out - info.bytes_acked
-        return Load(
+        return StreamLoad(
             stream=stream.number,
-            waiting=max(0, waiting) + (block if stream.since is not None else 0),
+            waiting=max(0, waiting) + (block if stream.sending_since is not None else 0),
             rate=self._rates.get(stream, 0.0),
         )

@@ -49,7 +49,7 @@ class Capability(IntFlag):
     first, and reports what that retention costs."""
 
 
-ONE_FILE: Final = (
+SINGLE_FILE: Final = (
     Capability.ZSTD
     | Capability.PREFIX
     | Capability.REFERENCES
@@ -79,10 +79,10 @@ class Agreement:
     max_streams: int
 
 
-def agree(mine: Offer, theirs: Offer) -> Agreement:
+def agree(local: Offer, remote: Offer) -> Agreement:
     """Bits that nobody here knows are dropped."""
     return Agreement(
-        capabilities=mine.capabilities & theirs.capabilities & ALL,
-        max_block=min(mine.max_block, theirs.max_block),
-        max_streams=min(mine.max_streams, theirs.max_streams),
+        capabilities=local.capabilities & remote.capabilities & ALL,
+        max_block=min(local.max_block, remote.max_block),
+        max_streams=min(local.max_streams, remote.max_streams),
     )

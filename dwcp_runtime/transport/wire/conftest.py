@@ -9,12 +9,12 @@ def feed(decoder: FrameDecoder, data: bytes | bytearray) -> list[Event]:
     events: list[Event] = []
     rest = memoryview(data)
     while rest:
-        if decoder._phase is _Phase.NO_BODY:
-            decoder.provide(memoryview(bytearray(decoder._length - BLOCK_HEADER)))
-        target = decoder.wanted()
+        if decoder._phase is _Phase.AWAITING_BUFFER:
+            decoder.provide_body_buffer(memoryview(bytearray(decoder._length - BLOCK_HEADER)))
+        target = decoder.get_buffer()
         count = min(len(target), len(rest))
         target[:count] = rest[:count]
         rest = rest[count:]
-        if (event := decoder.received(count)) is not None:
+        if (event := decoder.buffer_updated(count)) is not None:
             events.append(event)
     return events

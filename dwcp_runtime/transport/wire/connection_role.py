@@ -10,7 +10,7 @@ from dwcp_runtime.transport.wire.capabilities import NONE, Capability
 from dwcp_runtime.transport.wire.frames import BlockHeader, Codec, Frame
 
 
-class Lane(Enum):
+class ConnectionRole(Enum):
     """What a decoder reads: the kind of connection and who writes to it."""
 
     HELLO = "a connection before the HELLO exchange"
@@ -26,18 +26,18 @@ class Lane(Enum):
     @property
     def is_data(self) -> bool:
         """Whether frames bear the number of a stream instead of 0."""
-        return self in (Lane.DATA_FROM_SENDER, Lane.DATA_FROM_RECEIVER)
+        return self in (ConnectionRole.DATA_FROM_SENDER, ConnectionRole.DATA_FROM_RECEIVER)
 
 
-def _types(*kinds: type[Frame] | type[BlockHeader]) -> frozenset[int]:
-    return frozenset(kind.TYPE for kind in kinds)
+def _types(*frame_classes: type[Frame] | type[BlockHeader]) -> frozenset[int]:
+    return frozenset(frame_class.TYPE for frame_class in frame_classes)
 
 
-_ALWAYS: Final = _types(frames.Error, frames.Ping, frames.Pong)
+_COMMON_FRAMES: Final = _types(frames.Error, frames.Ping, frames.Pong)
 """Frames that either side may send on any connection that has its purpose."""
 
-_BLOCKS: Final = _types(BlockHeader, frames.Zeros)
-_FROM_SENDER: Final = _ALWAYS | _types(
+_BLOCK_FRAMES: Final = _types(BlockHeader, frames.Zeros)
+_SENDER_CONTROL_FRAMES: Final = _COMMON_FRAMES | _types(
     frames.Allocation,
     frames.Trace,
     frames.Origin,
@@ -47,22 +47,24 @@ _FROM_SENDER: Final = _ALWAYS | _types(
     frames.Cancel,
 )
 
-DECIDES: Final[dict[int, Lane]] = {
-    frames.Open.TYPE: Lane.CONTROL_FROM_SENDER,
-    frames.Unpack.TYPE: Lane.CONTROL_FROM_SENDER,
-    frames.Put.TYPE: Lane.CONTROL_FROM_SENDER,
-    frames.Attach.TYPE: Lane.DATA_FROM_SENDER,
-    frames.Get.TYPE: Lane.REQUEST_FROM_RECEIVER,
-    frames.Ask.TYPE: Lane.REQUEST_FROM_RECEIVER,
+ROLE_BY_FIRST_FRAME: Final[dict[int, ConnectionRole]] = {
+    frames.Open.TYPE: ConnectionRole.CONTROL_FROM_SENDER,
+    frames.Unpack.TYPE: ConnectionRole.CONTROL_FROM_SENDER,
+    frames.Put.TYPE: ConnectionRole.CONTROL_FROM_SENDER,
+    frames.Attach.TYPE: ConnectionRole.DATA_FROM_SENDER,
+    frames.Get.TYPE: ConnectionRole.REQUEST_FROM_RECEIVER,
+    frames.Ask.TYPE: ConnectionRole.REQUEST_FROM_RECEIVER,
 }
 """What an undecided connection becomes by its first frame. After CALL it begins anew, the other way round."""
 
-MAY_ARRIVE: Final[dict[Lane, frozenset[int]]] = {
-    Lane.HELLO: _types(frames.Hello, frames.Error),
-    Lane.UNDECIDED: frozenset(DECIDES) | _types(frames.Call, frames.Error),
-    Lane.CONTROL_FROM_SENDER: _FROM_SENDER,
-    Lane.POINT_FROM_SENDER: _FROM_SENDER | _BLOCKS | _types(frames.Open, frames.Changes, frames.Review),
-    Lane.CONTROL_FROM_RECEIVER: _ALWAYS
+ALLOWED_FRAMES: Final[dict[ConnectionRole, frozenset[int]]] = {
+    ConnectionRole.HELLO: _types(frames.Hello, frames.Error),
+    ConnectionRole.UNDECIDED: frozenset(ROLE_BY_FIRST_FRAME) | _types(frames.Call, frames.Error),
+    ConnectionRole.CONTROL_FROM_SENDER: _SENDER_CONTROL_FRAMES,
+    ConnectionRole.POINT_FROM_SENDER: _SENDER_CONTROL_FRAMES
+    | _BLOCK_FRAMES
+    | _types(frames.Open, frames.Changes, frames.Review),
+    ConnectionRole.CONTROL_FROM_RECEIVER: _COMMON_FRAMES
     | _types(
         frames.Opened,
         frames.Have,
@@ -75,13 +77,13 @@ MAY_ARRIVE: Final[dict[Lane, frozenset[int]]] = {
         frames.Cancel,
         frames.Drain,
     ),
-    Lane.DATA_FROM_SENDER: _ALWAYS | _BLOCKS,
-    Lane.DATA_FROM_RECEIVER: _ALWAYS | _types(frames.Attached),
-    Lane.REQUEST_FROM_SENDER: _ALWAYS | _types(frames.Call, frames.Told),
-    Lane.REQUEST_FROM_RECEIVER: _ALWAYS,
+    ConnectionRole.DATA_FROM_SENDER: _COMMON_FRAMES | _BLOCK_FRAMES,
+    ConnectionRole.DATA_FROM_RECEIVER: _COMMON_FRAMES | _types(frames.Attached),
+    ConnectionRole.REQUEST_FROM_SENDER: _COMMON_FRAMES | _types(frames.Call, frames.Reply),
+    ConnectionRole.REQUEST_FROM_RECEIVER: _COMMON_FRAMES,
 }
 
-CODEC_NEEDS: Final[dict[Codec, Capability]] = {
+CODEC_CAPABILITIES: Final[dict[Codec, Capability]] = {
     Codec.RAW: NONE,
     Codec.ZSTD: Capability.ZSTD,
     Codec.PREFIX: Capability.PREFIX,

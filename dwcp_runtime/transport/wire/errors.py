@@ -55,7 +55,7 @@ class ErrorCode(IntEnum):
         return self.name.lower().replace("_", "-")
 
 
-RETRYABLE = frozenset(
+RETRYABLE_CODES = frozenset(
     {
         ErrorCode.CORRUPT,
         ErrorCode.TIMEOUT,
@@ -82,23 +82,23 @@ class DwcpError(Exception):
         super().__init__(message)
         self.code = code
         self.message = message
-        self.retryable = code in RETRYABLE if retryable is None else retryable
+        self.retryable = code in RETRYABLE_CODES if retryable is None else retryable
         self.from_peer = from_peer
 
     @property
-    def told(self) -> str:
+    def display_message(self) -> str:
         """The message for people, marked where it is the peer's: its "this side" is the other one."""
         return f"the peer reports: {self.message}" if self.from_peer else self.message
 
     def __str__(self) -> str:
-        return f"{self.code.label}: {self.told}"
+        return f"{self.code.label}: {self.display_message}"
 
 
-class LacksError(DwcpError):
+class UnsupportedByPeerError(DwcpError):
     """The receiver is of an older version, and doesn't know what is needed."""
 
 
-class NoBundlesError(DwcpError):
+class BundlesUnsupportedError(DwcpError):
     """The receiver is of an older version, which takes one file at a time."""
 
     def __init__(self, peer: str) -> None:

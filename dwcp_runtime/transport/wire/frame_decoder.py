@@ -14,13 +14,18 @@ import xxhash
 
 from dwcp_runtime.transport.wire import limits
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability
-from dwcp_runtime.transport.wire.connection_role import CODEC_NEEDS, DECIDES, MAY_ARRIVE, Lane
+from dwcp_runtime.transport.wire.connection_role import (
+    ALLOWED_FRAMES,
+    CODEC_CAPABILITIES,
+    ROLE_BY_FIRST_FRAME,
+    ConnectionRole,
+)
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frame_codec import COVERED, tag_of
+from dwcp_runtime.transport.wire.frame_codec import HEADER_FIELDS, compute_tag
 from dwcp_runtime.transport.wire.frames import Attach, BlockHeader, Error, Frame, Open
 from dwcp_runtime.transport.wire.payloads import LAYOUTS
 
-_HEAD: Final = limits.HEADER + limits.BLOCK_HEADER
+_BLOCK_PREFIX_BYTES: Final = limits.HEADER + limits.BLOCK_HEADER
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
@@ -56,7 +61,7 @@ class _Phase(Enum):
     HEADER = "frame header"
     PAYLOAD = "payload"
     BLOCK_HEADER = "block header"
-    NO_BODY = "body, no buffer yet"
+    AWAITING_BUFFER = "body, no buffer yet"
     BODY = "body"
 
 
@@ -72,20 +77,20 @@ class FrameDecoder:
     what is wrong under a tag that holds was meant by the peer and is not.
     """
 
-    def __init__(self, *, lane: Lane, max_block: int, capabilities: Capability = ALL) -> None:
-        self.enter(lane)
+    def __init__(self, *, role: ConnectionRole, max_block: int, capabilities: Capability = ALL) -> None:
+        self.set_role(role)
         self.max_block = max_block
         self.capabilities = capabilities
         # Flags and enumerations are slow to combine and to look up: once here, not with every block.
         self._codecs = frozenset(
-            codec for codec, needed in CODEC_NEEDS.items() if not needed or needed & capabilities
+            codec for codec, needed in CODEC_CAPABILITIES.items() if not needed or needed & capabilities
         )
         self._stream: int | None = None
-        self._head = bytearray(_HEAD)
+        self._head = bytearray(_BLOCK_PREFIX_BYTES)
         self._view = memoryview(self._head)
         self._error: DwcpError | None = None
         self._phase = _Phase.HEADER
-        self._kind = 0
+        self._frame_type = 0
         self._frame_stream = 0
         self._length = 0
         self._block: BlockHeader
@@ -93,7 +98,7 @@ class FrameDecoder:
         self._filled = 0
 
     @property
-    def holds_body(self) -> bool:
+    def is_reading_body(self) -> bool:
         """Whether bytes go to the buffer that was provided."""
         return self._phase is _Phase.BODY
 
@@ -102,16 +107,16 @@ class FrameDecoder:
         """Whether the connection may end here without cutting a frame."""
         return self._error is None and self._phase is _Phase.HEADER and self._filled == 0
 
-    def wanted(self) -> memoryview:
+    def get_buffer(self) -> memoryview:
         """Where the next bytes belong; never empty, never beyond the frame at hand."""
-        self._check()
-        if self._phase is _Phase.NO_BODY:
+        self._raise_if_failed()
+        if self._phase is _Phase.AWAITING_BUFFER:
             raise RuntimeError("a BLOCK has started: provide() a buffer for its body first")
         return self._target[self._filled :] if self._filled else self._target
 
-    def received(self, count: int) -> Event | None:
+    def buffer_updated(self, count: int) -> Event | None:
         """The first `count` bytes of `wanted()` were written: what they completed."""
-        self._check()
+        self._raise_if_failed()
         missing = len(self._target) - self._filled - count
         self._filled += count
         if missing:
@@ -122,10 +127,10 @@ class FrameDecoder:
             self._error = error
             raise
 
-    def provide(self, body: memoryview) -> None:
+    def provide_body_buffer(self, body: memoryview) -> None:
         """The buffer for the body of the BLOCK that has started, of exactly `body_length` writable bytes."""
-        self._check()
-        if self._phase is not _Phase.NO_BODY:
+        self._raise_if_failed()
+        if self._phase is not _Phase.AWAITING_BUFFER:
             raise RuntimeError("no BLOCK is waiting for a buffer")
         view = body.cast("B")
         length = self._length - limits.BLOCK_HEADER
@@ -135,26 +140,26 @@ class FrameDecoder:
 
     def eof(self) -> None:
         """The connection has ended. Raises `DwcpError` (closed) if that cut a frame."""
-        self._check()
+        self._raise_if_failed()
         if self.at_boundary:
             return
         if self._phase is _Phase.HEADER:
-            where = f"after {self._filled} of {limits.HEADER} bytes of a frame header"
+            position = f"after {self._filled} of {limits.HEADER} bytes of a frame header"
         else:
             before = 0 if self._phase in (_Phase.PAYLOAD, _Phase.BLOCK_HEADER) else limits.BLOCK_HEADER
-            where = f"after {before + self._filled} of {self._length} bytes of the payload of {self._name()}"
-        self._error = DwcpError(ErrorCode.CLOSED, f"{self.lane.value}: closed {where}; reconnect")
+            position = f"after {before + self._filled} of {self._length} bytes of the payload of {self._frame_name()}"
+        self._error = DwcpError(ErrorCode.CLOSED, f"{self.role.value}: closed {position}; reconnect")
         raise self._error
 
-    def _check(self) -> None:
+    def _raise_if_failed(self) -> None:
         if self._error is not None:
             raise self._error.with_traceback(None)
 
-    def enter(self, lane: Lane) -> None:
+    def set_role(self, role: ConnectionRole) -> None:
         """Read as this kind of connection from the next frame on."""
-        self.lane = lane
-        self._allowed = MAY_ARRIVE[lane]
-        self._is_data = lane.is_data
+        self.role = role
+        self._allowed = ALLOWED_FRAMES[role]
+        self._is_data = role.is_data
 
     def _expect(self, phase: _Phase, target: memoryview) -> None:
         self._phase = phase
@@ -172,60 +177,60 @@ class FrameDecoder:
         return self._end_frame(bytes(self._target))
 
     def _end_header(self) -> Event | None:
-        kind, flags, stream, length = COVERED.unpack_from(self._head)
-        self._kind, self._frame_stream, self._length = kind, stream, length
-        if kind not in self._allowed:
-            raise self._damaged("this frame is not allowed here")
+        frame_type, flags, stream, length = HEADER_FIELDS.unpack_from(self._head)
+        self._frame_type, self._frame_stream, self._length = frame_type, stream, length
+        if frame_type not in self._allowed:
+            raise self._header_error("this frame is not allowed here")
         if flags:
-            raise self._damaged(f"flags are {flags:#04x}, expected 0")
-        self._check_stream(kind, stream)
-        if kind == BlockHeader.TYPE:
-            longest = limits.BLOCK_HEADER + self.max_block
-            if length > longest:
-                raise self._oversized(f"{limits.BLOCK_HEADER + 1}..{longest}")
+            raise self._header_error(f"flags are {flags:#04x}, expected 0")
+        self._check_stream(frame_type, stream)
+        if frame_type == BlockHeader.TYPE:
+            max_length = limits.BLOCK_HEADER + self.max_block
+            if length > max_length:
+                raise self._oversized_error(f"{limits.BLOCK_HEADER + 1}..{max_length}")
             if length <= limits.BLOCK_HEADER:
-                raise self._damaged(f"a payload of {length} bytes has no body")
+                raise self._header_error(f"a payload of {length} bytes has no body")
             self._expect(_Phase.BLOCK_HEADER, self._view[limits.HEADER :])
             return None
-        layout = LAYOUTS[kind]
-        if length > layout.longest:
-            raise self._oversized(layout.allowed)
-        if not layout.allows(length):
-            raise self._damaged(f"the payload has {length} bytes, expected {layout.allowed}")
+        layout = LAYOUTS[frame_type]
+        if length > layout.max_length:
+            raise self._oversized_error(layout.allowed_lengths)
+        if not layout.allows_length(length):
+            raise self._header_error(f"the payload has {length} bytes, expected {layout.allowed_lengths}")
         if length == 0:
             return self._end_frame(b"")
         self._expect(_Phase.PAYLOAD, memoryview(bytearray(length)))
         return None
 
-    def _check_stream(self, kind: int, stream: int) -> None:
+    def _check_stream(self, frame_type: int, stream: int) -> None:
         # A side that gives up before it knows the stream of a data connection can only say 0.
-        if kind == Error.TYPE and stream == 0:
+        if frame_type == Error.TYPE and stream == 0:
             return
-        if kind == Attach.TYPE or self._is_data:
+        if frame_type == Attach.TYPE or self._is_data:
             if stream == 0:
-                raise self._damaged("a data connection cannot use stream 0")
+                raise self._header_error("a data connection cannot use stream 0")
             if self._stream not in (None, stream):
-                raise self._damaged(f"the connection belongs to stream {self._stream}")
+                raise self._header_error(f"the connection belongs to stream {self._stream}")
         elif stream:
-            raise self._damaged("the control connection must use stream 0")
+            raise self._header_error("the control connection must use stream 0")
 
     def _end_frame(self, payload: bytes) -> Event:
-        if tag_of(self._head[: COVERED.size], payload) != self._tag():
-            raise self._corrupt()
-        layout = LAYOUTS[self._kind]
-        if layout.needs and not layout.needs & self.capabilities:
-            raise self._not_agreed("this frame", layout.needs)
+        if compute_tag(self._head[: HEADER_FIELDS.size], payload) != self._tag():
+            raise self._corrupt_error()
+        layout = LAYOUTS[self._frame_type]
+        if layout.required_capability and not layout.required_capability & self.capabilities:
+            raise self._not_negotiated_error("this frame", layout.required_capability)
         try:
             frame = layout.parse(payload)
         except ValueError as error:
-            raise self._malformed(str(error)) from None
+            raise self._malformed_error(str(error)) from None
         if isinstance(frame, Open) and frame.block_size > self.max_block:
-            raise self._malformed(
+            raise self._malformed_error(
                 f"block_size is {frame.block_size}, but the negotiated maximum is {self.max_block}"
             )
-        if self._kind in DECIDES:
-            self.enter(DECIDES[self._kind])
-        return FrameArrived(stream=self._next(), frame=frame)
+        if self._frame_type in ROLE_BY_FIRST_FRAME:
+            self.set_role(ROLE_BY_FIRST_FRAME[self._frame_type])
+        return FrameArrived(stream=self._finish_frame(), frame=frame)
 
     def _end_block_header(self) -> Event:
         body_length = self._length - limits.BLOCK_HEADER
@@ -233,30 +238,30 @@ class FrameDecoder:
             header = BlockHeader.parse(self._view[limits.HEADER :])
             header.check_body(body_length)
         except ValueError as error:
-            raise self._damaged(str(error)) from None
+            raise self._header_error(str(error)) from None
         if header.raw_length > self.max_block:
-            raise self._damaged(
+            raise self._header_error(
                 f"raw_length is {header.raw_length}, but the maximum block size is {self.max_block}"
             )
         self._block = header
-        self._phase = _Phase.NO_BODY
+        self._phase = _Phase.AWAITING_BUFFER
         self._filled = 0
         return BlockStarted(stream=self._frame_stream, header=header, body_length=body_length)
 
     def _end_block(self) -> Event:
         body = self._target
         tag = xxhash.xxh3_64(
-            self._view[limits.HEADER :], seed=int.from_bytes(self._view[: COVERED.size], "big")
+            self._view[limits.HEADER :], seed=int.from_bytes(self._view[: HEADER_FIELDS.size], "big")
         )
         tag.update(body)
         if tag.digest() != self._tag():
-            raise self._corrupt()
+            raise self._corrupt_error()
         header = self._block
         if header.codec not in self._codecs:
-            raise self._not_agreed(f"codec {header.codec.name}", CODEC_NEEDS[header.codec])
-        return BlockArrived(stream=self._next(), header=header, body=body)
+            raise self._not_negotiated_error(f"codec {header.codec.name}", CODEC_CAPABILITIES[header.codec])
+        return BlockArrived(stream=self._finish_frame(), header=header, body=body)
 
-    def _next(self) -> int:
+    def _finish_frame(self) -> int:
         """Makes ready for the next header; gives the stream of this frame."""
         if self._frame_stream:
             self._stream = self._frame_stream
@@ -264,32 +269,36 @@ class FrameDecoder:
         return self._frame_stream
 
     def _tag(self) -> bytearray:
-        return self._head[COVERED.size : limits.HEADER]
+        return self._head[HEADER_FIELDS.size : limits.HEADER]
 
-    def _not_agreed(self, what: str, needed: Capability) -> DwcpError:
-        names = " or ".join(str(one.name) for one in needed)
-        return self._malformed(f"{what} requires {names}, which was not negotiated")
+    def _not_negotiated_error(self, feature: str, needed: Capability) -> DwcpError:
+        names = " or ".join(str(capability.name) for capability in needed)
+        return self._malformed_error(f"{feature} requires {names}, which was not negotiated")
 
-    def _name(self) -> str:
-        if self._kind == BlockHeader.TYPE:
+    def _frame_name(self) -> str:
+        if self._frame_type == BlockHeader.TYPE:
             return "BLOCK"
-        layout = LAYOUTS.get(self._kind)
-        return f"type {self._kind:#04x}" if layout is None else layout.name
+        layout = LAYOUTS.get(self._frame_type)
+        return f"type {self._frame_type:#04x}" if layout is None else layout.name
 
-    def _where(self) -> str:
-        return f"{self.lane.value}: {self._name()} of stream {self._frame_stream}"
+    def _error_context(self) -> str:
+        return f"{self.role.value}: {self._frame_name()} of stream {self._frame_stream}"
 
-    def _damaged(self, what: str, code: ErrorCode = ErrorCode.MALFORMED) -> DwcpError:
-        return DwcpError(code, f"{self._where()}: {what}", retryable=True)
+    def _header_error(self, problem: str, code: ErrorCode = ErrorCode.MALFORMED) -> DwcpError:
+        return DwcpError(code, f"{self._error_context()}: {problem}", retryable=True)
 
-    def _oversized(self, allowed: str) -> DwcpError:
-        return self._damaged(f"the payload has {self._length} bytes, expected {allowed}", ErrorCode.OVERSIZED)
+    def _oversized_error(self, allowed: str) -> DwcpError:
+        return self._header_error(
+            f"the payload has {self._length} bytes, expected {allowed}", ErrorCode.OVERSIZED
+        )
 
-    def _malformed(self, what: str) -> DwcpError:
-        return DwcpError(ErrorCode.MALFORMED, f"{self._where()}: {what}; this violates the DWCP protocol")
+    def _malformed_error(self, problem: str) -> DwcpError:
+        return DwcpError(
+            ErrorCode.MALFORMED, f"{self._error_context()}: {problem}; this violates the DWCP protocol"
+        )
 
-    def _corrupt(self) -> DwcpError:
+    def _corrupt_error(self) -> DwcpError:
         return DwcpError(
             ErrorCode.CORRUPT,
-            f"{self._where()}: checksum mismatch, the frame was corrupted in transit; reconnect",
+            f"{self._error_context()}: checksum mismatch, the frame was corrupted in transit; reconnect",
         )

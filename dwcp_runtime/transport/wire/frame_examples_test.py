@@ -7,7 +7,7 @@ from dwcp_runtime.transport.wire import frames
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import encode, encode_block
-from dwcp_runtime.transport.wire.frames import BlockHeader, Codec, Outcome, Wish
+from dwcp_runtime.transport.wire.frames import BlockHeader, Codec, Outcome, StoreFlags
 from dwcp_runtime.transport.wire.payloads import LAYOUTS
 
 TRANSFER, TOKEN, ROOT, DIGEST = bytes(range(16)), bytes(range(16, 32)), bytes(range(32)), bytes(range(32, 48))
@@ -80,7 +80,12 @@ EXAMPLES = [
     ),
     (
         frames.Put(
-            transfer=TRANSFER, size=1 << 42, block_size=1 << 22, mode=0o640, name="dump", wishes=Wish.UNENDED
+            transfer=TRANSFER,
+            size=1 << 42,
+            block_size=1 << 22,
+            mode=0o640,
+            name="dump",
+            store_flags=StoreFlags.UNKNOWN_SIZE,
         ),
         "1b00000000000044 fb2e32c310d8650b 0001000102030405060708090a0b0c0d0e0f000004000000000000"
         "40000001a0000000000000000000000000000000000000000000000000000000000000000064756d70",
@@ -90,23 +95,23 @@ EXAMPLES = [
         "5400000000000008 71e21d3709cb5e3c 0000000000000046",
     ),
     (
-        frames.Unpacked(entries=[(0, Outcome.LACKING, b""), (7, Outcome.REFUSED, b"disk")]),
+        frames.Unpacked(entries=[(0, Outcome.MISSING, b""), (7, Outcome.REFUSED, b"disk")]),
         "1600000000000010 68f84cccb2a196bb 0000000001000000000703046469736b",
     ),
     (
-        frames.Get(name="vm/é.img", most_streams=8, rate=200_000_000),
+        frames.Get(name="vm/é.img", max_streams=8, rate=200_000_000),
         "170000000000001a 8e87ff5157093768 0001000809000000000bebc2000000003c766d2fc3a92e696d67",
     ),
     (
-        frames.Ask(words='{"list":["vm"]}'),
+        frames.Ask(body='{"list":["vm"]}'),
         "1c0000000000000f 1ef4186950e62978 7b226c697374223a5b22766d225d7d",
     ),
     (
-        frames.Told(words='{"entries":[]}'),
+        frames.Reply(body='{"entries":[]}'),
         "1d0000000000000e 7d6083fc1ef08765 7b22656e7472696573223a5b5d7d",
     ),
     (
-        frames.Origin(words='{"replaces":"older"}'),
+        frames.Origin(body='{"replaces":"older"}'),
         "1f00000000000014 c1f28016931c994e 7b227265706c61636573223a226f6c646572227d",
     ),
     (
@@ -164,22 +169,24 @@ ON_DATA_CONNECTIONS = (frames.Attach, frames.Attached, frames.Zeros)
 """Those of stream 3."""
 
 
-@pytest.mark.parametrize(("frame", "sent"), EXAMPLES, ids=[type(frame).__name__ for frame, _ in EXAMPLES])
-def test_a_frame_is_sent_as_these_bytes(frame, sent):
-    assert encode(frame, 3 if isinstance(frame, ON_DATA_CONNECTIONS) else 0) == bytes.fromhex(sent)
+@pytest.mark.parametrize(
+    ("frame", "expected_hex"), EXAMPLES, ids=[type(frame).__name__ for frame, _ in EXAMPLES]
+)
+def test_frame_encodes_to_the_example_bytes(frame, expected_hex):
+    assert encode(frame, 3 if isinstance(frame, ON_DATA_CONNECTIONS) else 0) == bytes.fromhex(expected_hex)
 
 
-def test_a_block_is_sent_as_these_bytes():
+def test_block_encodes_to_the_example_bytes():
     header = BlockHeader(index=9, codec=Codec.ZSTD, raw_length=65536, digest=DIGEST)
-    sent = (
+    expected_hex = (
         "2000000300000024 85ffa60e34c6cc16 0000000000000009010000000001000020212223242526"
         "2728292a2b2c2d2e2f626f6479"
     )
-    assert encode_block(3, header, [b"body"]) + b"body" == bytes.fromhex(sent)
+    assert encode_block(3, header, [b"body"]) + b"body" == bytes.fromhex(expected_hex)
 
 
-def test_there_is_an_example_of_every_frame():
-    assert {type(frame) for frame, _ in EXAMPLES} == {layout.kind for layout in LAYOUTS.values()}
+def test_every_frame_type_has_an_example():
+    assert {type(frame) for frame, _ in EXAMPLES} == {layout.frame_class for layout in LAYOUTS.values()}
 
 
 NUMBERS = {
@@ -195,7 +202,7 @@ NUMBERS = {
 }
 
 
-@pytest.mark.parametrize("kind", NUMBERS, ids=lambda kind: kind.__name__)
-def test_a_number_keeps_its_meaning(kind):
-    words = NUMBERS[kind].split()
-    assert [kind(int(number)).name for number in words[::2]] == words[1::2]
+@pytest.mark.parametrize("enum_class", NUMBERS, ids=lambda enum_class: enum_class.__name__)
+def test_enum_wire_values_are_stable(enum_class):
+    tokens = NUMBERS[enum_class].split()
+    assert [enum_class(int(number)).name for number in tokens[::2]] == tokens[1::2]

@@ -19,7 +19,14 @@ from dwcp_runtime.encoding.encoded import ResendReason
 from dwcp_runtime.transport.wire import limits
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.payloads import GROUPS, Rest, frame, numbers, rows, text
+from dwcp_runtime.transport.wire.payloads import (
+    GROUP_BITMAP_BYTES,
+    TrailingField,
+    fingerprints_field,
+    frame,
+    rows_field,
+    text_field,
+)
 from dwcp_runtime.transport.wire.payloads import Frame as Frame
 
 _BLOCK: Final = struct.Struct(">QB3sI16s")
@@ -27,27 +34,27 @@ _OUTCOME: Final = struct.Struct(">IBB")
 _RESERVED: Final = bytes(3)
 
 
-def _within(what: str, value: int, lowest: int, highest: int) -> None:
-    if not lowest <= value <= highest:
-        raise ValueError(f"{what} is {value}, expected {lowest}..{highest}")
+def _check_range(field_name: str, value: int, minimum: int, maximum: int) -> None:
+    if not minimum <= value <= maximum:
+        raise ValueError(f"{field_name} is {value}, expected {minimum}..{maximum}")
 
 
-def _check_text(what: str, value: str, longest: int, *, shortest: int = 0) -> None:
+def _check_text(field_name: str, value: str, max_bytes: int, *, min_bytes: int = 0) -> None:
     try:
         length = len(value.encode())
     except UnicodeEncodeError:
-        raise ValueError(f"{what} cannot be encoded as UTF-8") from None
-    if not shortest <= length <= longest:
-        raise ValueError(f"{what} has {length} bytes of UTF-8, expected {shortest}..{longest}")
+        raise ValueError(f"{field_name} cannot be encoded as UTF-8") from None
+    if not min_bytes <= length <= max_bytes:
+        raise ValueError(f"{field_name} has {length} bytes of UTF-8, expected {min_bytes}..{max_bytes}")
 
 
-def _power_of_two(what: str, value: int, highest: int) -> None:
-    _within(what, value, limits.MIN_BLOCK, highest)
+def _check_block_size(field_name: str, value: int, maximum: int) -> None:
+    _check_range(field_name, value, limits.MIN_BLOCK, maximum)
     if value & (value - 1):
-        raise ValueError(f"{what} is {value}, expected a power of two")
+        raise ValueError(f"{field_name} is {value}, expected a power of two")
 
 
-def _runs(*runs: tuple[int, int]) -> None:
+def _check_runs(*runs: tuple[int, int]) -> None:
     for start, count in runs:
         if start < 0 or count < 1 or start + count > limits.MAX_INDEX:
             raise ValueError(
@@ -56,7 +63,7 @@ def _runs(*runs: tuple[int, int]) -> None:
             )
 
 
-@frame(0x01, "QIH", text("agent", limits.MAX_AGENT))
+@frame(0x01, "QIH", text_field("agent", limits.MAX_AGENT))
 class Hello(Frame):
     """Both: what this side offers. The lower numbers of both sides count."""
 
@@ -68,14 +75,14 @@ class Hello(Frame):
     """What the program calls itself."""
 
     def __post_init__(self) -> None:
-        _power_of_two("max_block", self.max_block, 2**31)
-        _within("max_streams", self.max_streams, 1, 2**16 - 1)
+        _check_block_size("max_block", self.max_block, 2**31)
+        _check_range("max_streams", self.max_streams, 1, 2**16 - 1)
         _check_text("agent", self.agent, limits.MAX_AGENT)
         if not self.agent.isprintable():
             raise ValueError("agent contains control characters; only printable characters are allowed")
 
 
-@frame(0x02, "HB", text("message", limits.MAX_MESSAGE))
+@frame(0x02, "HB", text_field("message", limits.MAX_MESSAGE))
 class Error(Frame):
     """Both: why the side that sends this frame closes the connection."""
 
@@ -85,11 +92,11 @@ class Error(Frame):
     message: str = ""
 
     def __post_init__(self) -> None:
-        _within("code", self.code, 1, 2**16 - 1)
+        _check_range("code", self.code, 1, 2**16 - 1)
         _check_text("message", self.message, limits.MAX_MESSAGE)
 
     @classmethod
-    def of(cls, error: DwcpError) -> Error:
+    def from_error(cls, error: DwcpError) -> Error:
         """The frame that tells the peer of an error; a long message is cut at a character."""
         message = error.message.encode("utf-8", "replace")[: limits.MAX_MESSAGE].decode("utf-8", "ignore")
         return cls(code=error.code, retryable=error.retryable, message=message)
@@ -120,7 +127,7 @@ class Pong(Frame):
 
 
 _OPEN: Final = "16sQIH32s"
-_NAME: Final = text("name", limits.MAX_NAME, 1)
+_NAME: Final = text_field("name", limits.MAX_NAME, 1)
 
 
 @frame(0x10, _OPEN, _NAME)
@@ -138,10 +145,10 @@ class Open(Frame):
     """The root of a file that the receiver may have."""
 
     def __post_init__(self) -> None:
-        _within("size", self.size, 0, limits.MAX_INDEX)
-        _power_of_two("block_size", self.block_size, limits.MAX_BLOCK)
-        _within("mode", self.mode, 0, limits.MAX_MODE)
-        _check_text("name", self.name, limits.MAX_NAME, shortest=1)
+        _check_range("size", self.size, 0, limits.MAX_INDEX)
+        _check_block_size("block_size", self.block_size, limits.MAX_BLOCK)
+        _check_range("mode", self.mode, 0, limits.MAX_MODE)
+        _check_text("name", self.name, limits.MAX_NAME, min_bytes=1)
 
 
 @frame(0x18, _OPEN, _NAME, needs=Capability.BUNDLES)
@@ -149,10 +156,10 @@ class Unpack(Open):
     """Sender: like OPEN, for a bundle. `name` is what both ends call it; its files have their own names."""
 
 
-class Wish(IntFlag):
+class StoreFlags(IntFlag):
     """How a file is to be stored."""
 
-    UNENDED = 1
+    UNKNOWN_SIZE = 1
     """Its size isn't known yet: OPEN's is the most that it may come to. ENDS tells it."""
     IN_PLACE = 2
     """A file that is there is written over, block by block, so that no second copy needs room."""
@@ -160,21 +167,21 @@ class Wish(IntFlag):
     """All of it gets room on the disk, zeros too."""
 
 
-NO_WISHES: Final = Wish(0)
-_ALL_WISHES: Final = Wish.UNENDED | Wish.IN_PLACE | Wish.PREALLOCATE
+NO_STORE_FLAGS: Final = StoreFlags(0)
+_ALL_STORE_FLAGS: Final = StoreFlags.UNKNOWN_SIZE | StoreFlags.IN_PLACE | StoreFlags.PREALLOCATE
 
 
-@frame(0x1B, "H" + _OPEN, _NAME, needs=Capability.PUT, wishes=Wish)
+@frame(0x1B, "H" + _OPEN, _NAME, needs=Capability.PUT, wishes=StoreFlags)
 class Put(Open):
     """Sender: like OPEN, with wishes."""
 
-    wishes: Wish
+    store_flags: StoreFlags
 
     def __post_init__(self) -> None:
         Open.__post_init__(self)
-        if self.wishes & ~_ALL_WISHES:
+        if self.store_flags & ~_ALL_STORE_FLAGS:
             raise ValueError(
-                f"wishes is {int(self.wishes)}, expected only bits within the mask {int(_ALL_WISHES)}"
+                f"wishes is {int(self.store_flags)}, expected only bits within the mask {int(_ALL_STORE_FLAGS)}"
             )
 
 
@@ -185,13 +192,13 @@ class Ends(Frame):
     size: int
 
     def __post_init__(self) -> None:
-        _within("size", self.size, 0, limits.MAX_INDEX)
+        _check_range("size", self.size, 0, limits.MAX_INDEX)
 
 
 class Outcome(IntEnum):
     """What became of an entry of a bundle that is not there as it should be."""
 
-    LACKING = 1
+    MISSING = 1
     """Its content did not come with it, and what lies there has another size, or nothing does. Of a folder:
     it isn't there, or not all of its members are. The detail has a bit for each member, the lowest of a byte
     first: 1 if it differs or isn't there."""
@@ -214,19 +221,19 @@ def _pack_outcomes(entries: list[tuple[int, Outcome, bytes]]) -> bytes:
 
 def _parse_outcomes(data: bytes) -> list[tuple[int, Outcome, bytes]]:
     entries: list[tuple[int, Outcome, bytes]] = []
-    at = 0
-    while at < len(data):
-        if len(data) - at < _OUTCOME.size:
-            raise ValueError(f"{len(data) - at} bytes are left after the last entry")
-        index, outcome, length = _OUTCOME.unpack_from(data, at)
-        at += _OUTCOME.size + length
-        if at > len(data):
+    offset = 0
+    while offset < len(data):
+        if len(data) - offset < _OUTCOME.size:
+            raise ValueError(f"{len(data) - offset} bytes are left after the last entry")
+        index, outcome, length = _OUTCOME.unpack_from(data, offset)
+        offset += _OUTCOME.size + length
+        if offset > len(data):
             raise ValueError(f"the detail of entry {index} extends beyond the payload")
-        entries.append((index, Outcome(outcome), data[at - length : at]))
+        entries.append((index, Outcome(outcome), data[offset - length : offset]))
     return entries
 
 
-_OUTCOMES: Final = Rest(
+_OUTCOMES: Final = TrailingField(
     "entries",
     _OUTCOME.size,
     limits.MAX_OUTCOMES * (_OUTCOME.size + limits.MAX_DETAIL),
@@ -236,18 +243,20 @@ _OUTCOMES: Final = Rest(
 )
 
 
-@frame(0x16, rest=_OUTCOMES, needs=Capability.BUNDLES)
+@frame(0x16, trailing=_OUTCOMES, needs=Capability.BUNDLES)
 class Unpacked(Frame):
     """Receiver: (entry, outcome, detail) of entries of a bundle. Those that no UNPACKED names are there."""
 
     entries: Sequence[tuple[int, Outcome, bytes]]
 
     def __post_init__(self) -> None:
-        _within("number of entries", len(self.entries), 1, limits.MAX_OUTCOMES)
+        _check_range("number of entries", len(self.entries), 1, limits.MAX_OUTCOMES)
         for index, outcome, detail in self.entries:
-            _within("entry", index, 0, limits.MAX_BUNDLED - 1)
-            least, most = (limits.DIGEST,) * 2 if outcome is Outcome.SAME_SIZE else (0, limits.MAX_DETAIL)
-            _within("length of the detail", len(detail), least, most)
+            _check_range("entry", index, 0, limits.MAX_BUNDLED - 1)
+            min_length, max_length = (
+                (limits.DIGEST,) * 2 if outcome is Outcome.SAME_SIZE else (0, limits.MAX_DETAIL)
+            )
+            _check_range("length of the detail", len(detail), min_length, max_length)
 
 
 @frame(0x11, "16s16sHQQB")
@@ -267,22 +276,22 @@ class Opened(Frame):
     """Whether the receiver has the baseline of OPEN."""
 
     def __post_init__(self) -> None:
-        _within("streams", self.streams, 1, limits.MAX_STREAMS)
-        _within("have", self.have, 0, limits.MAX_INDEX)
+        _check_range("streams", self.streams, 1, limits.MAX_STREAMS)
+        _check_range("have", self.have, 0, limits.MAX_INDEX)
 
 
-@frame(0x12, rest=rows("entries", "Q16s"))
+@frame(0x12, trailing=rows_field("entries", "Q16s"))
 class Have(Frame):
     """Receiver: (index, digest) of blocks that are durable from an earlier run."""
 
     entries: Sequence[tuple[int, bytes]]
 
     def __post_init__(self) -> None:
-        _within("number of entries", len(self.entries), 1, limits.MAX_ENTRIES)
-        _within("index", max(self.entries)[0], 0, limits.MAX_INDEX - 1)
+        _check_range("number of entries", len(self.entries), 1, limits.MAX_ENTRIES)
+        _check_range("index", max(self.entries)[0], 0, limits.MAX_INDEX - 1)
 
 
-@frame(0x1E, rest=rows("runs", "QQ", 0), needs=Capability.POINTS)
+@frame(0x1E, trailing=rows_field("runs", "QQ", 0), needs=Capability.POINTS)
 class Changes(Frame):
     """Sender, right behind the OPEN of a disk with a baseline: runs (start, count) of blocks that will come.
     The others are as in the baseline."""
@@ -290,8 +299,8 @@ class Changes(Frame):
     runs: Sequence[tuple[int, int]]
 
     def __post_init__(self) -> None:
-        _within("number of runs", len(self.runs), 0, limits.MAX_ENTRIES)
-        _runs(*self.runs)
+        _check_range("number of runs", len(self.runs), 0, limits.MAX_ENTRIES)
+        _check_runs(*self.runs)
 
 
 @frame(0x13, "16s16s")
@@ -320,9 +329,9 @@ class BlockHeader:
     """Of the decoded content."""
 
     def __post_init__(self) -> None:
-        _within("index", self.index, 0, limits.MAX_INDEX - 1)
-        _within("codec", self.codec, Codec.RAW, Codec.PAGES)
-        _within("raw_length", self.raw_length, 1, limits.MAX_BLOCK)
+        _check_range("index", self.index, 0, limits.MAX_INDEX - 1)
+        _check_range("codec", self.codec, Codec.RAW, Codec.PAGES)
+        _check_range("raw_length", self.raw_length, 1, limits.MAX_BLOCK)
 
     def pack(self) -> bytes:
         return _BLOCK.pack(self.index, self.codec, _RESERVED, self.raw_length, self.digest)
@@ -351,19 +360,19 @@ class Get(Frame):
 
     name: str
     """The file in the folder that the sender serves. Whether it may be read is not decided here."""
-    least_streams: int = 1
-    most_streams: int = limits.MAX_STREAMS
+    min_streams: int = 1
+    max_streams: int = limits.MAX_STREAMS
     level: int = 9
     rate: int = 0
     """Bits per second of all data connections together, 0 for no limit."""
-    patience: int = 60
+    timeout: int = 60
     """Seconds that may pass without progress."""
 
     def __post_init__(self) -> None:
-        _check_text("name", self.name, limits.MAX_NAME, shortest=1)
-        _within("least_streams", self.least_streams, 1, limits.MAX_STREAMS)
-        _within("most_streams", self.most_streams, self.least_streams, limits.MAX_STREAMS)
-        _within("level", self.level, 0, limits.MAX_LEVEL)
+        _check_text("name", self.name, limits.MAX_NAME, min_bytes=1)
+        _check_range("least_streams", self.min_streams, 1, limits.MAX_STREAMS)
+        _check_range("most_streams", self.max_streams, self.min_streams, limits.MAX_STREAMS)
+        _check_range("level", self.level, 0, limits.MAX_LEVEL)
 
 
 @frame(0x19, "16s", needs=Capability.GET)
@@ -374,30 +383,30 @@ class Call(Frame):
     """The secret by which the sender knows the connection."""
 
 
-_WORDS: Final = text("words", limits.MAX_WORDS, 2)
+_JSON_BODY: Final = text_field("words", limits.MAX_JSON_BODY, 2)
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
-class _Words(Frame):
-    words: str
+class _JsonFrame(Frame):
+    body: str
     """A JSON object."""
 
     def __post_init__(self) -> None:
-        _check_text("words", self.words, limits.MAX_WORDS, shortest=2)
+        _check_text("words", self.body, limits.MAX_JSON_BODY, min_bytes=2)
 
 
-@frame(0x1C, rest=_WORDS, needs=Capability.ASK)
-class Ask(_Words):
+@frame(0x1C, trailing=_JSON_BODY, needs=Capability.ASK)
+class Ask(_JsonFrame):
     """Receiver, first on a connection: a question about what the sender's folder has. See `transport/ask`."""
 
 
-@frame(0x1D, rest=_WORDS, needs=Capability.ASK)
-class Told(_Words):
+@frame(0x1D, trailing=_JSON_BODY, needs=Capability.ASK)
+class Reply(_JsonFrame):
     """Sender: a part of the answer."""
 
 
-@frame(0x1F, rest=_WORDS, needs=Capability.ORIGIN)
-class Origin(_Words):
+@frame(0x1F, trailing=_JSON_BODY, needs=Capability.ORIGIN)
+class Origin(_JsonFrame):
     """Sender: which version of the file it is, and what it may replace. See `transport/file_version.py`."""
 
 
@@ -409,7 +418,7 @@ class Zeros(Frame):
     count: int
 
     def __post_init__(self) -> None:
-        _runs((self.start, self.count))
+        _check_runs((self.start, self.count))
 
 
 @frame(0x15, "Q", needs=Capability.ALLOCATION)
@@ -419,7 +428,7 @@ class Allocation(Frame):
     stored: int
 
     def __post_init__(self) -> None:
-        _within("stored", self.stored, 0, limits.MAX_INDEX)
+        _check_range("stored", self.stored, 0, limits.MAX_INDEX)
 
 
 @frame(0x1A, f"{limits.CONTEXT}s", needs=Capability.TRACE)
@@ -430,7 +439,7 @@ class Trace(Frame):
     """The trace's id, that of the sender's span, and flags."""
 
 
-@frame(0x30, "Q", numbers("fingerprints", 1), needs=Capability.REFERENCES)
+@frame(0x30, "Q", fingerprints_field("fingerprints", 1), needs=Capability.REFERENCES)
 class Query(Frame):
     """Sender: XXH3-64 (seed 0) of each full page of block `index`, in order: which of them are known? 0
     stands for a page that isn't asked for."""
@@ -439,11 +448,11 @@ class Query(Frame):
     fingerprints: tuple[int, ...]
 
     def __post_init__(self) -> None:
-        _within("index", self.index, 0, limits.MAX_INDEX - 1)
-        _within("number of fingerprints", len(self.fingerprints), 1, limits.MAX_FINGERPRINTS)
+        _check_range("index", self.index, 0, limits.MAX_INDEX - 1)
+        _check_range("number of fingerprints", len(self.fingerprints), 1, limits.MAX_FINGERPRINTS)
 
 
-@frame(0x32, f"Q{GROUPS}s", numbers("fingerprints"), needs=Capability.POINTS)
+@frame(0x32, f"Q{GROUP_BITMAP_BYTES}s", fingerprints_field("fingerprints"), needs=Capability.POINTS)
 class Review(Frame):
     """Sender: QUERY for some pages of a block; the others are as in the baseline. Bit i of `groups` is for
     pages 16 i to 16 i + 15; `fingerprints` are those of the groups whose bit is set."""
@@ -453,35 +462,40 @@ class Review(Frame):
     fingerprints: tuple[int, ...]
 
     def __post_init__(self) -> None:
-        _within("index", self.index, 0, limits.MAX_INDEX - 1)
-        most = self.groups.bit_count() * limits.GROUP_PAGES
-        _within("number of fingerprints", len(self.fingerprints), max(0, most - limits.GROUP_PAGES + 1), most)
+        _check_range("index", self.index, 0, limits.MAX_INDEX - 1)
+        max_count = self.groups.bit_count() * limits.GROUP_PAGES
+        _check_range(
+            "number of fingerprints",
+            len(self.fingerprints),
+            max(0, max_count - limits.GROUP_PAGES + 1),
+            max_count,
+        )
 
     @classmethod
-    def of(cls, query: Query) -> Review:
+    def from_query(cls, query: Query) -> Review:
         """A question without the groups of which it asks nothing."""
         groups = 0
-        asked: list[int] = []
+        fingerprints: list[int] = []
         for number, first in enumerate(range(0, len(query.fingerprints), limits.GROUP_PAGES)):
             if any(group := query.fingerprints[first : first + limits.GROUP_PAGES]):
                 groups |= 1 << number
-                asked += group
-        return cls(index=query.index, groups=groups, fingerprints=tuple(asked))
+                fingerprints += group
+        return cls(index=query.index, groups=groups, fingerprints=tuple(fingerprints))
 
-    def query(self) -> Query:
+    def to_query(self) -> Query:
         """With zeros for the pages that are not asked for."""
-        asked: list[int] = []
-        at = 0
+        fingerprints: list[int] = []
+        offset = 0
         for number in range(max(1, self.groups.bit_length())):
             if self.groups >> number & 1:
-                asked += self.fingerprints[at : at + limits.GROUP_PAGES]
-                at += limits.GROUP_PAGES
+                fingerprints += self.fingerprints[offset : offset + limits.GROUP_PAGES]
+                offset += limits.GROUP_PAGES
             else:
-                asked += [0] * limits.GROUP_PAGES
-        return Query(index=self.index, fingerprints=tuple(asked))
+                fingerprints += [0] * limits.GROUP_PAGES
+        return Query(index=self.index, fingerprints=tuple(fingerprints))
 
 
-@frame(0x31, "Q", Rest("known", 1, limits.MAX_FINGERPRINTS // 8), needs=Capability.REFERENCES)
+@frame(0x31, "Q", TrailingField("known", 1, limits.MAX_FINGERPRINTS // 8), needs=Capability.REFERENCES)
 class Answer(Frame):
     """Receiver: bit i of `known` (byte i // 8, value 1 << i % 8) is set if page i of the QUERY is known."""
 
@@ -489,19 +503,19 @@ class Answer(Frame):
     known: bytes
 
     def __post_init__(self) -> None:
-        _within("index", self.index, 0, limits.MAX_INDEX - 1)
-        _within("length of known", len(self.known), 1, limits.MAX_FINGERPRINTS // 8)
+        _check_range("index", self.index, 0, limits.MAX_INDEX - 1)
+        _check_range("length of known", len(self.known), 1, limits.MAX_FINGERPRINTS // 8)
 
 
-@frame(0x40, rest=rows("runs", "QQ"))
+@frame(0x40, trailing=rows_field("runs", "QQ"))
 class Durable(Frame):
     """Receiver: runs (start, count) of blocks that are on disk."""
 
     runs: Sequence[tuple[int, int]]
 
     def __post_init__(self) -> None:
-        _within("number of runs", len(self.runs), 1, limits.MAX_ENTRIES)
-        _runs(*self.runs)
+        _check_range("number of runs", len(self.runs), 1, limits.MAX_ENTRIES)
+        _check_runs(*self.runs)
 
 
 @frame(0x41, "QB", reason=ResendReason)
@@ -512,7 +526,7 @@ class Resend(Frame):
     reason: ResendReason
 
     def __post_init__(self) -> None:
-        _within("index", self.index, 0, limits.MAX_INDEX - 1)
+        _check_range("index", self.index, 0, limits.MAX_INDEX - 1)
 
 
 @frame(0x42, "IIIQ")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dwcp_runtime.transport.wire import limits, preamble
 from dwcp_runtime.transport.wire.capabilities import ALL, Agreement, Capability, Offer, agree
-from dwcp_runtime.transport.wire.connection_role import Lane
+from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived, FrameDecoder
@@ -13,7 +13,7 @@ from dwcp_runtime.transport.wire.frames import Error, Hello
 
 def error_without_handshake(error: DwcpError) -> bytes:
     """What an acceptor says to a peer that begins otherwise: by TLS or without, as it should not."""
-    return preamble.OURS + encode(Error.of(error))
+    return preamble.LOCAL_PREAMBLE + encode(Error.from_error(error))
 
 
 class Handshake:
@@ -38,83 +38,83 @@ class Handshake:
             max_streams=offer.max_streams,
             agent=offer.agent,
         )
-        self._greeting = preamble.OURS + encode(hello)
+        self._preamble_and_hello = preamble.LOCAL_PREAMBLE + encode(hello)
         self._initiator = initiator
         self._offer = offer
         self._refusal = refusal
         self._has_preamble = False
         """Whether the peer's has come, and fits."""
-        self._head = memoryview(bytearray(limits.PREAMBLE))
+        self._preamble_buffer = memoryview(bytearray(limits.PREAMBLE))
         self._filled = 0
-        self._decoder = FrameDecoder(lane=Lane.HELLO, max_block=limits.MIN_BLOCK)
-        self._out = bytearray(self._greeting if initiator else b"")
+        self._decoder = FrameDecoder(role=ConnectionRole.HELLO, max_block=limits.MIN_BLOCK)
+        self._outgoing = bytearray(self._preamble_and_hello if initiator else b"")
         self._error: DwcpError | None = None
-        self.agreed: Agreement | None = None
+        self.agreement: Agreement | None = None
 
     def data_to_send(self) -> bytes:
         """Each byte is given once."""
-        data = bytes(self._out)
-        self._out.clear()
+        data = bytes(self._outgoing)
+        self._outgoing.clear()
         return data
 
-    def wanted(self) -> memoryview:
-        self._check()
-        return self._decoder.wanted() if self._has_preamble else self._head[self._filled :]
+    def get_buffer(self) -> memoryview:
+        self._require_in_progress()
+        return self._decoder.get_buffer() if self._has_preamble else self._preamble_buffer[self._filled :]
 
-    def received(self, count: int) -> Agreement | None:
+    def buffer_updated(self, count: int) -> Agreement | None:
         """The first `count` bytes of `wanted()` were written. Gives the outcome when it stands."""
-        self._check()
+        self._require_in_progress()
         try:
             if not self._has_preamble:
                 self._extend_preamble(count)
-            elif isinstance(event := self._decoder.received(count), FrameArrived):
-                self._end(event.frame)
+            elif isinstance(event := self._decoder.buffer_updated(count), FrameArrived):
+                self._complete(event.frame)
         except DwcpError as error:
             self._fail(error)
             raise
-        return self.agreed
+        return self.agreement
 
     def eof(self) -> None:
         """The peer ended the connection: always too early. Raises `DwcpError` (closed)."""
-        self._check()
-        where = "before its HELLO was complete"
+        self._require_in_progress()
+        position = "before its HELLO was complete"
         if not self._has_preamble:
-            where = f"after {self._filled} of {limits.PREAMBLE} bytes of its preamble"
-        self._error = DwcpError(ErrorCode.CLOSED, f"handshake: the peer closed the connection {where}")
+            position = f"after {self._filled} of {limits.PREAMBLE} bytes of its preamble"
+        self._error = DwcpError(ErrorCode.CLOSED, f"handshake: the peer closed the connection {position}")
         raise self._error
 
-    def give_up(self, error: DwcpError) -> None:
+    def abort(self, error: DwcpError) -> None:
         """Ends it for a reason of this side, such as the time it takes: where a version stands,
         `data_to_send` then gives the ERROR that says so."""
         self._fail(error)
 
-    def _check(self) -> None:
+    def _require_in_progress(self) -> None:
         if self._error is not None:
             raise self._error.with_traceback(None)
-        if self.agreed is not None:
+        if self.agreement is not None:
             raise RuntimeError("the handshake is complete; pass further bytes to a frame decoder")
 
     def _extend_preamble(self, count: int) -> None:
         self._filled += count
         # Another protocol's greeting may be shorter than a preamble: waiting for the rest would hang.
-        if not preamble.may_be_ours(self._head[: self._filled]):
-            error = preamble.foreign(bytes(self._head[: self._filled][:4]))
+        if not preamble.could_be_dwcp(self._preamble_buffer[: self._filled]):
+            error = preamble.not_dwcp_error(bytes(self._preamble_buffer[: self._filled][:4]))
             # So begins TLS (RFC 8446, section 5.1). Anything else tells who speaks it what is wrong.
-            if not self._initiator and self._head[0] == 0x16:
-                self._out += error_without_handshake(error)
+            if not self._initiator and self._preamble_buffer[0] == 0x16:
+                self._outgoing += error_without_handshake(error)
             raise error
         if self._filled < limits.PREAMBLE:
             return
         if not self._initiator:
-            self._out += preamble.OURS
-        preamble.check(self._head)
+            self._outgoing += preamble.LOCAL_PREAMBLE
+        preamble.check(self._preamble_buffer)
         self._has_preamble = True
         if self._refusal is not None:
             raise self._refusal
         if not self._initiator:
-            self._out += self._greeting[len(preamble.OURS) :]
+            self._outgoing += self._preamble_and_hello[len(preamble.LOCAL_PREAMBLE) :]
 
-    def _end(self, frame: object) -> None:
+    def _complete(self, frame: object) -> None:
         if isinstance(frame, Error):
             raise frame.to_error()
         assert isinstance(frame, Hello), "the lane lets nothing else through"
@@ -123,9 +123,9 @@ class Handshake:
             max_block=frame.max_block,
             max_streams=frame.max_streams,
         )
-        self.agreed = agree(self._offer, peer)
+        self.agreement = agree(self._offer, peer)
 
     def _fail(self, error: DwcpError) -> None:
         self._error = error
         if self._has_preamble and not error.from_peer:
-            self._out += encode(Error.of(error))
+            self._outgoing += encode(Error.from_error(error))

@@ -68,14 +68,14 @@ MAX_ENTRIES: Final = 4096
 MAX_BLOCKS: Final = 1 << 24
 """Blocks of one file: a receiver takes 18 bytes of memory for each, and a peer names the number."""
 
-ASKED_AHEAD: Final = 256 << 20
+MAX_QUERY_AHEAD: Final = 256 << 20
 """Bytes that a sender's questions run ahead of its encoder: 1.2 GB/s at a round trip of 200 ms."""
 
-UNCONFIRMED: Final = 512 << 20
+MAX_UNCONFIRMED: Final = 512 << 20
 """Bytes that may be sent and not yet durable: what a crash of the receiver costs at most. Several times what
 the fastest link here moves between two syncs of the receiver."""
 
-MAX_ANSWERED: Final = 2 * (ASKED_AHEAD + UNCONFIRMED) // PAGE
+MAX_ANSWERED_PAGES: Final = 2 * (MAX_QUERY_AHEAD + MAX_UNCONFIRMED) // PAGE
 """Pages whose places a receiver remembers until their block comes, 16 bytes of memory each: twice what a
 sender has asked for, encoded and sent. Of one that asks further the oldest are forgotten, which costs it
 references."""
@@ -86,7 +86,7 @@ MAX_FINGERPRINTS: Final = MAX_BLOCK // PAGE
 GROUP_PAGES: Final = 16
 """Pages that REVIEW asks for together: as many as hypervisors commonly note as written to at once."""
 
-MAX_WORDS: Final = 96 * 1024
+MAX_JSON_BODY: Final = 96 * 1024
 """Bytes of ASK and TOLD: no longer than HAVE."""
 
 MAX_BUNDLED: Final = 16384
@@ -99,7 +99,7 @@ MAX_OUTCOMES: Final = 512
 """Entries that one UNPACKED names: it is no longer than HAVE."""
 
 
-def file_time(nanoseconds: int) -> int:
+def clamp_file_time(nanoseconds: int) -> int:
     """The time of a file as the wire has it. What lies before 1677 or behind April 2262 becomes the nearest
     time that 64 bits can tell: cameras and Samba make such files."""
     if -MAX_INDEX <= nanoseconds <= MAX_INDEX:

@@ -19,26 +19,26 @@ class Frame:
     TYPE: ClassVar[int]
 
 
-class Rest(NamedTuple):
+class TrailingField(NamedTuple):
     """The field that fills what is left of a payload: so many bytes, in steps."""
 
     name: str
-    shortest: int
-    longest: int
+    min_length: int
+    max_length: int
     step: int = 1
     pack: Callable[[Any], bytes] = bytes
     parse: Callable[[bytes], Any] = bytes
     """Raises `ValueError` where a bound does not hold."""
 
 
-def text(name: str, longest: int, shortest: int = 0) -> Rest:
-    return Rest(name, shortest, longest, 1, str.encode, bytes.decode)
+def text_field(name: str, max_length: int, min_length: int = 0) -> TrailingField:
+    return TrailingField(name, min_length, max_length, 1, str.encode, bytes.decode)
 
 
-def numbers(name: str, shortest: int = 0) -> Rest:
-    return Rest(
+def fingerprints_field(name: str, min_count: int = 0) -> TrailingField:
+    return TrailingField(
         name,
-        8 * shortest,
+        8 * min_count,
         8 * limits.MAX_FINGERPRINTS,
         8,
         lambda numbers: struct.pack(f">{len(numbers)}Q", *numbers),
@@ -46,11 +46,11 @@ def numbers(name: str, shortest: int = 0) -> Rest:
     )
 
 
-def rows(name: str, form: str, shortest: int = 1) -> Rest:
-    row = struct.Struct(f">{form}")
-    return Rest(
+def rows_field(name: str, struct_format: str, min_rows: int = 1) -> TrailingField:
+    row = struct.Struct(f">{struct_format}")
+    return TrailingField(
         name,
-        shortest * row.size,
+        min_rows * row.size,
         limits.MAX_ENTRIES * row.size,
         row.size,
         lambda rows: b"".join([row.pack(*each) for each in rows]),
@@ -58,26 +58,26 @@ def rows(name: str, form: str, shortest: int = 1) -> Rest:
     )
 
 
-def _boolean(value: int) -> bool:
+def _parse_boolean(value: int) -> bool:
     if value > 1:
         raise ValueError(f"a boolean field is {value}, expected 0 or 1")
     return value == 1
 
 
-GROUPS: Final = limits.MAX_FINGERPRINTS // limits.GROUP_PAGES // 8
+GROUP_BITMAP_BYTES: Final = limits.MAX_FINGERPRINTS // limits.GROUP_PAGES // 8
 """Bytes of the groups of REVIEW."""
 
-_READ: Final[dict[str, Callable[[Any], Any]]] = {
-    "retryable": _boolean,
-    "baseline_known": _boolean,
+_FIELD_PARSERS: Final[dict[str, Callable[[Any], Any]]] = {
+    "retryable": _parse_boolean,
+    "baseline_known": _parse_boolean,
     "baseline": lambda root: root if any(root) else None,
     "groups": lambda data: int.from_bytes(data, "big"),
 }
 """How the fields with these names are read that are no numbers or bytes."""
 
-_WRITTEN: Final[dict[str, Callable[[Any], Any]]] = {
+_FIELD_SERIALIZERS: Final[dict[str, Callable[[Any], Any]]] = {
     "baseline": lambda root: root or b"",
-    "groups": lambda groups: groups.to_bytes(GROUPS, "big"),
+    "groups": lambda groups: groups.to_bytes(GROUP_BITMAP_BYTES, "big"),
 }
 
 
@@ -86,77 +86,77 @@ class Layout:
 
     def __init__(
         self,
-        kind: type[Frame],
+        frame_class: type[Frame],
         names: list[str],
-        form: str,
-        rest: Rest | None,
+        struct_format: str,
+        trailing: TrailingField | None,
         needs: Capability,
-        read: dict[str, Callable[[Any], Any]],
+        parsers: dict[str, Callable[[Any], Any]],
     ) -> None:
-        self.kind = kind
-        self.name = kind.__name__.upper()
-        self.needs = needs
-        self._fixed = struct.Struct(f">{form}")
-        self._fields = [name for name in names if rest is None or name != rest.name]
-        self._read = {**_READ, **read}
-        self._rest = rest
-        self.shortest = self._fixed.size + (rest.shortest if rest else 0)
-        self.longest = self._fixed.size + (rest.longest if rest else 0)
-        self._step = rest.step if rest else 1
+        self.frame_class = frame_class
+        self.name = frame_class.__name__.upper()
+        self.required_capability = needs
+        self._fixed = struct.Struct(f">{struct_format}")
+        self._fields = [name for name in names if trailing is None or name != trailing.name]
+        self._parsers = {**_FIELD_PARSERS, **parsers}
+        self._trailing = trailing
+        self.min_length = self._fixed.size + (trailing.min_length if trailing else 0)
+        self.max_length = self._fixed.size + (trailing.max_length if trailing else 0)
+        self._step = trailing.step if trailing else 1
 
     def pack(self, frame: Frame) -> bytes:
         values = [getattr(frame, name) for name in self._fields]
-        for place, name in enumerate(self._fields):
-            if name in _WRITTEN:
-                values[place] = _WRITTEN[name](values[place])
+        for index, name in enumerate(self._fields):
+            if name in _FIELD_SERIALIZERS:
+                values[index] = _FIELD_SERIALIZERS[name](values[index])
         fixed = self._fixed.pack(*values)
-        return fixed + self._rest.pack(getattr(frame, self._rest.name)) if self._rest else fixed
+        return fixed + self._trailing.pack(getattr(frame, self._trailing.name)) if self._trailing else fixed
 
     def parse(self, payload: bytes) -> Frame:
         """Raises `ValueError` where a bound does not hold."""
         values = dict(zip(self._fields, self._fixed.unpack_from(payload), strict=True))
-        for name in values.keys() & self._read.keys():
-            values[name] = self._read[name](values[name])
-        if self._rest:
-            values[self._rest.name] = self._rest.parse(payload[self._fixed.size :])
-        return self.kind(**values)
+        for name in values.keys() & self._parsers.keys():
+            values[name] = self._parsers[name](values[name])
+        if self._trailing:
+            values[self._trailing.name] = self._trailing.parse(payload[self._fixed.size :])
+        return self.frame_class(**values)
 
-    def allows(self, length: int) -> bool:
-        return self.shortest <= length <= self.longest and (length - self.shortest) % self._step == 0
+    def allows_length(self, length: int) -> bool:
+        return self.min_length <= length <= self.max_length and (length - self.min_length) % self._step == 0
 
     @property
-    def allowed(self) -> str:
+    def allowed_lengths(self) -> str:
         """The lengths in words."""
-        if self.shortest == self.longest:
-            return str(self.shortest)
+        if self.min_length == self.max_length:
+            return str(self.min_length)
         steps = "" if self._step == 1 else f" in steps of {self._step}"
-        return f"{self.shortest}..{self.longest}{steps}"
+        return f"{self.min_length}..{self.max_length}{steps}"
 
 
 LAYOUTS: Final[dict[int, Layout]] = {}
 """Every frame type but BLOCK, by its number."""
 
-Kind = TypeVar("Kind", bound=Frame)
+FrameT = TypeVar("Kind", bound=Frame)
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(field,))
 def frame(
-    number: int,
-    form: str = "",
-    rest: Rest | None = None,
+    frame_type: int,
+    struct_format: str = "",
+    trailing: TrailingField | None = None,
     *,
     needs: Capability = NONE,
-    **read: Callable[[Any], Any],
-) -> Callable[[type[Kind]], type[Kind]]:
+    **parsers: Callable[[Any], Any],
+) -> Callable[[type[FrameT]], type[FrameT]]:
     """A frame of this type. `form` has its fields in their order, as `struct` has it, those of its own before
     inherited ones, and without the `rest`. `read`: what makes the values of a field of its number."""
 
-    def make(kind: type[Kind]) -> type[Kind]:
-        own = inspect.get_annotations(kind)
-        made = dataclass(frozen=True, kw_only=True, slots=True)(kind)
-        made.TYPE = number
-        names = sorted(made.__dataclass_fields__, key=lambda name: name not in own)  # type: ignore[attr-defined]
-        LAYOUTS[number] = Layout(made, names, form, rest, needs, read)
-        return made
+    def register(frame_class: type[FrameT]) -> type[FrameT]:
+        own_fields = inspect.get_annotations(frame_class)
+        decorated = dataclass(frozen=True, kw_only=True, slots=True)(frame_class)
+        decorated.TYPE = frame_type
+        names = sorted(decorated.__dataclass_fields__, key=lambda name: name not in own_fields)  # type: ignore[attr-defined]
+        LAYOUTS[frame_type] = Layout(decorated, names, struct_format, trailing, needs, parsers)
+        return decorated
 
-    return make
+    return register

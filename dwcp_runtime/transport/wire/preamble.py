@@ -14,15 +14,15 @@ VERSION: Final = 1
 _LAYOUT: Final = struct.Struct(">4sBBH")
 """Magic, the lowest and the highest version, and a field that is 0."""
 
-OURS: Final = _LAYOUT.pack(MAGIC, VERSION, VERSION, 0)
+LOCAL_PREAMBLE: Final = _LAYOUT.pack(MAGIC, VERSION, VERSION, 0)
 
 
-def may_be_ours(data: bytes | bytearray | memoryview) -> bool:
+def could_be_dwcp(data: bytes | bytearray | memoryview) -> bool:
     """Whether the bytes so far, at most four of them looked at, can be the start of a preamble."""
     return MAGIC.startswith(bytes(data[: len(MAGIC)]))
 
 
-def foreign(start: bytes) -> DwcpError:
+def not_dwcp_error(start: bytes) -> DwcpError:
     """The error for a peer whose first bytes are another protocol's."""
     return DwcpError(
         ErrorCode.NOT_DWCP,
@@ -34,14 +34,12 @@ def foreign(start: bytes) -> DwcpError:
 def check(data: memoryview) -> None:
     """DwcpError unless the peer whose eight bytes these are speaks this version."""
     _, lowest, highest, reserved = _LAYOUT.unpack(data)
-    theirs = str(lowest) if lowest == highest else f"{lowest} to {highest}"
+    peer_versions = str(lowest) if lowest == highest else f"{lowest} to {highest}"
     if reserved:
         raise DwcpError(ErrorCode.MALFORMED, f"preamble: the reserved field is {reserved}, expected 0")
     if not 1 <= lowest <= highest:
         raise DwcpError(ErrorCode.MALFORMED, f"preamble: {lowest}..{highest} is not a valid version range")
     if not lowest <= VERSION <= highest:
         older = "this side" if lowest > VERSION else "the peer"
-        words = (
-            f"this side supports protocol version {VERSION}, but the peer supports {theirs}; upgrade {older}"
-        )
-        raise DwcpError(ErrorCode.VERSION, words)
+        message = f"this side supports protocol version {VERSION}, but the peer supports {peer_versions}; upgrade {older}"
+        raise DwcpError(ErrorCode.VERSION, message)

@@ -8,7 +8,7 @@ Run = tuple[int, int]
 """First block and how many follow each other, at least one."""
 
 
-def merged(runs: Iterable[Run]) -> Iterator[Run]:
+def merge_runs(runs: Iterable[Run]) -> Iterator[Run]:
     """Ascending runs, those that touch or overlap as one."""
     last: Run | None = None
     for start, count in runs:
@@ -22,19 +22,19 @@ def merged(runs: Iterable[Run]) -> Iterator[Run]:
         yield last
 
 
-def portions(start: int, count: int, most: int) -> Iterator[Run]:
+def split_run(start: int, count: int, max_count: int) -> Iterator[Run]:
     """A run in runs of at most `most` blocks."""
-    for first in range(start, start + count, most):
-        yield first, min(most, start + count - first)
+    for first in range(start, start + count, max_count):
+        yield first, min(max_count, start + count - first)
 
 
-def sifted(start: int, count: int, judge: Callable[[int, int], bool | None]) -> Iterator[Run]:
+def filter_run(start: int, count: int, predicate: Callable[[int, int], bool | None]) -> Iterator[Run]:
     """The parts of a run that `judge` takes, ascending. It is asked about runs as a whole, and those of which
     it says None in halves: of a single block it has to know. So a few blocks that differ cost little."""
-    taken = judge(start, count)
-    if taken:
+    matches = predicate(start, count)
+    if matches:
         yield start, count
-    elif taken is None:
+    elif matches is None:
         half = count // 2
-        yield from sifted(start, half, judge)
-        yield from sifted(start + half, count - half, judge)
+        yield from filter_run(start, half, predicate)
+        yield from filter_run(start + half, count - half, predicate)

@@ -3,7 +3,7 @@ from itertools import pairwise
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dwcp_runtime.transport.wire.runs import merged, sifted
+from dwcp_runtime.transport.wire.runs import filter_run, merge_runs
 
 
 def blocks(runs):
@@ -11,17 +11,19 @@ def blocks(runs):
 
 
 @given(st.lists(st.tuples(st.integers(0, 40), st.integers(1, 8))))
-def test_merged_runs_have_the_same_blocks_and_stand_apart(runs):
-    found = list(merged(sorted(runs)))
+def test_merge_runs_keeps_the_blocks_and_leaves_gaps_between_runs(runs):
+    result = list(merge_runs(sorted(runs)))
 
-    assert blocks(found) == sorted(set(blocks(runs)))
-    assert all(before[0] + before[1] < after[0] for before, after in pairwise(found))
+    assert blocks(result) == sorted(set(blocks(runs)))
+    assert all(before[0] + before[1] < after[0] for before, after in pairwise(result))
 
 
 @given(st.integers(0, 9), st.integers(1, 99), st.sets(st.integers(0, 110)))
-def test_sifted_are_the_blocks_that_the_judge_takes(start, count, wanted):
-    def judge(first, many):
-        found = len(wanted.intersection(range(first, first + many)))
-        return None if 0 < found < many else found > 0
+def test_filter_run_yields_exactly_the_accepted_blocks(start, count, wanted):
+    def predicate(first, length):
+        matches = len(wanted.intersection(range(first, first + length)))
+        return None if 0 < matches < length else matches > 0
 
-    assert blocks(sifted(start, count, judge)) == sorted(wanted.intersection(range(start, start + count)))
+    assert blocks(filter_run(start, count, predicate)) == sorted(
+        wanted.intersection(range(start, start + count))
+    )

@@ -12,46 +12,46 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 from typing import Literal
 
-from dwcp_runtime.vms.errors import MachineError
+from dwcp_runtime.vms.errors import VmError
 
 
-class ElsewhereError(MachineError):
+class ActiveElsewhereError(VmError):
     """Another side of the machine goes on, so this one must not."""
 
 
-class UnclearError(MachineError):
+class ManualCheckRequiredError(VmError):
     """A person has to look where the machine runs, or why it doesn't go on here."""
 
 
-class UnfinishedError(MachineError):
+class MigrationIncompleteError(VmError):
     """The machine runs there, and something is left to do."""
 
 
-class Here(StrEnum):
-    RUNS = "runs"
-    SHOWN = "shown"
+class SourceState(StrEnum):
+    RUNNING = "runs"
+    STARTED_PAUSED = "shown"
     """Started without letting it run: its disks can be copied, and nothing writes to them."""
-    HELD = "held"
+    SUSPENDED = "held"
     """Somebody has paused it, or it has crashed or sleeps: what is in its memory would be lost."""
     OFF = "off"
     SAVED = "saved"
     """Off, and its memory lies in a file."""
 
 
-class There(StrEnum):
+class TargetState(StrEnum):
     ABSENT = "absent"
     """Not with the mark of this start."""
     READY = "ready"
     """All is there, and it has never run."""
     OFF = "off"
     """It may have run."""
-    RUNS = "runs"
+    RUNNING = "runs"
     UNKNOWN = "unknown"
     """Its host doesn't say."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Note:
+class MigrationState:
     """What has to be known when a move that was cut goes on. It is on the disk before that is done."""
 
     format: Literal[1] = 1
@@ -70,65 +70,71 @@ class Note:
 
 
 class Step(Enum):
-    COPY = auto()
+    SYNC = auto()
     """While it runs, so that the last copy is small."""
-    LOOK = auto()
+    PREFLIGHT = auto()
     """What the new host lacks."""
     SHUT_DOWN = auto()
-    SHOW = auto()
-    COPY_LAST = auto()
+    START_PAUSED = auto()
+    FINAL_SYNC = auto()
     PREPARE = auto()
     """Bring all to the new host, and leave it off there."""
-    GIVE = auto()
+    HAND_OVER = auto()
     """From now on it may run there."""
-    END = auto()
+    STOP_SOURCE = auto()
     """It can't run here any more."""
-    START = auto()
+    START_TARGET = auto()
     FINISH = auto()
-    FORGET = auto()
+    DISCARD_STATE = auto()
     """Somebody has it run on here: what the note says is past."""
 
 
 class Refusal(StrEnum):
     """Where a person has to decide."""
 
-    HELD = "the VM is paused on this host. Resume it with `virsh resume`, or shut it down"
+    SUSPENDED = "the VM is paused on this host. Resume it with `virsh resume`, or shut it down"
     SAVED = "the VM has a managed save image on this host. Start it with `virsh start` first"
-    STARTED = "the VM was started on this host during the migration"
-    TWICE = "the VM is running on both hosts (split brain). Stop the instance that you do not want to keep"
-    UNKNOWN = "the VM was not started on this host because it may already be running on the target"
-    LOST = (
+    STARTED_ON_SOURCE = "the VM was started on this host during the migration"
+    SPLIT_BRAIN = (
+        "the VM is running on both hosts (split brain). Stop the instance that you do not want to keep"
+    )
+    TARGET_UNKNOWN = "the VM was not started on this host because it may already be running on the target"
+    MISSING_ON_TARGET = (
         "the VM was not started on this host because it was handed over to the target, which no longer has it"
     )
 
 
-def next_step(here: Here, there: There, note: Note | None, done: Collection[Step]) -> Step | Refusal:
+def next_step(
+    source: SourceState, target: TargetState, migration: MigrationState | None, done: Collection[Step]
+) -> Step | Refusal:
     """`done` are the steps of this run. `there` counts only where the note says that it may run there."""
-    if note is not None and note.given:
-        return _given(here, there, done)
-    match here:
-        case Here.HELD:
-            return Refusal.HELD
-        case Here.SAVED:
+    if migration is not None and migration.given:
+        return _next_step_after_handover(source, target, done)
+    match source:
+        case SourceState.SUSPENDED:
+            return Refusal.SUSPENDED
+        case SourceState.SAVED:
             return Refusal.SAVED
-        case Here.RUNS:
-            order = [Step.COPY, Step.LOOK, Step.SHUT_DOWN]
-            return next((each for each in order if each not in done), Refusal.STARTED)
-        case Here.OFF:
-            return Refusal.STARTED if Step.SHOW in done else Step.SHOW
-        case Here.SHOWN:
-            order = [Step.COPY_LAST, Step.PREPARE]
-            return next((each for each in order if each not in done), Step.GIVE)
+        case SourceState.RUNNING:
+            steps = [Step.SYNC, Step.PREFLIGHT, Step.SHUT_DOWN]
+            return next((each for each in steps if each not in done), Refusal.STARTED_ON_SOURCE)
+        case SourceState.OFF:
+            return Refusal.STARTED_ON_SOURCE if Step.START_PAUSED in done else Step.START_PAUSED
+        case SourceState.STARTED_PAUSED:
+            steps = [Step.FINAL_SYNC, Step.PREPARE]
+            return next((each for each in steps if each not in done), Step.HAND_OVER)
 
 
-def _given(here: Here, there: There, done: Collection[Step]) -> Step | Refusal:
-    if there is There.UNKNOWN:
-        return Refusal.UNKNOWN
-    if here in (Here.RUNS, Here.HELD):
-        return Refusal.TWICE if there is There.RUNS else Step.FORGET
-    if there is There.ABSENT:
-        return Refusal.LOST
-    if here is Here.SHOWN:
-        return Step.END
+def _next_step_after_handover(
+    source: SourceState, target: TargetState, done: Collection[Step]
+) -> Step | Refusal:
+    if target is TargetState.UNKNOWN:
+        return Refusal.TARGET_UNKNOWN
+    if source in (SourceState.RUNNING, SourceState.SUSPENDED):
+        return Refusal.SPLIT_BRAIN if target is TargetState.RUNNING else Step.DISCARD_STATE
+    if target is TargetState.ABSENT:
+        return Refusal.MISSING_ON_TARGET
+    if source is SourceState.STARTED_PAUSED:
+        return Step.STOP_SOURCE
     # It may have ended at once, by itself.
-    return Step.FINISH if there is There.RUNS or Step.START in done else Step.START
+    return Step.FINISH if target is TargetState.RUNNING or Step.START_TARGET in done else Step.START_TARGET

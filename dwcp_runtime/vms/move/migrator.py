@@ -10,209 +10,225 @@ from pathlib import Path
 
 import msgspec
 
-from dwcp_runtime.process.synced_file import sync_folder, write_synced
-from dwcp_runtime.vms.errors import MachineError, NotNowError
+from dwcp_runtime.process.synced_file import sync_directory, write_synced
+from dwcp_runtime.vms.errors import RetryableError, VmError
 from dwcp_runtime.vms.move.decision import (
-    ElsewhereError,
-    Here,
-    Note,
+    ActiveElsewhereError,
+    ManualCheckRequiredError,
+    MigrationIncompleteError,
+    MigrationState,
     Refusal,
+    SourceState,
     Step,
-    There,
-    UnclearError,
-    UnfinishedError,
+    TargetState,
     next_step,
 )
-from dwcp_runtime.vms.move.source import LibvirtHere
-from dwcp_runtime.vms.move.sync_runner import ProtectCopies
-from dwcp_runtime.vms.move.target import LibvirtThere
-from dwcp_runtime.vms.protect.state_directory import move_note, moved_marker
+from dwcp_runtime.vms.move.source import SourceHost
+from dwcp_runtime.vms.move.sync_runner import SyncRunner
+from dwcp_runtime.vms.move.target import TargetHost
+from dwcp_runtime.vms.protect.state_directory import migration_state_file, moved_marker
 
 
-class NoteFile:
+class MigrationStateFile:
     """Keeps the note of a move, one for each machine of this host. OSError where the disk fails."""
 
-    def __init__(self, folder: Path, uuid: str) -> None:
-        self.path = move_note(folder, uuid)
-        self._moved = moved_marker(folder, uuid)
+    def __init__(self, directory: Path, uuid: str) -> None:
+        self.path = migration_state_file(directory, uuid)
+        self._moved_marker = moved_marker(directory, uuid)
 
-    def read(self) -> Note | None:
+    def read(self) -> MigrationState | None:
         """UnclearError if nobody can read it: it may say that the machine runs elsewhere."""
         try:
-            return msgspec.json.decode(self.path.read_bytes(), type=Note)
+            return msgspec.json.decode(self.path.read_bytes(), type=MigrationState)
         except FileNotFoundError:
             return None
         except ValueError as error:
-            raise UnclearError(
+            raise ManualCheckRequiredError(
                 f"cannot read {self.path}, which records where the VM runs: {error}"
             ) from error
 
-    def write(self, note: Note) -> None:
-        write_synced(self.path, msgspec.json.encode(note))
+    def write(self, migration: MigrationState) -> None:
+        write_synced(self.path, msgspec.json.encode(migration))
 
     def mark_moved(self) -> None:
         """Keep `dwcp protect` from sending a final recovery point of the disks that stay behind."""
-        write_synced(self._moved, b"")
+        write_synced(self._moved_marker, b"")
 
     def remove(self) -> None:
         self.path.unlink(missing_ok=True)
-        sync_folder(self.path.parent)
+        sync_directory(self.path.parent)
 
 
 @dataclass(kw_only=True)
-class Mover:
-    here: LibvirtHere
-    there: LibvirtThere | None
+class Migrator:
+    source: SourceHost
+    target: TargetHost | None
     """None: somebody else starts the last copy."""
-    copies: ProtectCopies
-    notes: NoteFile
-    say: Callable[[Step], None]
+    sync_runner: SyncRunner
+    state_file: MigrationStateFile
+    on_step: Callable[[Step], None]
     _done: dict[Step, str] = field(default_factory=dict)
 
     async def run(self) -> str:
         """Move it; the last copy. MachineError: it goes on here, where its class doesn't say otherwise."""
         try:
             return await self._run()
-        except (UnclearError, UnfinishedError):
+        except (ManualCheckRequiredError, MigrationIncompleteError):
             raise
-        except ElsewhereError:
-            await self._stay_off()
+        except ActiveElsewhereError:
+            await self._keep_source_off()
             raise
         except (Exception, asyncio.CancelledError) as error:
-            if self.may_run_there():
+            if self.is_handed_over():
                 if isinstance(error, asyncio.CancelledError):
                     raise
-                raise UnclearError(f"{Refusal.UNKNOWN}: {error}") from error
+                raise ManualCheckRequiredError(f"{Refusal.TARGET_UNKNOWN}: {error}") from error
             try:
-                await self._go_on_here()
-            except Exception as worse:
-                raise UnclearError(f"{error}. Restarting the VM on this host also failed: {worse}") from error
+                await self._roll_back()
+            except Exception as rollback_error:
+                raise ManualCheckRequiredError(
+                    f"{error}. Restarting the VM on this host also failed: {rollback_error}"
+                ) from error
             raise
 
-    def may_run_there(self) -> bool:
-        note = self.notes.read()
-        return note is not None and note.given
+    def is_handed_over(self) -> bool:
+        migration = self.state_file.read()
+        return migration is not None and migration.given
 
     async def _run(self) -> str:
-        if self.there is None:
-            self._done |= {Step.LOOK: "", Step.PREPARE: ""}
+        if self.target is None:
+            self._done |= {Step.PREFLIGHT: "", Step.PREPARE: ""}
         while True:
-            here, note = await self.here.state(), self.notes.read()
-            step = next_step(here, await self._state_there(note), note, self._done)
+            source_state, migration = await self.source.state(), self.state_file.read()
+            step = next_step(source_state, await self._target_state(migration), migration, self._done)
             if isinstance(step, Refusal):
-                raise _refused(step, note)
-            if step is Step.GIVE and self.there is None:
-                return await self._leave()
-            self.say(step)
-            self._done[step] = await self._do(step, note) or ""
-            if step is Step.FINISH and note is not None:
-                return note.point
+                raise _refusal_error(step, migration)
+            if step is Step.HAND_OVER and self.target is None:
+                return await self._finish_without_target()
+            self.on_step(step)
+            self._done[step] = await self._execute(step, migration) or ""
+            if step is Step.FINISH and migration is not None:
+                return migration.point
 
-    async def _state_there(self, note: Note | None) -> There:
-        if note is None or not note.given:
-            return There.ABSENT
-        if self.there is None or self.there.name != note.to:
-            return There.UNKNOWN
+    async def _target_state(self, migration: MigrationState | None) -> TargetState:
+        if migration is None or not migration.given:
+            return TargetState.ABSENT
+        if self.target is None or self.target.name != migration.to:
+            return TargetState.UNKNOWN
         try:
-            return await self.there.state(note.start)
-        except MachineError:
-            return There.UNKNOWN
+            return await self.target.state(migration.start)
+        except VmError:
+            return TargetState.UNKNOWN
 
-    async def _do(self, step: Step, note: Note | None) -> str | None:
+    async def _execute(self, step: Step, migration: MigrationState | None) -> str | None:
         match step:
-            case Step.COPY | Step.COPY_LAST:
-                return await self.copies.make(last=step is Step.COPY_LAST)
+            case Step.SYNC | Step.FINAL_SYNC:
+                return await self.sync_runner.create_point(final=step is Step.FINAL_SYNC)
             case Step.SHUT_DOWN:
-                self.notes.write(Note(ran=True, autostart=await self.here.starts_with_host()))
-                await self.here.shut_down()
-            case Step.SHOW:
-                await self.here.show()
-            case Step.END:
-                await self.here.end()
-            case Step.FORGET:
-                self.notes.remove()
+                self.state_file.write(
+                    MigrationState(ran=True, autostart=await self.source.autostart_enabled())
+                )
+                await self.source.shut_down()
+            case Step.START_PAUSED:
+                await self.source.start_paused()
+            case Step.STOP_SOURCE:
+                await self.source.stop_paused()
+            case Step.DISCARD_STATE:
+                self.state_file.remove()
             case _:
-                assert self.there is not None
-                return await self._do_there(self.there, step, note)
+                assert self.target is not None
+                return await self._execute_on_target(self.target, step, migration)
         return None
 
-    async def _do_there(self, there: LibvirtThere, step: Step, note: Note | None) -> str | None:
+    async def _execute_on_target(
+        self, target: TargetHost, step: Step, migration: MigrationState | None
+    ) -> str | None:
         match step:
-            case Step.LOOK:
-                await there.look(self._done[Step.COPY])
+            case Step.PREFLIGHT:
+                await target.preflight(self._done[Step.SYNC])
             case Step.PREPARE:
-                return await there.prepare(self._done[Step.COPY_LAST])
-            case Step.GIVE:
-                before = note or Note(ran=False, autostart=await self.here.starts_with_host())
-                last, start = self._done[Step.COPY_LAST], self._done[Step.PREPARE]
-                self.notes.write(replace(before, to=there.name, point=last, start=start, given=True))
-            case Step.START if note is not None:
+                return await target.prepare(self._done[Step.FINAL_SYNC])
+            case Step.HAND_OVER:
+                previous = migration or MigrationState(
+                    ran=False, autostart=await self.source.autostart_enabled()
+                )
+                final_point, failover_id = self._done[Step.FINAL_SYNC], self._done[Step.PREPARE]
+                self.state_file.write(
+                    replace(previous, to=target.name, point=final_point, start=failover_id, given=True)
+                )
+            case Step.START_TARGET if migration is not None:
                 # First: a restart of this host would start it here, too.
-                await self.here.start_with_host(False)
-                await self._start(there, note)
-            case Step.FINISH if note is not None:
-                await self.here.start_with_host(False)
+                await self.source.set_autostart(False)
+                await self._start_on_target(target, migration)
+            case Step.FINISH if migration is not None:
+                await self.source.set_autostart(False)
                 try:
-                    await there.finish(note)
-                except MachineError as error:
-                    raise UnfinishedError(
-                        f"the VM is now running on {there.name}, but a final step failed: {error}"
+                    await target.finish(migration)
+                except VmError as error:
+                    raise MigrationIncompleteError(
+                        f"the VM is now running on {target.name}, but a final step failed: {error}"
                     ) from error
-                self.notes.mark_moved()
-                self.notes.remove()
+                self.state_file.mark_moved()
+                self.state_file.remove()
         return None
 
-    async def _start(self, there: LibvirtThere, note: Note) -> None:
+    async def _start_on_target(self, target: TargetHost, migration: MigrationState) -> None:
         try:
-            await there.start()
-        except MachineError as error:
-            match await self._state_there(note):
-                case There.RUNS:
+            await target.start()
+        except VmError as error:
+            match await self._target_state(migration):
+                case TargetState.RUNNING:
                     return
-                case There.READY:
+                case TargetState.READY:
                     try:
-                        await there.forget()
-                    except MachineError:
-                        raise _refused(Refusal.UNKNOWN, note) from error
-                    self.notes.write(replace(note, given=False))
+                        await target.discard()
+                    except VmError:
+                        raise _refusal_error(Refusal.TARGET_UNKNOWN, migration) from error
+                    self.state_file.write(replace(migration, given=False))
                     raise
-                case There.OFF:
-                    raise UnclearError(
-                        f"the VM does not start on {there.name}: {error}. It may already have run there, "
+                case TargetState.OFF:
+                    raise ManualCheckRequiredError(
+                        f"the VM does not start on {target.name}: {error}. It may already have run there, "
                         "so that host has its latest disks. Fix the problem on that host"
                     ) from error
                 case _:
-                    raise _refused(Refusal.UNKNOWN, note) from error
+                    raise _refusal_error(Refusal.TARGET_UNKNOWN, migration) from error
 
-    async def _leave(self) -> str:
+    async def _finish_without_target(self) -> str:
         """Off for good, for whoever starts the copy."""
-        await self.here.start_with_host(False)
+        await self.source.set_autostart(False)
         # First: without it nothing lets the machine run here again.
-        self.notes.remove()
-        await self.here.end()
-        self.notes.mark_moved()
-        return self._done[Step.COPY_LAST]
+        self.state_file.remove()
+        await self.source.stop_paused()
+        self.state_file.mark_moved()
+        return self._done[Step.FINAL_SYNC]
 
-    async def _go_on_here(self) -> None:
-        note = self.notes.read()
-        here = await self.here.state()
-        if note is not None and note.ran and here in (Here.SHOWN, Here.OFF):
-            await self.here.start_with_host(note.autostart)
-            await self.here.go_on()
-        elif here is Here.SHOWN:
-            await self.here.end()
-        self.notes.remove()
-        if self.there is not None and self._done.get(Step.PREPARE):
+    async def _roll_back(self) -> None:
+        migration = self.state_file.read()
+        source_state = await self.source.state()
+        if (
+            migration is not None
+            and migration.ran
+            and source_state in (SourceState.STARTED_PAUSED, SourceState.OFF)
+        ):
+            await self.source.set_autostart(migration.autostart)
+            await self.source.resume()
+        elif source_state is SourceState.STARTED_PAUSED:
+            await self.source.stop_paused()
+        self.state_file.remove()
+        if self.target is not None and self._done.get(Step.PREPARE):
             # What is left there is off, and the next move removes it.
-            with suppress(MachineError):
-                await self.there.forget()
+            with suppress(VmError):
+                await self.target.discard()
 
-    async def _stay_off(self) -> None:
-        self.notes.remove()
-        if await self.here.state() is Here.SHOWN:
-            await self.here.end()
+    async def _keep_source_off(self) -> None:
+        self.state_file.remove()
+        if await self.source.state() is SourceState.STARTED_PAUSED:
+            await self.source.stop_paused()
 
 
-def _refused(why: Refusal, note: Note | None) -> MachineError:
-    where = f" (target: {note.to})" if note is not None and note.to else ""
-    return (UnclearError if note is not None and note.given else NotNowError)(f"{why}{where}")
+def _refusal_error(refusal: Refusal, migration: MigrationState | None) -> VmError:
+    suffix = f" (target: {migration.to})" if migration is not None and migration.to else ""
+    return (ManualCheckRequiredError if migration is not None and migration.given else RetryableError)(
+        f"{refusal}{suffix}"
+    )

@@ -6,9 +6,15 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from dwcp_runtime.vms.errors import NotNowError
-from dwcp_runtime.vms.move.decision import Here, Note, There, UnclearError, UnfinishedError
-from dwcp_runtime.vms.move.migrator import Mover
+from dwcp_runtime.vms.errors import RetryableError
+from dwcp_runtime.vms.move.decision import (
+    ManualCheckRequiredError,
+    MigrationIncompleteError,
+    MigrationState,
+    SourceState,
+    TargetState,
+)
+from dwcp_runtime.vms.move.migrator import Migrator
 
 SEEDS = 150
 
@@ -18,159 +24,161 @@ class KilledError(BaseException):
 
 
 @dataclass
-class World:
+class FakeWorld:
     """Two hosts and a region. Each call may be cut: before it did anything, or after that."""
 
     random: random.Random
-    cuts: int
-    here: Here = Here.RUNS
-    there: There = There.ABSENT
+    faults_left: int
+    source: SourceState = SourceState.RUNNING
+    target: TargetState = TargetState.ABSENT
     name: str = "kvm-2"
     autostart: bool = True
-    note: Note | None = None
-    disk: int = 0
+    migration: MigrationState | None = None
+    source_disk: int = 0
     """How much has been written to it here."""
-    disk_there: int = 0
-    copies: dict[str, int] = field(default_factory=dict)
-    written: int = 0
+    target_disk: int = 0
+    points: dict[str, int] = field(default_factory=dict)
+    acknowledged_writes: int = 0
     """As the machine's clients know it."""
     finished: bool = False
     is_marked_moved: bool = False
-    away: bool = False
+    target_unreachable: bool = False
     """Whether the new host can't be reached."""
 
-    def lives(self) -> None:
+    def tick(self) -> None:
         """Time goes by: who runs writes."""
-        assert (self.here, self.there) != (Here.RUNS, There.RUNS), "it runs twice"
-        if Here.RUNS is self.here:
-            assert self.disk == self.written, "it goes on here without what it wrote there"
-            self.disk = self.written = self.written + 1
-        if There.RUNS is self.there:
-            assert self.disk_there == self.written, "it goes on there without what it wrote here"
-            self.disk_there = self.written = self.written + 1
+        assert (self.source, self.target) != (SourceState.RUNNING, TargetState.RUNNING), "it runs twice"
+        if SourceState.RUNNING is self.source:
+            assert self.source_disk == self.acknowledged_writes, "it goes on here without what it wrote there"
+            self.source_disk = self.acknowledged_writes = self.acknowledged_writes + 1
+        if TargetState.RUNNING is self.target:
+            assert self.target_disk == self.acknowledged_writes, "it goes on there without what it wrote here"
+            self.target_disk = self.acknowledged_writes = self.acknowledged_writes + 1
 
-    def host_restarts(self) -> None:
-        if self.here in (Here.RUNS, Here.SHOWN):
-            self.here = Here.OFF
+    def reboot_source(self) -> None:
+        if self.source in (SourceState.RUNNING, SourceState.STARTED_PAUSED):
+            self.source = SourceState.OFF
         if self.autostart:
-            self.here = Here.RUNS
+            self.source = SourceState.RUNNING
 
-    def _cut(self) -> None:
-        self.lives()
-        if self.cuts and self.random.random() < 0.15:
-            self.cuts -= 1
-            raise self.random.choice([KilledError, NotNowError, OSError, asyncio.CancelledError])("cut")
+    def _maybe_fail(self) -> None:
+        self.tick()
+        if self.faults_left and self.random.random() < 0.15:
+            self.faults_left -= 1
+            raise self.random.choice([KilledError, RetryableError, OSError, asyncio.CancelledError])("cut")
 
 
-class Hosts(World):
+class FakeHosts(FakeWorld):
     """All that a mover speaks with."""
 
     def __getattribute__(self, name):
-        found = super().__getattribute__(name)
-        if name not in CALLS:
-            return found
+        attribute = super().__getattribute__(name)
+        if name not in INTERRUPTIBLE_CALLS:
+            return attribute
 
-        async def call(*arguments, **more):
-            self._cut()
-            answer = await found(*arguments, **more)
-            self._cut()
-            return answer
+        async def call(*arguments, **keywords):
+            self._maybe_fail()
+            result = await attribute(*arguments, **keywords)
+            self._maybe_fail()
+            return result
 
         return call
 
     async def state(self, start=None):
         if start is None:
-            return self.here
-        if self.away:
-            raise NotNowError("it doesn't answer")
-        return self.there
+            return self.source
+        if self.target_unreachable:
+            raise RetryableError("it doesn't answer")
+        return self.target
 
-    async def starts_with_host(self):
+    async def autostart_enabled(self):
         return self.autostart
 
-    async def start_with_host(self, wanted):
-        self.autostart = wanted
+    async def set_autostart(self, enabled):
+        self.autostart = enabled
 
     async def shut_down(self):
-        assert self.here is Here.RUNS
-        self.here = Here.OFF
+        assert self.source is SourceState.RUNNING
+        self.source = SourceState.OFF
 
-    async def show(self):
-        assert self.here is Here.OFF
-        self.here = Here.SHOWN
+    async def start_paused(self):
+        assert self.source is SourceState.OFF
+        self.source = SourceState.STARTED_PAUSED
 
-    async def go_on(self):
-        self.here = Here.RUNS
+    async def resume(self):
+        self.source = SourceState.RUNNING
 
-    async def end(self):
-        assert self.here is Here.SHOWN
-        self.here = Here.OFF
+    async def stop_paused(self):
+        assert self.source is SourceState.STARTED_PAUSED
+        self.source = SourceState.OFF
 
-    async def make(self, *, last):
-        assert self.here is (Here.SHOWN if last else Here.RUNS)
-        point = str(len(self.copies))
-        self.copies[point] = self.disk
+    async def create_point(self, *, final):
+        assert self.source is (SourceState.STARTED_PAUSED if final else SourceState.RUNNING)
+        point = str(len(self.points))
+        self.points[point] = self.source_disk
         return point
 
-    async def look(self, point):
-        assert point in self.copies
+    async def preflight(self, point):
+        assert point in self.points
 
     async def prepare(self, point):
-        assert self.there in (There.ABSENT, There.READY)
-        self.there, self.disk_there = There.READY, self.copies[point]
+        assert self.target in (TargetState.ABSENT, TargetState.READY)
+        self.target, self.target_disk = TargetState.READY, self.points[point]
         return "mark"
 
     async def start(self):
-        if self.there is There.ABSENT:
-            raise NotNowError("no such machine")
-        self.there = There.RUNS
+        if self.target is TargetState.ABSENT:
+            raise RetryableError("no such machine")
+        self.target = TargetState.RUNNING
 
-    async def forget(self):
-        assert self.there in (There.ABSENT, There.READY)
-        self.there = There.ABSENT
+    async def discard(self):
+        assert self.target in (TargetState.ABSENT, TargetState.READY)
+        self.target = TargetState.ABSENT
 
-    async def finish(self, note):
-        assert self.there is There.RUNS
+    async def finish(self, migration):
+        assert self.target is TargetState.RUNNING
         self.finished = True
 
     def read(self):
-        return self.note
+        return self.migration
 
-    def write(self, note):
-        self.note = note
+    def write(self, migration):
+        self.migration = migration
 
     def mark_moved(self):
         self.is_marked_moved = True
 
     def remove(self):
-        self.note = None
+        self.migration = None
 
 
-CALLS = {
+INTERRUPTIBLE_CALLS = {
     *("state", "starts_with_host", "start_with_host", "shut_down", "show", "go_on", "end", "make", "look"),
     *("prepare", "start", "forget", "finish"),
 }
 
 
-def mover(world):
-    return Mover(here=world, there=world, copies=world, notes=world, say=lambda step: None)
+def make_migrator(world):
+    return Migrator(
+        source=world, target=world, sync_runner=world, state_file=world, on_step=lambda step: None
+    )
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_wherever_it_is_cut_it_runs_once_and_loses_no_write_and_gets_there(seed):
-    chance = random.Random(seed)
-    world = Hosts(random=chance, cuts=chance.randrange(6))
-    while not world.finished or world.note is not None:
-        world.away = world.cuts > 0 and chance.random() < 0.5
+def test_interrupted_migration_completes_without_split_brain_or_lost_writes(seed):
+    rng = random.Random(seed)
+    world = FakeHosts(random=rng, faults_left=rng.randrange(6))
+    while not world.finished or world.migration is not None:
+        world.target_unreachable = world.faults_left > 0 and rng.random() < 0.5
         try:
-            asyncio.run(mover(world).run())
-        except (KilledError, UnclearError, asyncio.CancelledError):
-            if chance.random() < 0.3:
-                world.host_restarts()
-        except UnfinishedError:
-            assert world.note is not None and world.note.given
-        except (NotNowError, OSError):
-            assert Here.RUNS is world.here
-        world.lives()
-    assert (world.here, world.there, world.autostart) == (Here.OFF, There.RUNS, False)
+            asyncio.run(make_migrator(world).run())
+        except (KilledError, ManualCheckRequiredError, asyncio.CancelledError):
+            if rng.random() < 0.3:
+                world.reboot_source()
+        except MigrationIncompleteError:
+            assert world.migration is not None and world.migration.given
+        except (RetryableError, OSError):
+            assert SourceState.RUNNING is world.source
+        world.tick()
+    assert (world.source, world.target, world.autostart) == (SourceState.OFF, TargetState.RUNNING, False)
     assert world.is_marked_moved

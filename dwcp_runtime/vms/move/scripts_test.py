@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from dwcp_runtime.vms.move.scripts import TargetScripts, protection
+from dwcp_runtime.vms.move.scripts import TargetScripts, install_protect_service
 from dwcp_runtime.vms.move.target import is_older
 from dwcp_runtime.vms.recovery_points.record import Disk
-from dwcp_runtime.vms.recovery_points.store_layout import tag
+from dwcp_runtime.vms.recovery_points.store_layout import thin_disk_etag
 
 DOMAIN = """<domain><name>web-1</name><uuid>u-1</uuid><os><nvram>{folder}/nvram.fd</nvram></os>
 <metadata><n:starts xmlns:n="https://novacron.io/starts">{mark}</n:starts></metadata>
@@ -24,14 +24,14 @@ def run(tmp_path):
     """Runs commands. Programs of the host say what they were called with."""
     programs, calls = tmp_path / "programs", tmp_path / "calls"
     programs.mkdir()
-    for name, more in {
+    for name, body in {
         "virsh": "",
         "systemctl": "",
         "dwcp": 'echo "ExecStart=dwcp $*"',
         "pgrep": 'cat "$0.says"',
     }.items():
         program = programs / name
-        program.write_text(f'#!/bin/sh\necho "{name} $*" >> "{calls}"\n{more}\n')
+        program.write_text(f'#!/bin/sh\necho "{name} $*" >> "{calls}"\n{body}\n')
         program.chmod(0o755)
     (programs / "pgrep.says").touch()
 
@@ -39,36 +39,38 @@ def run(tmp_path):
         (programs / "pgrep.says").write_text(services)
         calls.write_text("")
         path = {"PATH": f"{programs}:{os.environ['PATH']}"}
-        done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, env=path)
-        return SimpleNamespace(code=done.returncode, said=done.stdout + done.stderr, calls=calls.read_text())
+        result = subprocess.run(["sh", "-c", script], capture_output=True, text=True, env=path)
+        return SimpleNamespace(
+            code=result.returncode, said=result.stdout + result.stderr, calls=calls.read_text()
+        )
 
     return run
 
 
-def a_copy(root):
+def make_record(root):
     return SimpleNamespace(disks=[Disk(name="vda", size=1, block_size=1, root=root)])
 
 
-def scripts_for(folder):
-    return TargetScripts(folder=str(folder), uuid="u-1")
+def scripts_for(directory):
+    return TargetScripts(directory=str(directory), uuid="u-1")
 
 
 def test_claim_discards_only_our_download_of_another_recovery_point(run, tmp_path):
-    folder = tmp_path / "images/web 1"
-    folder.mkdir(parents=True)
-    scripts, disk = scripts_for(folder), folder / "vda.qcow2"
+    directory = tmp_path / "images/web 1"
+    directory.mkdir(parents=True)
+    scripts, disk = scripts_for(directory), directory / "vda.qcow2"
     disk.write_text("a neighbour's")
-    refused = run(scripts.claim(a_copy("a")))
+    refused = run(scripts.claim(make_record("a")))
     assert (refused.code, disk.read_text()) == (1, "a neighbour's")
     assert str(disk) in refused.said
 
     disk.unlink()
-    assert run(scripts.claim(a_copy("a"))).code == 0
+    assert run(scripts.claim(make_record("a"))).code == 0
     disk.write_text("of a")
-    assert run(scripts.record_disks(a_copy("a"))).code == 0
-    assert run(scripts.claim(a_copy("a"))).code == 0
+    assert run(scripts.record_disks(make_record("a"))).code == 0
+    assert run(scripts.claim(make_record("a"))).code == 0
     assert disk.exists()
-    assert run(scripts.claim(a_copy("b"))).code == 0
+    assert run(scripts.claim(make_record("b"))).code == 0
     assert not disk.exists()
 
 
@@ -76,19 +78,19 @@ def test_marker_of_an_earlier_release_counts_only_for_the_same_disks(run, tmp_pa
     scripts, marker, disk = scripts_for(tmp_path), tmp_path / ".never-ran", tmp_path / "vda.qcow2"
     (tmp_path / "programs/virsh").write_text('#!/bin/sh\necho "${DOMAINS-}"\n')
     defined = "export DOMAINS=u-1\n"
-    marker.write_text(f"{tag(a_copy('a').disks[0])}\n")
+    marker.write_text(f"{thin_disk_etag(make_record('a').disks[0])}\n")
     disk.touch()
-    assert "never ran" not in run(defined + scripts.state(a_copy("b"))).said
-    assert (run(scripts.claim(a_copy("b"))).code, marker.exists(), disk.exists()) == (1, True, True)
-    assert "never ran" in run(defined + scripts.state(a_copy("a"))).said
-    assert (run(scripts.claim(a_copy("a"))).code, marker.exists(), disk.exists()) == (0, False, True)
+    assert "never ran" not in run(defined + scripts.state(make_record("b"))).said
+    assert (run(scripts.claim(make_record("b"))).code, marker.exists(), disk.exists()) == (1, True, True)
+    assert "never ran" in run(defined + scripts.state(make_record("a"))).said
+    assert (run(scripts.claim(make_record("a"))).code, marker.exists(), disk.exists()) == (0, False, True)
     assert "never ran" in run(defined + scripts.state(None)).said
 
 
 def test_missing_prerequisites_are_reported_in_one_list(run, tmp_path):
     (tmp_path / "programs/id").write_text("#!/bin/sh\necho 0\n")
     (tmp_path / "programs/id").chmod(0o755)
-    scripts, record = scripts_for(tmp_path), a_copy("a")
+    scripts, record = scripts_for(tmp_path), make_record("a")
     assert run(scripts_for(tmp_path / "new/one").prerequisites(record, 1 << 20, None)).said == ""
     (tmp_path / "vda.qcow2").touch()
     result = run(scripts.prerequisites(record, 1 << 60, "home"))
@@ -101,26 +103,32 @@ def test_missing_prerequisites_are_reported_in_one_list(run, tmp_path):
     assert run(scripts.claim(record)).code == 0
     (tmp_path / "vda.qcow2").touch()
     assert run(scripts.prerequisites(record, 1, None)).code == 0
-    assert run(scripts.prerequisites(a_copy("b"), 1, None)).code == 1
+    assert run(scripts.prerequisites(make_record("b"), 1, None)).code == 1
 
 
 def test_earlier_instance_is_moved_aside_without_shared_files(run, tmp_path):
-    folder = tmp_path / "web-1"
-    folder.mkdir()
+    directory = tmp_path / "web-1"
+    directory.mkdir()
     for name in ("vda.qcow2", "nvram.fd", "kernel", "shared.iso"):
-        (folder / name).touch()
-    kept, script = scripts_for(folder).put_aside(DOMAIN.format(folder=folder, mark="c" * 32), a_copy("a"))
+        (directory / name).touch()
+    aside_dir, script = scripts_for(directory).move_aside(
+        DOMAIN.format(folder=directory, mark="c" * 32), make_record("a")
+    )
     for _ in range(2):
-        done = run(script)
-        assert done.code == 0, done.said
-    assert kept == f"{folder}/before-cccccccc"
-    assert sorted(each.name for each in folder.glob("[!.]*")) == ["before-cccccccc", "kernel", "shared.iso"]
-    definition = (folder / "before-cccccccc/domain.xml").read_text()
-    assert f'"{kept}/vda.qcow2"' in definition
-    assert f">{kept}/nvram.fd<" in definition
-    assert (folder / "before-cccccccc/nvram.fd").exists()
+        result = run(script)
+        assert result.code == 0, result.said
+    assert aside_dir == f"{directory}/before-cccccccc"
+    assert sorted(each.name for each in directory.glob("[!.]*")) == [
+        "before-cccccccc",
+        "kernel",
+        "shared.iso",
+    ]
+    definition = (directory / "before-cccccccc/domain.xml").read_text()
+    assert f'"{aside_dir}/vda.qcow2"' in definition
+    assert f">{aside_dir}/nvram.fd<" in definition
+    assert (directory / "before-cccccccc/nvram.fd").exists()
     assert '"/other/vdb.raw"' in definition
-    assert done.calls == "virsh undefine --keep-nvram --checkpoints-metadata u-1\n"
+    assert result.calls == "virsh undefine --keep-nvram --checkpoints-metadata u-1\n"
 
 
 @pytest.mark.parametrize(
@@ -128,22 +136,22 @@ def test_earlier_instance_is_moved_aside_without_shared_files(run, tmp_path):
     [((), ("b",), True), (("a",), ("a", "b"), True), (("c",), ("a", "b"), False), ((), (), False)],
     ids=["the first one", "an earlier start", "another side", "nobody knows"],
 )
-def test_only_what_this_machine_goes_on_from_is_put_aside(theirs, ours, older):
+def test_instance_counts_as_older_only_if_this_vm_descends_from_it(theirs, ours, older):
     assert is_older(theirs, ours) is older
 
 
-def test_it_is_protected_there_once_and_units_of_others_stay(run, tmp_path):
-    def protect(receiver, **more):
-        return run(protection("web-1", receiver, units=str(tmp_path)), **more)
+def test_reprotect_service_is_installed_once_and_other_units_are_unchanged(run, tmp_path):
+    def protect(receiver, **options):
+        return run(install_protect_service("web-1", receiver, units=str(tmp_path)), **options)
 
     unit = tmp_path / "protect-web-1.service"
     by_all = protect("home", services="7 dwcp protect --all home\n")
     assert ("--all home" in by_all.said, by_all.code, unit.exists()) == (True, 0, False)
 
     for _ in range(2):
-        done = protect("home", services="7 dwcp protect --all home --except web-1\n")
-        assert (done.said, done.code) == ("protect-web-1\n", 0)
-        assert "enable --now protect-web-1" in done.calls
+        result = protect("home", services="7 dwcp protect --all home --except web-1\n")
+        assert (result.said, result.code) == ("protect-web-1\n", 0)
+        assert "enable --now protect-web-1" in result.calls
         assert unit.read_text() == "ExecStart=dwcp protect web-1 home --unit\n"
     other = protect("elsewhere")
     assert (other.code, "enable" in other.calls) == (1, False)

@@ -9,26 +9,26 @@ from contextlib import suppress
 from typing import Final
 from xml.etree import ElementTree
 
-from dwcp_runtime.vms.errors import NeverError, NotNowError
-from dwcp_runtime.vms.move.decision import Here
+from dwcp_runtime.vms.errors import PermanentError, RetryableError
+from dwcp_runtime.vms.move.decision import SourceState
 from dwcp_runtime.vms.protect.domain import has_autostart
-from dwcp_runtime.vms.protect.virsh import VirshError, checked, virsh, virsh_each
+from dwcp_runtime.vms.protect.virsh import VirshError, checked, virsh, virsh_batch
 
-LOOK_SECONDS: Final = 1.0
+POLL_INTERVAL_SECONDS: Final = 1.0
 
-ASK_AGAIN_SECONDS: Final = 30.0
+SHUTDOWN_RETRY_SECONDS: Final = 30.0
 """A guest that is still starting hears nothing."""
 
 _WRITES: Final = re.compile(r"\.wr\.reqs=([1-9]\d*)$", re.MULTILINE)
 
 
-class LibvirtHere:
+class SourceHost:
     """`seconds` is how long the machine may take to shut down. `force` says to pull the plug then. Each
     method may raise MachineError."""
 
-    def __init__(self, name: str, *, seconds: float, force: bool) -> None:
+    def __init__(self, name: str, *, shutdown_timeout: float, force: bool) -> None:
         self._name = name
-        self._seconds = seconds
+        self._shutdown_timeout = shutdown_timeout
         self._force = force
 
     async def uuid(self) -> str:
@@ -36,58 +36,60 @@ class LibvirtHere:
         try:
             return (await virsh("domuuid", self._name)).strip()
         except VirshError as error:
-            why = (
+            reason = (
                 "libvirt on this host has no VM with this name"
                 if "failed to get domain" in str(error)
                 else str(error)
             )
-            raise NeverError(f"{why}. A VM that runs without libvirt must be migrated manually") from error
+            raise PermanentError(
+                f"{reason}. A VM that runs without libvirt must be migrated manually"
+            ) from error
 
     async def definition(self) -> str:
         return await virsh("dumpxml", self._name, "--inactive")
 
-    async def state(self) -> Here:
-        state, info, blocks = await virsh_each(
+    async def state(self) -> SourceState:
+        state, info, blocks = await virsh_batch(
             ("domstate", self._name), ("dominfo", self._name), ("domstats", self._name, "--block")
         )
-        return state_of(checked(state).strip(), checked(info), checked(blocks))
+        return parse_state(checked(state).strip(), checked(info), checked(blocks))
 
-    async def starts_with_host(self) -> bool:
+    async def autostart_enabled(self) -> bool:
         return has_autostart(await virsh("dominfo", self._name))
 
-    async def start_with_host(self, wanted: bool) -> None:
-        await virsh("autostart", self._name, *([] if wanted else ["--disable"]))
+    async def set_autostart(self, enabled: bool) -> None:
+        await virsh("autostart", self._name, *([] if enabled else ["--disable"]))
 
     async def shut_down(self) -> None:
         """By its own way. It is off when this returns."""
-        begun = asked = time.monotonic()
+        started_at = requested_at = time.monotonic()
         await virsh("shutdown", self._name)
-        while await self.state() not in (Here.OFF, Here.SAVED):
+        while await self.state() not in (SourceState.OFF, SourceState.SAVED):
             now = time.monotonic()
-            if now - begun >= self._seconds:
+            if now - started_at >= self._shutdown_timeout:
                 if not self._force:
-                    raise NotNowError(
-                        f"the VM did not shut down within {self._seconds:.0f} s. Check its console. If it "
+                    raise RetryableError(
+                        f"the VM did not shut down within {self._shutdown_timeout:.0f} s. Check its console. If it "
                         "still shuts down later, start it again. Use --within to wait longer, or "
                         "--force-off to power it off after the timeout"
                     )
                 with suppress(VirshError):
                     await virsh("destroy", self._name, "--graceful")
-            elif now - asked >= ASK_AGAIN_SECONDS:
-                asked = now
+            elif now - requested_at >= SHUTDOWN_RETRY_SECONDS:
+                requested_at = now
                 # It may have gone off since.
                 with suppress(VirshError):
                     await virsh("shutdown", self._name)
-            await asyncio.sleep(LOOK_SECONDS)
+            await asyncio.sleep(POLL_INTERVAL_SECONDS)
 
-    async def show(self) -> None:
+    async def start_paused(self) -> None:
         await virsh("start", self._name, "--paused")
 
-    async def go_on(self) -> None:
+    async def resume(self) -> None:
         """Let it run, whether it is off or shown."""
-        await virsh("resume" if await self.state() is Here.SHOWN else "start", self._name)
+        await virsh("resume" if await self.state() is SourceState.STARTED_PAUSED else "start", self._name)
 
-    async def end(self) -> None:
+    async def stop_paused(self) -> None:
         """While it is shown."""
         await virsh("destroy", self._name, "--graceful")
 
@@ -103,10 +105,10 @@ def exclusive_disks(definition: str) -> list[str]:
     ]
 
 
-def state_of(state: str, info: str, blocks: str) -> Here:
+def parse_state(state: str, info: str, blocks: str) -> SourceState:
     """By what libvirt says to `domstate`, `dominfo` and `domstats --block`."""
     if state == "shut off":
-        return Here.SAVED if re.search(r"^Managed save: +yes", info, re.MULTILINE) else Here.OFF
+        return SourceState.SAVED if re.search(r"^Managed save: +yes", info, re.MULTILINE) else SourceState.OFF
     if state == "paused" and not _WRITES.search(blocks):
-        return Here.SHOWN
-    return Here.RUNS if state in ("running", "idle", "in shutdown") else Here.HELD
+        return SourceState.STARTED_PAUSED
+    return SourceState.RUNNING if state in ("running", "idle", "in shutdown") else SourceState.SUSPENDED

@@ -2,25 +2,28 @@
 
 import pytest
 
-from dwcp_runtime.vms.move.decision import Here
-from dwcp_runtime.vms.move.source import exclusive_disks, state_of
+from dwcp_runtime.vms.move.decision import SourceState
+from dwcp_runtime.vms.move.source import exclusive_disks, parse_state
 
-WROTE, WROTE_NOT = "  block.0.rd.reqs=9\n  block.0.wr.reqs=1\n", "  block.0.rd.reqs=9\n  block.0.wr.reqs=0\n"
+WITH_WRITES, WITHOUT_WRITES = (
+    "  block.0.rd.reqs=9\n  block.0.wr.reqs=1\n",
+    "  block.0.rd.reqs=9\n  block.0.wr.reqs=0\n",
+)
 
 
 @pytest.mark.parametrize(
     ("state", "info", "blocks", "expected"),
     [
-        ("running", "", WROTE_NOT, Here.RUNS),
-        ("paused", "", WROTE_NOT, Here.SHOWN),
-        ("paused", "", WROTE, Here.HELD),
-        ("pmsuspended", "", WROTE, Here.HELD),
-        ("shut off", "Managed save:   no\n", "", Here.OFF),
-        ("shut off", "Managed save:   yes\n", "", Here.SAVED),
+        ("running", "", WITHOUT_WRITES, SourceState.RUNNING),
+        ("paused", "", WITHOUT_WRITES, SourceState.STARTED_PAUSED),
+        ("paused", "", WITH_WRITES, SourceState.SUSPENDED),
+        ("pmsuspended", "", WITH_WRITES, SourceState.SUSPENDED),
+        ("shut off", "Managed save:   no\n", "", SourceState.OFF),
+        ("shut off", "Managed save:   yes\n", "", SourceState.SAVED),
     ],
 )
-def test_a_paused_machine_is_off_only_if_it_has_written_nothing(state, info, blocks, expected):
-    assert state_of(state, info, blocks) is expected
+def test_paused_vm_counts_as_started_paused_only_if_it_has_not_written(state, info, blocks, expected):
+    assert parse_state(state, info, blocks) is expected
 
 
 def test_cleanup_advice_omits_disks_that_other_vms_may_use():

@@ -10,50 +10,50 @@ from contextlib import suppress
 from typing import Any, Final
 
 from dwcp_runtime.api.models.recovery import Machine
-from dwcp_runtime.vms.errors import MachineError, NeverError, NotNowError
-from dwcp_runtime.vms.move.decision import ElsewhereError
-from dwcp_runtime.vms.protect.host_resources import BUSY
-from dwcp_runtime.vms.recover.region_client import Region
+from dwcp_runtime.vms.errors import PermanentError, RetryableError, VmError
+from dwcp_runtime.vms.move.decision import ActiveElsewhereError
+from dwcp_runtime.vms.protect.host_resources import BUSY_MESSAGE
+from dwcp_runtime.vms.recover.region_client import RegionClient
 
-PAUSE_SECONDS: Final = 2.0
+BUSY_RETRY_SECONDS: Final = 2.0
 
 
-class CopyError(MachineError):
+class SyncFailedError(VmError):
     """No copy was made."""
 
-    def __init__(self, why: str, code: int) -> None:
-        super().__init__(why)
+    def __init__(self, reason: str, code: int) -> None:
+        super().__init__(reason)
         self.code = code
         """The exit code of `dwcp protect`."""
 
 
-class ProtectCopies:
+class SyncRunner:
     """`command` is a `dwcp protect` that makes one copy and tells of it in JSON."""
 
-    def __init__(self, command: Sequence[str], region: Region, uuid: str) -> None:
+    def __init__(self, command: Sequence[str], region: RegionClient, uuid: str) -> None:
         self._command = command
         self._region = region
         self._uuid = uuid
-        self._keep: tuple[str, ...] | None = None
+        self._retention_args: tuple[str, ...] | None = None
 
-    async def make(self, *, last: bool) -> str:
+    async def create_point(self, *, final: bool) -> str:
         """A copy, which the region has as its newest one now. `last` says that it is off. MachineError."""
-        if self._keep is None:
-            self._keep = await self._as_before()
-        while (told := await self._run(quiet=last))["error"] and BUSY in told["error"]:
-            await asyncio.sleep(PAUSE_SECONDS)
-        if told["error"]:
-            raise CopyError(f"cannot create a recovery point: {told['error']}", told["code"])
-        if told["late"]:
-            raise ElsewhereError(told["late"])
-        point = str(told["point"])
+        if self._retention_args is None:
+            self._retention_args = await self._current_retention_args()
+        while (result := await self._run(quiet=final))["error"] and BUSY_MESSAGE in result["error"]:
+            await asyncio.sleep(BUSY_RETRY_SECONDS)
+        if result["error"]:
+            raise SyncFailedError(f"cannot create a recovery point: {result['error']}", result["code"])
+        if result["late"]:
+            raise ActiveElsewhereError(result["late"])
+        point = str(result["point"])
         await self._check_newest(point)
         return point
 
     async def _run(self, *, quiet: bool) -> dict[str, Any]:
         process = await asyncio.create_subprocess_exec(
             *self._command,
-            *(self._keep or ()),
+            *(self._retention_args or ()),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             # A machine that is off has nothing that could be frozen, and it would say so.
@@ -70,45 +70,47 @@ class ProtectCopies:
         try:
             return {"late": None, "code": process.returncode, **json.loads(output)}
         except ValueError:
-            said = errors.decode(errors="replace").strip() if errors else "see its output above"
-            raise CopyError(f"`dwcp protect` failed: {said}", process.returncode or 0) from None
+            detail = errors.decode(errors="replace").strip() if errors else "see its output above"
+            raise SyncFailedError(f"`dwcp protect` failed: {detail}", process.returncode or 0) from None
 
-    async def _as_before(self) -> tuple[str, ...]:
+    async def _current_retention_args(self) -> tuple[str, ...]:
         """The receiver keeps as many copies as the newest one says, and removes the others."""
-        with suppress(MachineError):
-            known = [each for each in await self._region.machines() if each.uuid == self._uuid and each.point]
-            if len(known) == 1 and known[0].point:
-                return ("--keep", str((await self._region.record(known[0].name, known[0].point)).keep))
+        with suppress(VmError):
+            matches = [
+                each for each in await self._region.list_vms() if each.uuid == self._uuid and each.point
+            ]
+            if len(matches) == 1 and matches[0].point:
+                return ("--keep", str((await self._region.record(matches[0].name, matches[0].point)).keep))
         return ()
 
     async def _check_newest(self, point: str) -> None:
         """Another run may have copied the same disks since."""
-        found = await machine_with(self._region, self._uuid, point)
-        if found.point != point:
-            ours = await self._region.record(found.name, point)
-            newest = None if found.point is None else await self._region.record(found.name, found.point)
+        vm = await find_vm_with_point(self._region, self._uuid, point)
+        if vm.point != point:
+            ours = await self._region.record(vm.name, point)
+            newest = None if vm.point is None else await self._region.record(vm.name, vm.point)
             if newest is None or newest.disks != ours.disks:
-                raise NotNowError(
-                    f"the region's latest recovery point is {found.point}, not {point}, which this "
+                raise RetryableError(
+                    f"the region's latest recovery point is {vm.point}, not {point}, which this "
                     "migration created"
                 )
 
 
-async def machine_with(region: Region, uuid: str, point: str) -> Machine:
+async def find_vm_with_point(region: RegionClient, uuid: str, point: str) -> Machine:
     """The machine as the region calls it. Two hosts may each have one with this UUID: only one has the copy.
     MachineError."""
-    for each in await region.machines():
-        if each.uuid == uuid and (each.point == point or await _has(region, each.name, point)):
-            return each
-    raise NeverError(
+    for vm in await region.list_vms():
+        if vm.uuid == uuid and (vm.point == point or await _has_point(region, vm.name, point)):
+            return vm
+    raise PermanentError(
         f"the API does not list recovery point {point}, although the receiver accepted it. Check that "
         "--api names the receiver's region"
     )
 
 
-async def _has(region: Region, vm: str, point: str) -> bool:
+async def _has_point(region: RegionClient, vm: str, point: str) -> bool:
     try:
         await region.record(vm, point)
-    except MachineError:
+    except VmError:
         return False
     return True

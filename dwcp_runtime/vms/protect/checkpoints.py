@@ -14,7 +14,7 @@ from typing import Final
 
 from dwcp_runtime.vms.protect import domain as domains
 from dwcp_runtime.vms.protect.disk_identity import is_bitmap_of
-from dwcp_runtime.vms.protect.virsh import VirshError, checked, virsh, virsh_each
+from dwcp_runtime.vms.protect.virsh import VirshError, checked, virsh, virsh_batch
 
 _NO_BITMAP: Final = "not found in backing chain"
 """libvirt's error when a checkpoint's disk lacks the bitmap."""
@@ -33,9 +33,9 @@ def xml_files(*texts: str) -> Iterator[Sequence[str]]:
 async def create(vm: str, names: Mapping[str, str]) -> None:
     """Create a checkpoint for each disk in `names`, which maps disks to checkpoint names."""
     if names:
-        with xml_files(*(domains.checkpoint(disk, name) for disk, name in names.items())) as files:
-            for answer in await virsh_each(*(("checkpoint-create", vm, file) for file in files)):
-                checked(answer)
+        with xml_files(*(domains.checkpoint_xml(disk, name) for disk, name in names.items())) as files:
+            for result in await virsh_batch(*(("checkpoint-create", vm, file) for file in files)):
+                checked(result)
 
 
 async def delete(
@@ -44,11 +44,11 @@ async def delete(
     """Delete checkpoints and their bitmaps. `disks` are all of the VM's disks that can have a bitmap. The
     commands in `first` run beforehand, which saves starting another `virsh`."""
     attached = [name for name in names if any(is_bitmap_of(name, disk) for disk in disks)]
-    answers = await virsh_each(*first, *(("checkpoint-delete", vm, name) for name in attached))
+    results = await virsh_batch(*first, *(("checkpoint-delete", vm, name) for name in attached))
     deleted = {
         name
-        for name, answer in zip(attached, answers[len(first) :], strict=True)
-        if not isinstance(answer, VirshError)
+        for name, result in zip(attached, results[len(first) :], strict=True)
+        if not isinstance(result, VirshError)
     }
     for name in names:
         if name not in deleted:
@@ -59,12 +59,12 @@ async def _delete_from_any_disk(vm: str, name: str, disks: Sequence[str]) -> Non
     """libvirt looks for a bitmap only on the disk that the checkpoint names, but the image may be attached
     under another name by now. A bitmap that stays behind prevents reverting to an internal snapshot."""
     delete = ("checkpoint-delete", vm, name)
-    with xml_files(*(domains.checkpoint(disk, name, redefine=True) for disk in disks)) as files:
+    with xml_files(*(domains.checkpoint_xml(disk, name, redefine=True) for disk in disks)) as files:
         attempts = [
             each for file in files for each in (("checkpoint-create", vm, file, "--redefine"), delete)
         ]
-        answers = await virsh_each(*attempts or [delete])
-    if any(isinstance(answer, VirshError) and _NO_BITMAP in str(answer) for answer in answers):
+        results = await virsh_batch(*attempts or [delete])
+    if any(isinstance(result, VirshError) and _NO_BITMAP in str(result) for result in results):
         # Only libvirt's metadata can be left, as after QEMU was killed.
         with suppress(VirshError):
             await virsh(*delete, "--metadata")

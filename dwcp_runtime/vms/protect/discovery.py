@@ -18,59 +18,59 @@ from typing import Final
 from blake3 import blake3
 
 from dwcp_runtime.vms.protect import proxmox
-from dwcp_runtime.vms.protect.host_resources import run_folder
-from dwcp_runtime.vms.protect.virsh import checked, virsh_each
-from dwcp_runtime.vms.recovery_points.store_layout import encoded, named
+from dwcp_runtime.vms.protect.host_resources import runtime_dir
+from dwcp_runtime.vms.protect.virsh import checked, virsh_batch
+from dwcp_runtime.vms.recovery_points.store_layout import decode_vm_name, encode_vm_name
 
 _UUID_CHARACTERS: Final = 36
 
-_HALF_MADE: Final = "."
+_TEMP_PREFIX: Final = "."
 
 
 @dataclass(frozen=True, order=True)
-class Resident:
+class LocalVm:
     name: str
     uuid: str
     """The next machine of that name has another one."""
     running: bool = True
 
 
-async def residents() -> list[Resident]:
+async def list_local_vms() -> list[LocalVm]:
     """All VMs of this host, in the order of their names. NotNowError, NeverError."""
-    if proxmox.is_here():
-        return sorted(Resident(*each) for each in proxmox.vms())
+    if proxmox.is_proxmox_host():
+        return sorted(LocalVm(*each) for each in proxmox.list_vms())
     command = ("list", "--uuid", "--name")
-    inactive, active = await virsh_each((*command, "--inactive"), command)
+    inactive, active = await virsh_batch((*command, "--inactive"), command)
     # A VM that starts between the two commands is in both lists.
-    found = [*listed(checked(inactive), running=False), *listed(checked(active))]
-    return sorted({each.uuid: each for each in found}.values())
+    vms = [*parse_virsh_list(checked(inactive), running=False), *parse_virsh_list(checked(active))]
+    return sorted({each.uuid: each for each in vms}.values())
 
 
-def listed(text: str, *, running: bool = True) -> list[Resident]:
+def parse_virsh_list(text: str, *, running: bool = True) -> list[LocalVm]:
     """What `virsh list --uuid --name` prints. A name may have spaces."""
     lines = [line for line in text.splitlines() if line.strip()]
     return sorted(
-        Resident(line[_UUID_CHARACTERS + 1 :].strip(), line[:_UUID_CHARACTERS], running) for line in lines
+        LocalVm(line[_UUID_CHARACTERS + 1 :].strip(), line[:_UUID_CHARACTERS], running) for line in lines
     )
 
 
-def is_left_out(name: str, patterns: Iterable[str]) -> bool:
+def is_excluded(name: str, patterns: Iterable[str]) -> bool:
     """Whether one of them is of the machine. `NAME:DISK` is of a disk alone."""
     return any(fnmatchcase(name, each) for each in patterns)
 
 
-def disks_left_out(name: str, patterns: Iterable[str]) -> tuple[str, ...]:
+def excluded_disk_patterns(name: str, patterns: Iterable[str]) -> tuple[str, ...]:
     """Patterns of the names of its disks."""
-    found = (each.rpartition(":") for each in patterns)
-    return tuple(disk for machine, colon, disk in found if colon and fnmatchcase(name, machine))
+    parts = (each.rpartition(":") for each in patterns)
+    return tuple(disk for vm_pattern, colon, disk in parts if colon and fnmatchcase(name, vm_pattern))
 
 
-def without_effect(patterns: Sequence[str], names: Collection[str]) -> list[str]:
+def unmatched_patterns(patterns: Sequence[str], names: Collection[str]) -> list[str]:
     """Patterns of machines, or of disks of machines, that none of these names fit."""
     return [
         each
         for each in patterns
-        if not any(is_left_out(name, [each]) or disks_left_out(name, [each]) for name in names)
+        if not any(is_excluded(name, [each]) or excluded_disk_patterns(name, [each]) for name in names)
     ]
 
 
@@ -84,39 +84,41 @@ class Claim:
     """Whether the machine was named, and not only among all of the host."""
 
 
-def short(receiver: str) -> str:
+def receiver_id(receiver: str) -> str:
     return blake3(receiver.encode()).hexdigest(8)
 
 
 @contextmanager
-def claimed(vm: str, receiver: str, *, by_name: bool) -> Iterator[None]:
+def claim_vm(vm: str, receiver: str, *, by_name: bool) -> Iterator[None]:
     """Everybody can see it for as long as the block lasts. PointsError for a name that no copy can have."""
-    folder = _folder()
-    number, made = tempfile.mkstemp(dir=folder, prefix=_HALF_MADE)
+    directory = _claims_dir()
+    fd, temp_path = tempfile.mkstemp(dir=directory, prefix=_TEMP_PREFIX)
     # Nobody sees it before it is locked.
-    place = folder / "@".join([encoded(vm), short(receiver), "name" if by_name else "all", Path(made).name])
+    claim_path = directory / "@".join(
+        [encode_vm_name(vm), receiver_id(receiver), "name" if by_name else "all", Path(temp_path).name]
+    )
     try:
-        fcntl.flock(number, fcntl.LOCK_EX)
-        Path(made).rename(place)
+        fcntl.flock(fd, fcntl.LOCK_EX)
+        Path(temp_path).rename(claim_path)
         yield
     finally:
-        place.unlink(missing_ok=True)
-        os.close(number)
+        claim_path.unlink(missing_ok=True)
+        os.close(fd)
 
 
-def claims() -> list[Claim]:
+def active_claims() -> list[Claim]:
     """Those of all processes of this user that live."""
-    found = []
-    for path in _folder().iterdir():
-        vm, receiver, how, *_ = [*path.name.split("@"), "", "", ""]
-        name = named(vm)
-        if path.name.startswith(_HALF_MADE) or name is None or not _lives(path):
+    result = []
+    for path in _claims_dir().iterdir():
+        vm, receiver, scope, *_ = [*path.name.split("@"), "", "", ""]
+        name = decode_vm_name(vm)
+        if path.name.startswith(_TEMP_PREFIX) or name is None or not _is_held(path):
             continue
-        found.append(Claim(vm=name, receiver=receiver, by_name=how == "name"))
-    return found
+        result.append(Claim(vm=name, receiver=receiver, by_name=scope == "name"))
+    return result
 
 
-def _lives(path: Path) -> bool:
+def _is_held(path: Path) -> bool:
     try:
         with path.open("rb") as file:
             fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
@@ -129,7 +131,7 @@ def _lives(path: Path) -> bool:
     return False
 
 
-def _folder() -> Path:
-    folder = run_folder() / "claims"
-    folder.mkdir(mode=0o700, exist_ok=True)
-    return folder
+def _claims_dir() -> Path:
+    directory = runtime_dir() / "claims"
+    directory.mkdir(mode=0o700, exist_ok=True)
+    return directory

@@ -6,25 +6,25 @@ import pytest
 from dwcp_runtime.vms.protect import discovery as module
 from dwcp_runtime.vms.protect.discovery import (
     Claim,
-    Resident,
-    claimed,
-    claims,
-    disks_left_out,
-    is_left_out,
-    listed,
-    short,
-    without_effect,
+    LocalVm,
+    active_claims,
+    claim_vm,
+    excluded_disk_patterns,
+    is_excluded,
+    parse_virsh_list,
+    receiver_id,
+    unmatched_patterns,
 )
 
 UUID = "6695eb01-f6a4-8304-79aa-97f2502e193f"
 
 
-def test_a_name_may_have_spaces():
-    assert listed(f"{UUID} web 1                     \n\n") == [Resident("web 1", UUID)]
+def test_vm_name_in_virsh_list_may_contain_spaces():
+    assert parse_virsh_list(f"{UUID} web 1                     \n\n") == [LocalVm("web 1", UUID)]
 
 
 @pytest.mark.parametrize(
-    ("pattern", "machine", "disks"),
+    ("pattern", "excludes_vm", "disks"),
     [
         ("db", True, ()),
         ("d*", True, ()),
@@ -34,27 +34,27 @@ def test_a_name_may_have_spaces():
         ("web:vdb", False, ()),
     ],
 )
-def test_a_pattern_leaves_out_a_machine_or_a_disk_of_it(pattern, machine, disks):
-    assert is_left_out("db", [pattern]) == machine
-    assert disks_left_out("db", [pattern]) == disks
-    assert without_effect([pattern], ["db"]) == ([] if machine or disks else [pattern])
+def test_pattern_excludes_vm_or_one_of_its_disks(pattern, excludes_vm, disks):
+    assert is_excluded("db", [pattern]) == excludes_vm
+    assert excluded_disk_patterns("db", [pattern]) == disks
+    assert unmatched_patterns([pattern], ["db"]) == ([] if excludes_vm or disks else [pattern])
 
 
 @pytest.fixture(autouse=True)
-def run_folder(tmp_path, monkeypatch):
-    monkeypatch.setattr(module, "run_folder", lambda: tmp_path)
+def runtime_dir(tmp_path, monkeypatch):
+    monkeypatch.setattr(module, "runtime_dir", lambda: tmp_path)
     return tmp_path
 
 
-def test_a_claim_is_seen_for_as_long_as_its_block_lasts():
-    with claimed("web 1@x", "there:1", by_name=True), claimed("db", "there:1", by_name=False):
-        found = {each.vm: each for each in claims()}
-        assert found["web 1@x"] == Claim(vm="web 1@x", receiver=short("there:1"), by_name=True)
-        assert not found["db"].by_name
-    assert claims() == []
+def test_claim_is_visible_until_its_block_ends():
+    with claim_vm("web 1@x", "there:1", by_name=True), claim_vm("db", "there:1", by_name=False):
+        by_vm = {each.vm: each for each in active_claims()}
+        assert by_vm["web 1@x"] == Claim(vm="web 1@x", receiver=receiver_id("there:1"), by_name=True)
+        assert not by_vm["db"].by_name
+    assert active_claims() == []
 
 
-DIES = """
+KILLED_SCRIPT = """
 import os, signal, sys
 from pathlib import Path
 from dwcp_runtime.vms.protect import residents
@@ -65,9 +65,11 @@ with residents.claimed("db", "there", by_name=True):
 """
 
 
-def test_the_claim_of_a_killed_process_is_none(run_folder):
-    done = subprocess.run([sys.executable, "-c", DIES, run_folder], capture_output=True, text=True)
-    assert done.stdout == "db\n", done.stderr
-    assert list((run_folder / "claims").iterdir())
-    assert claims() == []
-    assert not list((run_folder / "claims").iterdir())
+def test_claim_of_killed_process_is_ignored_and_deleted(runtime_dir):
+    result = subprocess.run(
+        [sys.executable, "-c", KILLED_SCRIPT, runtime_dir], capture_output=True, text=True
+    )
+    assert result.stdout == "db\n", result.stderr
+    assert list((runtime_dir / "claims").iterdir())
+    assert active_claims() == []
+    assert not list((runtime_dir / "claims").iterdir())

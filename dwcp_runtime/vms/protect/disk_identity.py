@@ -34,7 +34,7 @@ class Layer:
 
 @dataclass(frozen=True, kw_only=True)
 class QemuProcess:
-    run: str
+    run_id: str
     """Differs for every start of QEMU, on any host."""
     open_files: frozenset[tuple[int, int]] = frozenset()
     """The device and inode numbers of the files that it has open."""
@@ -48,8 +48,8 @@ def inspect_process(pid: int | None) -> QemuProcess:
             boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
             # Field 22 of proc_pid_stat(5). Field 2, the name, can contain spaces.
             started = (process / "stat").read_bytes().rpartition(b")")[2].split()[19].decode()
-            return QemuProcess(run=f"{boot} {pid} {started}", open_files=_open_files(process))
-    return QemuProcess(run=secrets.token_hex(16))
+            return QemuProcess(run_id=f"{boot} {pid} {started}", open_files=_open_files(process))
+    return QemuProcess(run_id=secrets.token_hex(16))
 
 
 def _open_files(process: Path) -> frozenset[tuple[int, int]]:
@@ -79,12 +79,12 @@ def _version(layer: Layer, qemu: QemuProcess) -> str:
                 # included because a restore can preserve the mtime.
                 content = (status.st_size, status.st_mtime_ns, status.st_ctime_ns) if layer.is_backing else ()
                 return str((status.st_ino, *content))
-    return qemu.run
+    return qemu.run_id
 
 
-def bitmap_name(mark: str, disk: str, images: str) -> str:
+def bitmap_name(checkpoint_id: str, disk: str, images: str) -> str:
     """Name the bitmap that tracks the writes to `disk` since `mark`. `images` is the disk's fingerprint."""
-    return f"{mark}-{disk}-{images}"
+    return f"{checkpoint_id}-{disk}-{images}"
 
 
 def is_bitmap_of(name: str, disk: str) -> bool:

@@ -15,18 +15,18 @@ from dwcp_runtime.vms.protect.disk_identity import Layer
 
 BITMAP: Final = "changes"
 
-VARIABLES: Final = "the UEFI variables"
-TPM: Final = "the TPM state"
+NVRAM_LABEL: Final = "the UEFI variables"
+TPM_LABEL: Final = "the TPM state"
 """For people."""
 
-_WITH_LISTS: Final = 3
+_MIN_QCOW2_VERSION_WITH_BITMAPS: Final = 3
 """The first version of qcow2 that has them: https://www.qemu.org/docs/master/interop/qcow2.html."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class DomainDisk:
     name: str
-    remembers: bool
+    supports_bitmaps: bool
     """Whether libvirt can list what changes on it: only on qcow2, and not on files of its first versions."""
     path: str | None = None
     """Its file or device on this host, if it has one."""
@@ -38,79 +38,81 @@ class DomainDisk:
 
 @dataclass(frozen=True, kw_only=True)
 class Domain:
-    number: int
+    domain_id: int
     name: str
     uuid: str
     disks: tuple[DomainDisk, ...]
-    has_threads: bool
-    variables: str | None = None
+    has_iothreads: bool
+    nvram_path: str | None = None
     """The file with the variables of its UEFI."""
     has_tpm: bool = False
     """Whether libvirt keeps the state of a TPM for it."""
-    missing: tuple[str, ...] = ()
+    unsupported_state: tuple[str, ...] = ()
     """What else it keeps, and why that can't be copied."""
     display_password: bool = False
 
 
-def domain(xml: str) -> Domain:
+def parse_domain(xml: str) -> Domain:
     """The domain of `virsh dumpxml`. Drives whose medium can be taken out are not among its disks."""
     root = ElementTree.fromstring(xml)
-    variables, no_variables = _variables(root.find("os/nvram"))
-    has_tpm, no_tpm = _tpm(root.find("devices/tpm"))
+    nvram_path, nvram_problem = _parse_nvram(root.find("os/nvram"))
+    has_tpm, tpm_problem = _parse_tpm(root.find("devices/tpm"))
     disks = [each for each in root.iterfind("devices/disk") if each.get("device", "disk") in ("disk", "lun")]
     return Domain(
-        number=int(root.get("id", "-1")),
+        domain_id=int(root.get("id", "-1")),
         name=root.findtext("name", ""),
         uuid=root.findtext("uuid", ""),
-        disks=tuple(_disk(each) for each in disks),
-        has_threads=any(
+        disks=tuple(_parse_disk(each) for each in disks),
+        has_iothreads=any(
             each.get("iothread") or each.find("iothreads") is not None
             for each in root.iterfind("devices//driver")
         ),
-        variables=variables,
+        nvram_path=nvram_path,
         has_tpm=has_tpm,
-        missing=tuple(why for why in (no_variables, no_tpm) if why),
+        unsupported_state=tuple(reason for reason in (nvram_problem, tpm_problem) if reason),
         display_password=any(each.get("passwd") for each in root.iterfind("devices/graphics")),
     )
 
 
-def _variables(nvram: Element | None) -> tuple[str | None, str | None]:
+def _parse_nvram(nvram: Element | None) -> tuple[str | None, str | None]:
     """The file, or why it can't be copied."""
     if nvram is None:
         return None, None
     source = nvram.find("source")
     path = (nvram.text or "").strip() if source is None else source.get("file")
     if not path or nvram.get("format", "raw") != "raw":
-        return None, f"{VARIABLES}: they are not stored in a raw file"
+        return None, f"{NVRAM_LABEL}: they are not stored in a raw file"
     return path, None
 
 
-def _tpm(tpm: Element | None) -> tuple[bool, str | None]:
+def _parse_tpm(tpm: Element | None) -> tuple[bool, str | None]:
     backend = None if tpm is None else tpm.find("backend")
     if backend is None:
         return False, None
     if backend.get("type") != "emulator":
-        return False, f"{TPM}: the VM uses the host's TPM"
+        return False, f"{TPM_LABEL}: the VM uses the host's TPM"
     if backend.get("version", "2.0") != "2.0" or list(backend.iterfind("encryption")):
-        return False, f"{TPM}: the TPM is version 1.2, or its state is encrypted with a libvirt secret"
+        return False, f"{TPM_LABEL}: the TPM is version 1.2, or its state is encrypted with a libvirt secret"
     if backend.find("source") is not None:
-        return False, f"{TPM}: it is stored in a custom location"
+        return False, f"{TPM_LABEL}: it is stored in a custom location"
     return True, None
 
 
-def without(found: Domain, patterns: Iterable[str]) -> Domain:
+def exclude_disks(domain: Domain, patterns: Iterable[str]) -> Domain:
     """The same without the disks whose names fit one of the shell patterns."""
-    kept = [each for each in found.disks if not any(fnmatchcase(each.name, one) for one in patterns)]
-    return replace(found, disks=tuple(kept))
+    included = [
+        each for each in domain.disks if not any(fnmatchcase(each.name, pattern) for pattern in patterns)
+    ]
+    return replace(domain, disks=tuple(included))
 
 
-def _disk(disk: Element) -> DomainDisk:
+def _parse_disk(disk: Element) -> DomainDisk:
     target, driver = disk.find("target"), disk.find("driver")
     assert target is not None
-    remembers = driver is not None and driver.get("type") == "qcow2" and disk.find("readonly") is None
+    supports_bitmaps = driver is not None and driver.get("type") == "qcow2" and disk.find("readonly") is None
     return DomainDisk(
         name=target.get("dev", ""),
-        remembers=remembers,
+        supports_bitmaps=supports_bitmaps,
         path=_path(disk),
         encrypted=any(True for _ in disk.iter("encryption")),
         backing=tuple(_backing(disk)),
@@ -148,27 +150,33 @@ def has_autostart(info: str) -> bool:
 
 def is_old_qcow2(header: bytes) -> bool:
     """Whether a file begins so that has no room for such a list: `compat: 0.10` of `qemu-img info`."""
-    return header[:4] == b"QFI\xfb" and int.from_bytes(header[4:8]) < _WITH_LISTS
+    return header[:4] == b"QFI\xfb" and int.from_bytes(header[4:8]) < _MIN_QCOW2_VERSION_WITH_BITMAPS
 
 
-def backup(
+def backup_xml(
     disks: Sequence[DomainDisk], *, socket: Path, scratch: Mapping[str, Path], since: Mapping[str, str]
 ) -> str:
     """`since` maps disks to the checkpoints since which their changes are wanted."""
     root = Element("domainbackup", mode="pull")
     SubElement(root, "server", transport="unix", socket=str(socket))
-    found = SubElement(root, "disks")
+    disk_list = SubElement(root, "disks")
     for disk in disks:
-        how = {"backupmode": "full"}
+        attributes = {"backupmode": "full"}
         if disk.name in since:
-            how = {"backupmode": "incremental", "incremental": since[disk.name], "exportbitmap": BITMAP}
-        shown = SubElement(found, "disk", {"name": disk.name, "backup": "yes", "type": "file", **how})
-        shown.set("exportname", disk.name)
-        SubElement(shown, "scratch", file=str(scratch[disk.name]))
+            attributes = {
+                "backupmode": "incremental",
+                "incremental": since[disk.name],
+                "exportbitmap": BITMAP,
+            }
+        element = SubElement(
+            disk_list, "disk", {"name": disk.name, "backup": "yes", "type": "file", **attributes}
+        )
+        element.set("exportname", disk.name)
+        SubElement(element, "scratch", file=str(scratch[disk.name]))
     return ElementTree.tostring(root, encoding="unicode")
 
 
-def checkpoint(disk: str, name: str, *, redefine: bool = False) -> str:
+def checkpoint_xml(disk: str, name: str, *, redefine: bool = False) -> str:
     """A checkpoint that tracks the writes to one disk. libvirt requires a creation time to redefine one."""
     root = Element("domaincheckpoint")
     SubElement(root, "name").text = name

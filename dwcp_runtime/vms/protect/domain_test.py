@@ -17,29 +17,29 @@ XML = """
   </devices>
 </domain>
 """
-VDA, VDB = DomainDisk(name="vda", remembers=True), DomainDisk(name="vdb", remembers=False)
+VDA, VDB = DomainDisk(name="vda", supports_bitmaps=True), DomainDisk(name="vdb", supports_bitmaps=False)
 
 
-def test_a_domain_has_disks_and_libvirt_remembers_changes_on_qcow2():
-    found = domain.domain(XML.format(driver=""))
-    assert found.disks == (VDA, VDB, DomainDisk(name="vdc", remembers=False))
-    assert (found.number, found.name, found.has_threads) == (7, "web-1", False)
-    assert domain.domain(XML.format(driver=" iothread='1'")).has_threads
+def test_parse_domain_lists_disks_and_only_writable_qcow2_supports_bitmaps():
+    parsed = domain.parse_domain(XML.format(driver=""))
+    assert parsed.disks == (VDA, VDB, DomainDisk(name="vdc", supports_bitmaps=False))
+    assert (parsed.domain_id, parsed.name, parsed.has_iothreads) == (7, "web-1", False)
+    assert domain.parse_domain(XML.format(driver=" iothread='1'")).has_iothreads
 
 
-def described(*, system="", devices=""):
-    return domain.domain(f"<domain><os>{system}</os><devices>{devices}</devices></domain>")
+def make_domain(*, system="", devices=""):
+    return domain.parse_domain(f"<domain><os>{system}</os><devices>{devices}</devices></domain>")
 
 
-def test_what_libvirt_keeps_for_a_machine_is_known_by_its_definition():
-    found = described(
+def test_parse_domain_finds_nvram_file_and_emulated_tpm():
+    parsed = make_domain(
         system="<nvram template='/usr/vars.fd'>/own/web_VARS.fd</nvram>",
         devices="<tpm model='tpm-crb'><backend type='emulator' version='2.0'/></tpm>",
     )
-    assert (found.variables, found.has_tpm, found.missing) == ("/own/web_VARS.fd", True, ())
+    assert (parsed.nvram_path, parsed.has_tpm, parsed.unsupported_state) == ("/own/web_VARS.fd", True, ())
     source = "<nvram type='file'><source file='/own/vars'/></nvram>"
-    assert described(system=source).variables == "/own/vars"
-    assert described().missing == ()
+    assert make_domain(system=source).nvram_path == "/own/vars"
+    assert make_domain().unsupported_state == ()
 
 
 @pytest.mark.parametrize(
@@ -52,31 +52,31 @@ def test_what_libvirt_keeps_for_a_machine_is_known_by_its_definition():
         ("devices", "<tpm><backend type='emulator'><source type='dir' path='/x'/></backend></tpm>"),
     ],
 )
-def test_what_is_kept_elsewhere_is_named_and_not_copied(where, part):
-    found = described(**{where: part})
-    assert (found.variables, found.has_tpm, len(found.missing)) == (None, False, 1)
+def test_unsupported_nvram_or_tpm_is_reported_and_not_replicated(where, part):
+    parsed = make_domain(**{where: part})
+    assert (parsed.nvram_path, parsed.has_tpm, len(parsed.unsupported_state)) == (None, False, 1)
 
 
-def test_encrypted_disks_and_guarded_displays_are_known():
+def test_parse_domain_detects_encrypted_disks_and_display_password():
     luks = "<encryption format='luks'><secret type='passphrase' uuid='x'/></encryption>"
     disks = f"<disk><source>{luks}</source><target dev='vda'/></disk><disk>{luks}<target dev='vdb'/></disk>"
-    found = described(devices=f"{disks}<disk><target dev='vdc'/></disk><graphics type='vnc' passwd='x'/>")
-    assert [each.encrypted for each in found.disks] == [True, True, False]
-    assert found.display_password
-    assert not described(devices="<graphics type='vnc'/>").display_password
+    parsed = make_domain(devices=f"{disks}<disk><target dev='vdc'/></disk><graphics type='vnc' passwd='x'/>")
+    assert [each.encrypted for each in parsed.disks] == [True, True, False]
+    assert parsed.display_password
+    assert not make_domain(devices="<graphics type='vnc'/>").display_password
 
 
 @pytest.mark.parametrize(
     ("header", "is_old"),
     [(b"QFI\xfb\0\0\0\2", True), (b"QFI\xfb\0\0\0\3", False), (b"\0" * 8, False), (b"", False)],
 )
-def test_a_qcow2_file_of_the_first_versions_has_no_room_for_a_list(header, is_old):
+def test_only_qcow2_before_version_3_counts_as_old(header, is_old):
     assert domain.is_old_qcow2(header) == is_old
 
 
-def test_a_backup_asks_for_changes_only_where_they_are_listed():
+def test_backup_is_incremental_only_for_disks_with_a_checkpoint():
     scratch = {"vda": Path("/s/a"), "vdb": Path("/s/b")}
-    text = domain.backup((VDA, VDB), socket=Path("/s/nbd"), scratch=scratch, since={"vda": "old"})
+    text = domain.backup_xml((VDA, VDB), socket=Path("/s/nbd"), scratch=scratch, since={"vda": "old"})
     disks = {each.get("name"): each for each in ElementTree.fromstring(text).iter("disk")}
     assert disks["vda"].get("incremental") == "old"
     assert disks["vdb"].get("backupmode") == "full"
@@ -84,7 +84,7 @@ def test_a_backup_asks_for_changes_only_where_they_are_listed():
 
 
 def test_checkpoint_tracks_exactly_one_disk():
-    (disk,) = ElementTree.fromstring(domain.checkpoint("vda", "new")).iter("disk")
+    (disk,) = ElementTree.fromstring(domain.checkpoint_xml("vda", "new")).iter("disk")
     assert disk.attrib == {"name": "vda", "checkpoint": "bitmap", "bitmap": "new"}
 
 
@@ -92,7 +92,7 @@ def backing(*sources, index=1):
     chain = "<backingStore/>"
     for source in reversed(sources):
         chain = f"<backingStore index='{index}'><format type='qcow2'/>{source}{chain}</backingStore>"
-    (disk,) = described(devices=f"<disk><source file='/top'/>{chain}<target dev='vda'/></disk>").disks
+    (disk,) = make_domain(devices=f"<disk><source file='/top'/>{chain}<target dev='vda'/></disk>").disks
     return disk.backing
 
 
@@ -109,6 +109,6 @@ def test_backing_chain_ignores_the_index_that_libvirt_assigns_at_each_start():
 
 
 @pytest.mark.parametrize("name", ["a&b", "<vm>", "ü"])
-def test_names_may_have_any_character(name):
-    text = domain.checkpoint("vda", name)
+def test_checkpoint_name_is_escaped_in_xml(name):
+    text = domain.checkpoint_xml("vda", name)
     assert ElementTree.fromstring(text).findtext("name") == name

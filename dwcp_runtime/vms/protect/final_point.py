@@ -11,7 +11,7 @@ import msgspec
 
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.vms.errors import NoPointDueError
-from dwcp_runtime.vms.protect.state_directory import companion_file, move_note, moved_marker
+from dwcp_runtime.vms.protect.state_directory import companion_file, migration_state_file, moved_marker
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,18 +34,18 @@ class FinalPoint:
         last = self._read()
         return last is not None and last.uuid == uuid
 
-    def note_running(self, uuid: str | None) -> None:
+    def record_running(self, uuid: str | None) -> None:
         self._write(_LastSync(uuid=uuid, version=None))
         if uuid is not None:
             moved_marker(self._directory, uuid).unlink(missing_ok=True)
 
-    def note_migrated(self, uuid: str) -> None:
+    def record_migrated(self, uuid: str) -> None:
         """libvirt forgets why a VM is shut off when it restarts, so the migration is recorded here."""
         moved_marker(self._directory, uuid).touch()
 
     def check_not_migrated(self, uuid: str) -> None:
         """Disks that a migration left behind must not replace the recovery points of the running VM."""
-        if move_note(self._directory, uuid).exists():
+        if migration_state_file(self._directory, uuid).exists():
             raise NoPointDueError("the VM is not running, and `dwcp move` is migrating it")
         if moved_marker(self._directory, uuid).exists():
             raise NoPointDueError("the VM is not running here, because it has migrated to another host")

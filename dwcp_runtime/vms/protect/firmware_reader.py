@@ -9,50 +9,52 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.vms.protect.point_in_time import Kept
-from dwcp_runtime.vms.recovery_points.record import MOST_STATE_BYTES
+from dwcp_runtime.vms.protect.point_in_time import FirmwareState
+from dwcp_runtime.vms.recovery_points.record import MAX_STATE_BYTES
 
-TRIES: Final = 20
-PAUSE_SECONDS: Final = 0.05
+MAX_ATTEMPTS: Final = 20
+RETRY_DELAY_SECONDS: Final = 0.05
 
 
 class UnreadableError(Exception):
     """The message says why."""
 
 
-def steady(read: Callable[[], bytes]) -> bytes:
+def read_until_stable(read: Callable[[], bytes]) -> bytes:
     """What two readings in turn agree on: then nothing was written in between. UnreadableError."""
-    last = read()
-    for _ in range(TRIES):
-        if (found := read()) == last:
-            return found
-        last = found
-        time.sleep(PAUSE_SECONDS)
+    previous = read()
+    for _ in range(MAX_ATTEMPTS):
+        if (current := read()) == previous:
+            return current
+        previous = current
+        time.sleep(RETRY_DELAY_SECONDS)
     raise UnreadableError("the data kept changing while it was being read")
 
 
-def file(path: Path) -> bytes:
+def read_regular_file(path: Path) -> bytes:
     """A plain one. Whoever may write to its folder could have put a link there. UnreadableError."""
     try:
-        opened = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
-        with os.fdopen(opened, "rb") as content:
-            found = os.fstat(opened)
-            if not stat.S_ISREG(found.st_mode) or found.st_size > MOST_STATE_BYTES:
+        fd = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
+        with os.fdopen(fd, "rb") as file:
+            status = os.fstat(fd)
+            if not stat.S_ISREG(status.st_mode) or status.st_size > MAX_STATE_BYTES:
                 raise UnreadableError(
-                    f"{path} is not a regular file, or is larger than {MOST_STATE_BYTES >> 20} MiB"
+                    f"{path} is not a regular file, or is larger than {MAX_STATE_BYTES >> 20} MiB"
                 )
-            return content.read(MOST_STATE_BYTES)
+            return file.read(MAX_STATE_BYTES)
     except OSError as error:
         raise UnreadableError(f"{path}: {error.strerror}") from None
 
 
-def kept(files: Iterable[tuple[str, str, Callable[[], bytes]]], missing: Iterable[str] = ()) -> Kept:
+def collect_state(
+    files: Iterable[tuple[str, str, Callable[[], bytes]]], missing: Iterable[str] = ()
+) -> FirmwareState:
     """`files` have a name each, the same in words, and what reads them once. Whatever can't be read is
     missing: the disks are worth a copy without it."""
-    contents, left = {}, list(missing)
-    for name, words, read in files:
+    contents, unreadable = {}, list(missing)
+    for name, label, read in files:
         try:
-            contents[name] = steady(read)
+            contents[name] = read_until_stable(read)
         except UnreadableError as error:
-            left.append(f"{words}: {error}")
-    return Kept(contents=contents, missing=tuple(left))
+            unreadable.append(f"{label}: {error}")
+    return FirmwareState(contents=contents, missing=tuple(unreadable))

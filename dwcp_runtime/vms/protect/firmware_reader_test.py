@@ -3,44 +3,49 @@ import os
 import pytest
 
 from dwcp_runtime.vms.protect import firmware_reader
-from dwcp_runtime.vms.protect.firmware_reader import UnreadableError, file, kept, steady
+from dwcp_runtime.vms.protect.firmware_reader import (
+    UnreadableError,
+    collect_state,
+    read_regular_file,
+    read_until_stable,
+)
 
 
 @pytest.fixture(autouse=True)
-def _no_pauses(monkeypatch):
-    monkeypatch.setattr(firmware_reader, "PAUSE_SECONDS", 0)
+def _no_retry_delay(monkeypatch):
+    monkeypatch.setattr(firmware_reader, "RETRY_DELAY_SECONDS", 0)
 
 
-def test_what_is_written_to_meanwhile_is_read_until_it_stays_the_same():
+def test_changing_file_is_reread_until_two_reads_agree():
     readings = iter([b"old", b"half", b"new", b"new", b"later"])
-    assert steady(lambda: next(readings)) == b"new"
+    assert read_until_stable(lambda: next(readings)) == b"new"
 
 
-def test_what_cannot_be_read_is_named_and_the_rest_is_kept(tmp_path):
+def test_unreadable_state_is_listed_as_missing_and_the_rest_is_collected(tmp_path):
     (tmp_path / "a").write_bytes(b"content")
     changes = iter(range(1000))
-    found = kept(
+    state = collect_state(
         [
-            ("a", "the first", lambda: file(tmp_path / "a")),
-            ("b", "the second", lambda: file(tmp_path / "b")),
+            ("a", "the first", lambda: read_regular_file(tmp_path / "a")),
+            ("b", "the second", lambda: read_regular_file(tmp_path / "b")),
             ("c", "the third", lambda: b"%d" % next(changes)),
         ],
         ["the fourth: why"],
     )
-    assert found.contents == {"a": b"content"}
-    assert found.missing == (
+    assert state.contents == {"a": b"content"}
+    assert state.missing == (
         "the fourth: why",
         f"the second: {tmp_path}/b: No such file or directory",
         "the third: the data kept changing while it was being read",
     )
-    assert "content" not in repr(found).replace("contents", "")
+    assert "content" not in repr(state).replace("contents", "")
 
 
-def test_nothing_but_a_plain_file_is_read(tmp_path):
+def test_symlink_fifo_and_directory_are_refused(tmp_path):
     """Who may write to the folder of a TPM is not root."""
     (tmp_path / "secret").write_text("of root")
     (tmp_path / "link").symlink_to("secret")
     os.mkfifo(tmp_path / "pipe")
     for name in ("link", "pipe", "."):
         with pytest.raises(UnreadableError):
-            file(tmp_path / name)
+            read_regular_file(tmp_path / name)

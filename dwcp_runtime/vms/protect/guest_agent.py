@@ -14,18 +14,18 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from dwcp_runtime.vms.errors import NotNowError
-from dwcp_runtime.vms.protect.host_resources import last_will, saying
+from dwcp_runtime.vms.errors import RetryableError
+from dwcp_runtime.vms.protect.host_resources import print_command, run_if_killed
 
 PORT: Final = "org.qemu.guest_agent.0"
 
-SYNC_SECONDS: Final = 2.0
+SYNC_TIMEOUT_SECONDS: Final = 2.0
 """An agent that runs answers at once."""
 
-FREEZE_SECONDS: Final = 5.0
+FREEZE_TIMEOUT_SECONDS: Final = 5.0
 """What the guest has written must reach its disks before. Meanwhile some of its programs wait already."""
 
-THAW_SECONDS: Final = 30.0
+THAW_TIMEOUT_SECONDS: Final = 30.0
 """A guest that has frozen late thaws late, too."""
 
 FROZEN_BY_OTHERS: Final = "another program has frozen the guest's file systems and may thaw them at any time"
@@ -41,7 +41,7 @@ async def frozen(path: Path) -> AsyncIterator[str | None]:
     """During the block the file systems of the guest are frozen, or it gets the reason why not. They are
     thawed in any case, also if this process is killed, unless others froze them."""
     try:
-        async with asyncio.timeout(SYNC_SECONDS):
+        async with asyncio.timeout(SYNC_TIMEOUT_SECONDS):
             agent = await _Agent.connect(path)
     except TimeoutError:
         yield "the guest agent does not respond"
@@ -51,10 +51,10 @@ async def frozen(path: Path) -> AsyncIterator[str | None]:
         return
     try:
         # Nobody else can speak to the agent until this connection ends.
-        if why := await agent.hindrance():
-            yield why
+        if reason := await agent.freeze_blocker():
+            yield reason
             return
-        with last_will(saying([_message(_THAW)]), output=agent.file):
+        with run_if_killed(print_command([_encode_command(_THAW)]), output=agent.fd):
             try:
                 yield await agent.freeze()
             finally:
@@ -63,7 +63,7 @@ async def frozen(path: Path) -> AsyncIterator[str | None]:
         agent.close()
 
 
-async def answered(port: socket.socket) -> None:
+async def wait_until_responsive(port: socket.socket) -> None:
     """Wait until the agent answers, however long its guest takes to start. OSError if the socket
     is closed."""
     (await _Agent.connect(port)).close()
@@ -73,7 +73,7 @@ class _Agent:
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
         self._writer = writer
-        self._unanswered = 0
+        self._pending_responses = 0
 
     @classmethod
     async def connect(cls, port: Path | socket.socket) -> _Agent:
@@ -84,9 +84,9 @@ class _Agent:
             reader, writer = await asyncio.open_unix_connection(sock=port)
         try:
             # The delimiter ends what another program left half said, in both directions.
-            number = secrets.randbelow(1 << 30)
-            writer.write(_DELIMITER + _message("guest-sync-delimited", id=number).encode() + b"\n")
-            while json.loads(await _after_delimiter(reader)).get("return") != number:
+            sync_id = secrets.randbelow(1 << 30)
+            writer.write(_DELIMITER + _encode_command("guest-sync-delimited", id=sync_id).encode() + b"\n")
+            while json.loads(await _read_after_delimiter(reader)).get("return") != sync_id:
                 pass
         except BaseException:
             writer.close()
@@ -94,79 +94,79 @@ class _Agent:
         return cls(reader, writer)
 
     @property
-    def file(self) -> int:
-        found: int = self._writer.get_extra_info("socket").fileno()
-        return found
+    def fd(self) -> int:
+        fd: int = self._writer.get_extra_info("socket").fileno()
+        return fd
 
-    async def hindrance(self) -> str | None:
+    async def freeze_blocker(self) -> str | None:
         """Why it must neither be frozen nor thawed."""
         try:
-            async with asyncio.timeout(SYNC_SECONDS):
-                answer = await self._do(_STATUS)
+            async with asyncio.timeout(SYNC_TIMEOUT_SECONDS):
+                response = await self._execute(_STATUS)
         except (TimeoutError, OSError):
             return "the guest agent did not report whether the file systems are frozen"
-        if "error" in answer:
-            return _refused(answer)
-        return None if answer.get("return") == "thawed" else FROZEN_BY_OTHERS
+        if "error" in response:
+            return _error_message(response)
+        return None if response.get("return") == "thawed" else FROZEN_BY_OTHERS
 
     async def freeze(self) -> str | None:
         """Why it isn't frozen, None if it is."""
         try:
-            async with asyncio.timeout(FREEZE_SECONDS):
-                answer = await self._do(_FREEZE)
+            async with asyncio.timeout(FREEZE_TIMEOUT_SECONDS):
+                response = await self._execute(_FREEZE)
         except TimeoutError:
-            return f"the guest did not freeze its file systems within {FREEZE_SECONDS:.0f} s"
+            return f"the guest did not freeze its file systems within {FREEZE_TIMEOUT_SECONDS:.0f} s"
         except OSError as error:
             return f"lost the connection to the guest agent: {error.strerror or error}"
-        if "error" in answer:
-            return _refused(answer)
-        return None if answer.get("return") else "the guest has no file system that can be frozen"
+        if "error" in response:
+            return _error_message(response)
+        return None if response.get("return") else "the guest has no file system that can be frozen"
 
     async def thaw(self) -> None:
         """NotNowError if it doesn't say that it did."""
         try:
-            async with asyncio.timeout(THAW_SECONDS):
-                await self._do(_THAW)
+            async with asyncio.timeout(THAW_TIMEOUT_SECONDS):
+                await self._execute(_THAW)
         except (TimeoutError, OSError) as error:
-            raise NotNowError(
+            raise RetryableError(
                 "the guest agent did not confirm that it thawed the file systems; check that the VM still "
                 "works"
             ) from error
 
-    async def _do(self, command: str) -> dict[str, Any]:
+    async def _execute(self, command: str) -> dict[str, Any]:
         """The answer to this command, which comes after those that nobody waited for."""
-        self._writer.write(_message(command).encode() + b"\n")
-        self._unanswered += 1
-        answer: dict[str, Any] = {}
-        while self._unanswered:
+        self._writer.write(_encode_command(command).encode() + b"\n")
+        self._pending_responses += 1
+        response: dict[str, Any] = {}
+        while self._pending_responses:
             line = await self._reader.readline()
             if not line:
-                raise _closed()
-            answer = json.loads(line)
-            self._unanswered -= 1
-        return answer
+                raise _closed_error()
+            response = json.loads(line)
+            self._pending_responses -= 1
+        return response
 
     def close(self) -> None:
         self._writer.close()
 
 
-async def _after_delimiter(reader: asyncio.StreamReader) -> bytes:
+async def _read_after_delimiter(reader: asyncio.StreamReader) -> bytes:
     try:
         await reader.readuntil(_DELIMITER)
     except asyncio.IncompleteReadError:
-        raise _closed() from None
+        raise _closed_error() from None
     if not (line := await reader.readline()):
-        raise _closed()
+        raise _closed_error()
     return line
 
 
-def _refused(answer: dict[str, Any]) -> str:
-    return f"the guest agent returned an error: {answer['error'].get('desc', answer['error'])}"
+def _error_message(response: dict[str, Any]) -> str:
+    return f"the guest agent returned an error: {response['error'].get('desc', response['error'])}"
 
 
-def _closed() -> OSError:
+def _closed_error() -> OSError:
     return ConnectionResetError(None, "it closed the connection")
 
 
-def _message(command: str, **arguments: Any) -> str:
+def _encode_command(command: str, **arguments: Any) -> str:
     return json.dumps({"execute": command} | ({"arguments": arguments} if arguments else {}))

@@ -9,30 +9,30 @@ import pytest
 from dwcp_runtime.vms.protect.guest_agent import FROZEN_BY_OTHERS, frozen
 
 
-class Guest:
+class FakeGuestAgent:
     """Speaks as QEMU's agent does: it refuses to freeze what is frozen."""
 
     def __init__(self, *, frozen=False):
         self.frozen = frozen
-        self.is_left_alone = asyncio.Event()
+        self.disconnected = asyncio.Event()
 
     @asynccontextmanager
-    async def served(self, path):
+    async def serving(self, path):
         async with await asyncio.start_unix_server(self._serve, path):
             yield
 
     async def _serve(self, reader, writer):
         with suppress(ConnectionError):
             while line := await reader.readline():
-                asked = json.loads(line.lstrip(b"\xff"))
-                sync = b"\xff" if asked["execute"] == "guest-sync-delimited" else b""
-                writer.write(sync + json.dumps(self._answer(asked)).encode() + b"\n")
-        self.is_left_alone.set()
+                request = json.loads(line.lstrip(b"\xff"))
+                sync = b"\xff" if request["execute"] == "guest-sync-delimited" else b""
+                writer.write(sync + json.dumps(self._respond(request)).encode() + b"\n")
+        self.disconnected.set()
 
-    def _answer(self, asked):
-        match asked["execute"]:
+    def _respond(self, request):
+        match request["execute"]:
             case "guest-sync-delimited":
-                return {"return": asked["arguments"]["id"]}
+                return {"return": request["arguments"]["id"]}
             case "guest-fsfreeze-status":
                 return {"return": "frozen" if self.frozen else "thawed"}
             case "guest-fsfreeze-freeze":
@@ -44,24 +44,24 @@ class Guest:
         return {"return": 1}
 
 
-async def test_a_guest_is_frozen_during_the_block_and_thawed_after_it(tmp_path):
-    guest = Guest()
-    async with guest.served(tmp_path / "agent"):
-        async with frozen(tmp_path / "agent") as why:
-            assert why is None
+async def test_guest_is_frozen_inside_block_and_thawed_afterwards(tmp_path):
+    guest = FakeGuestAgent()
+    async with guest.serving(tmp_path / "agent"):
+        async with frozen(tmp_path / "agent") as reason:
+            assert reason is None
             assert guest.frozen
         assert not guest.frozen
 
 
-async def test_a_guest_that_others_have_frozen_stays_frozen(tmp_path):
-    guest = Guest(frozen=True)
-    async with guest.served(tmp_path / "agent"):
-        async with frozen(tmp_path / "agent") as why:
-            assert why == FROZEN_BY_OTHERS
+async def test_guest_frozen_by_another_program_is_not_thawed(tmp_path):
+    guest = FakeGuestAgent(frozen=True)
+    async with guest.serving(tmp_path / "agent"):
+        async with frozen(tmp_path / "agent") as reason:
+            assert reason == FROZEN_BY_OTHERS
         assert guest.frozen
 
 
-DIES = """
+KILLED_SCRIPT = """
 import asyncio, os, pathlib, signal, sys
 from dwcp_runtime.vms.protect.guest_agent import frozen
 async def main():
@@ -72,23 +72,23 @@ asyncio.run(main())
 
 
 @pytest.mark.parametrize("by_others", [False, True])
-async def test_what_a_killed_process_has_frozen_is_thawed_and_nothing_else(tmp_path, by_others):
-    guest = Guest(frozen=by_others)
-    async with guest.served(tmp_path / "agent"):
-        command = [sys.executable, "-c", DIES, tmp_path / "agent"]
+async def test_killed_process_thaws_guest_only_if_it_froze_it(tmp_path, by_others):
+    guest = FakeGuestAgent(frozen=by_others)
+    async with guest.serving(tmp_path / "agent"):
+        command = [sys.executable, "-c", KILLED_SCRIPT, tmp_path / "agent"]
         await asyncio.to_thread(subprocess.run, command)
         # Whoever carries out its will has the same connection.
-        await asyncio.wait_for(guest.is_left_alone.wait(), 10)
+        await asyncio.wait_for(guest.disconnected.wait(), 10)
         assert guest.frozen == by_others
 
 
-@pytest.mark.parametrize("said", [b"", b"\xff"])
-async def test_an_agent_that_goes_away_before_it_answers_leaves_the_guest_as_it_is(tmp_path, said):
-    async def go(reader, writer):
+@pytest.mark.parametrize("partial_response", [b"", b"\xff"])
+async def test_agent_that_disconnects_before_responding_is_reported_as_reason(tmp_path, partial_response):
+    async def disconnect(reader, writer):
         await reader.readline()
-        writer.write(said)
+        writer.write(partial_response)
         writer.close()
 
-    server = await asyncio.start_unix_server(go, tmp_path / "agent")
-    async with server, frozen(tmp_path / "agent") as why:
-        assert why == "cannot connect to the guest agent: it closed the connection"
+    server = await asyncio.start_unix_server(disconnect, tmp_path / "agent")
+    async with server, frozen(tmp_path / "agent") as reason:
+        assert reason == "cannot connect to the guest agent: it closed the connection"

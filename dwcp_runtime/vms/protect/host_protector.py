@@ -10,221 +10,243 @@ from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from typing import Final, NoReturn, Self, TypeVar
 
-from dwcp_runtime.vms.errors import AwayError, NoPointDueError, UnreadableWhileOffError
-from dwcp_runtime.vms.protect.discovery import Resident
-from dwcp_runtime.vms.protect.protector import HINDRANCES, Protector, Schedule, of_this_host, told
+from dwcp_runtime.vms.errors import NoPointDueError, UnreadableWhileOffError, VmUnavailableError
+from dwcp_runtime.vms.protect.discovery import LocalVm
+from dwcp_runtime.vms.protect.protector import (
+    SYNC_ERRORS,
+    Protector,
+    SyncSchedule,
+    error_message,
+    from_os_error,
+)
 
 K = TypeVar("K")
 
-AT_ONCE: Final = 2
+MAX_RECENT_SYNCS: Final = 2
 """Copies that run at the same time."""
 
-MOST_AT_ONCE: Final = 2 * AT_ONCE
+MAX_ACTIVE_SYNCS: Final = 2 * MAX_RECENT_SYNCS
 """The same with those that take long, so that the others go on beside them."""
 
-MOST_OPEN: Final = 2 * MOST_AT_ONCE
+MAX_OPEN_SYNCS: Final = 2 * MAX_ACTIVE_SYNCS
 """The same with those that stand still, as where a machine hangs. They take nothing but room."""
 
-LONG_SECONDS: Final = 30.0
+SLOW_AFTER_SECONDS: Final = 30.0
 
-STUCK_SECONDS: Final = 120.0
+STUCK_AFTER_SECONDS: Final = 120.0
 """More than QEMU, libvirt or a receiver gets to answer. What stands still for longer may do so until a dead
 storage is back, and nobody waits for that."""
 
 NEVER: Final = float("-inf")
 
-LOOK_SECONDS: Final = 10.0
+DISCOVERY_INTERVAL_SECONDS: Final = 10.0
 """From one look at which machines there are to the next."""
 
-APART_SECONDS: Final = 1.0
+STAGGER_SECONDS: Final = 1.0
 """From the begin of one copy to that of another one, unless there are too many machines for that."""
 
-LEAST_APART_SECONDS: Final = 0.1
+MIN_STAGGER_SECONDS: Final = 0.1
 
-AWAY_TRIES: Final = 5
+MAX_SILENT_RETRIES: Final = 5
 """A machine that moves needs no words. One that does so for longer may be stuck."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Turn:
+class SyncState:
     """A machine's. Times are seconds of one clock."""
 
-    due: float
-    copied: float = NEVER
+    due_at: float
+    last_success_at: float = NEVER
     """When the last copy began that became complete."""
-    tried: float = NEVER
+    last_attempt_at: float = NEVER
     """The same, whatever became of it."""
     is_slow: bool = True
     """Whether the next copy probably takes long: it is the first one, or the last try hung."""
-    runs: bool = False
+    is_running: bool = False
     """Since `tried`."""
-    moved: float = NEVER
+    last_progress_at: float = NEVER
     """When the copy that runs was last seen to go on."""
 
     def is_stuck(self, now: float) -> bool:
-        return self.runs and now - self.moved >= STUCK_SECONDS
+        return self.is_running and now - self.last_progress_at >= STUCK_AFTER_SECONDS
 
-    def begun(self, now: float) -> Self:
-        return replace(self, tried=now, moved=now, runs=True)
+    def after_start(self, now: float) -> Self:
+        return replace(self, last_attempt_at=now, last_progress_at=now, is_running=True)
 
-    def ended(self, now: float, *, complete: bool, pause: float) -> Self:
+    def after_finish(self, now: float, *, complete: bool, delay: float) -> Self:
         """The next copy is due after `pause`."""
         if complete:
-            return replace(self, due=now + pause, copied=self.tried, is_slow=False, runs=False)
-        hung = now - self.tried >= LONG_SECONDS
-        return replace(self, due=now + pause, is_slow=hung or self.copied == NEVER, runs=False)
+            return replace(
+                self,
+                due_at=now + delay,
+                last_success_at=self.last_attempt_at,
+                is_slow=False,
+                is_running=False,
+            )
+        hung = now - self.last_attempt_at >= SLOW_AFTER_SECONDS
+        return replace(
+            self, due_at=now + delay, is_slow=hung or self.last_success_at == NEVER, is_running=False
+        )
 
 
-def following(turns: Mapping[K, Turn], now: float) -> K | None:
+def next_to_sync(states: Mapping[K, SyncState], now: float) -> K | None:
     """Whose copy is to begin now: of those that are due, the one whose copy is the oldest."""
-    running = [each for each in turns.values() if each.runs and not each.is_stuck(now)]
-    fresh = sum(now - each.tried < LONG_SECONDS for each in running)
-    moving = sum(now - each.moved < LONG_SECONDS for each in running)
-    if fresh >= AT_ONCE or moving >= MOST_AT_ONCE or len(running) >= MOST_OPEN:
+    running = [each for each in states.values() if each.is_running and not each.is_stuck(now)]
+    recent = sum(now - each.last_attempt_at < SLOW_AFTER_SECONDS for each in running)
+    active = sum(now - each.last_progress_at < SLOW_AFTER_SECONDS for each in running)
+    if recent >= MAX_RECENT_SYNCS or active >= MAX_ACTIVE_SYNCS or len(running) >= MAX_OPEN_SYNCS:
         return None
-    slow_too = sum(each.is_slow for each in running) < AT_ONCE
+    allow_slow = sum(each.is_slow for each in running) < MAX_RECENT_SYNCS
     waiting = {
-        key: turn
-        for key, turn in turns.items()
-        if not turn.runs and turn.due <= now and (slow_too or not turn.is_slow)
+        key: state
+        for key, state in states.items()
+        if not state.is_running and state.due_at <= now and (allow_slow or not state.is_slow)
     }
-    return min(waiting, key=lambda key: (waiting[key].copied, waiting[key].tried), default=None)
+    return min(
+        waiting, key=lambda key: (waiting[key].last_success_at, waiting[key].last_attempt_at), default=None
+    )
 
 
 @dataclass(kw_only=True, eq=False)
-class _Guest:
-    resident: Resident
+class _ProtectedVm:
+    vm: LocalVm
     protector: Protector
-    leave: ExitStack
-    turn: Turn
-    schedule: Schedule
-    arrived: int = 0
+    cleanup: ExitStack
+    state: SyncState
+    schedule: SyncSchedule
+    last_progress: int = 0
     """Bytes of the copy that runs, when it was last looked at."""
-    is_told: bool = False
+    stall_reported: bool = False
     """Whether it was said that this copy stands still."""
 
-    def look(self, now: float) -> None:
+    def update_progress(self, now: float) -> None:
         """Note whether the copy goes on."""
         progress = self.protector.progress()
-        arrived = progress.durable + progress.wire if progress else self.protector.checked_blocks
-        if arrived != self.arrived:
-            self.arrived, self.turn = arrived, replace(self.turn, moved=now)
+        amount = progress.durable + progress.wire if progress else self.protector.checked_blocks
+        if amount != self.last_progress:
+            self.last_progress, self.state = amount, replace(self.state, last_progress_at=now)
 
 
 @dataclass(kw_only=True)
 class HostProtector:
-    look: Callable[[], Awaitable[Collection[Resident]]]
+    discover: Callable[[], Awaitable[Collection[LocalVm]]]
     """Says which machines are to be copied."""
-    protecting: Callable[[Resident], AbstractContextManager[Protector]]
+    open_protector: Callable[[LocalVm], AbstractContextManager[Protector]]
     """Each has its protector for as long as this context lasts."""
-    tell: Callable[[str], None]
+    report: Callable[[str], None]
     """Gets what no protector knows."""
-    _guests: dict[Resident, _Guest] = field(default_factory=dict)
-    _copying: dict[_Guest, asyncio.Task[Exception | None]] = field(default_factory=dict)
+    _vms: dict[LocalVm, _ProtectedVm] = field(default_factory=dict)
+    _running_syncs: dict[_ProtectedVm, asyncio.Task[Exception | None]] = field(default_factory=dict)
     """Also those that have left meanwhile."""
 
     def running(self) -> list[Protector]:
         """Those that make a copy now, in the order in which they began."""
-        return [each.protector for each in self._copying]
+        return [each.protector for each in self._running_syncs]
 
-    async def run(self, every: float) -> NoReturn:
+    async def run(self, interval: float) -> NoReturn:
         try:
             async with asyncio.TaskGroup() as group:
-                group.create_task(self._keep_looking(every))
+                group.create_task(self._discovery_loop(interval))
                 while True:
-                    self._begin_one(group, self._guests.values())
-                    apart = every / (2 * max(1, len(self._guests)))
-                    await asyncio.sleep(max(LEAST_APART_SECONDS, min(APART_SECONDS, apart)))
+                    self._start_next_sync(group, self._vms.values())
+                    stagger = interval / (2 * max(1, len(self._vms)))
+                    await asyncio.sleep(max(MIN_STAGGER_SECONDS, min(STAGGER_SECONDS, stagger)))
         finally:
-            self._leave(self._guests)
+            self._remove_vms(self._vms)
 
-    async def copy(self) -> dict[Resident, Exception | None]:
+    async def sync_all(self) -> dict[LocalVm, Exception | None]:
         """Copy each machine once that runs now. Why there is no copy of it, if there is none. One of
         HINDRANCES where nobody knows which machines there are."""
-        begun: dict[Resident, asyncio.Task[Exception | None]] = {}
+        tasks: dict[LocalVm, asyncio.Task[Exception | None]] = {}
         try:
-            await self._look(every=LOOK_SECONDS)
+            await self._refresh_vms(interval=DISCOVERY_INTERVAL_SECONDS)
             async with asyncio.TaskGroup() as group:
-                while left := [guest for key, guest in self._guests.items() if key not in begun]:
-                    if (guest := self._begin_one(group, left)) is not None:
-                        begun[guest.resident] = self._copying[guest]
-                    await asyncio.sleep(LEAST_APART_SECONDS)
+                while remaining := [entry for key, entry in self._vms.items() if key not in tasks]:
+                    if (entry := self._start_next_sync(group, remaining)) is not None:
+                        tasks[entry.vm] = self._running_syncs[entry]
+                    await asyncio.sleep(MIN_STAGGER_SECONDS)
         finally:
-            self._leave(self._guests)
-        return {key: task.result() for key, task in begun.items()}
+            self._remove_vms(self._vms)
+        return {key: task.result() for key, task in tasks.items()}
 
-    async def _keep_looking(self, every: float) -> None:
-        schedule = Schedule(every=LOOK_SECONDS)
+    async def _discovery_loop(self, interval: float) -> None:
+        schedule = SyncSchedule(interval=DISCOVERY_INTERVAL_SECONDS)
         while True:
-            pause = LOOK_SECONDS
+            delay = DISCOVERY_INTERVAL_SECONDS
             try:
-                await self._look(every)
-                schedule = Schedule(every=LOOK_SECONDS)
-            except HINDRANCES as error:
-                schedule, pause, news = schedule.held_up(told(error), now=asyncio.get_running_loop().time())
-                if news:
-                    self.tell(f"cannot list the VMs on this host: {told(error)}")
-            await asyncio.sleep(pause)
+                await self._refresh_vms(interval)
+                schedule = SyncSchedule(interval=DISCOVERY_INTERVAL_SECONDS)
+            except SYNC_ERRORS as error:
+                schedule, delay, should_report = schedule.after_failure(
+                    error_message(error), now=asyncio.get_running_loop().time()
+                )
+                if should_report:
+                    self.report(f"cannot list the VMs on this host: {error_message(error)}")
+            await asyncio.sleep(delay)
 
-    async def _look(self, every: float) -> None:
+    async def _refresh_vms(self, interval: float) -> None:
         try:
-            found = await self.look()
-            self._leave(set(self._guests) - set(found))
-            for resident in found:
-                if resident not in self._guests:
-                    self._guests[resident] = self._arrived(resident, every)
+            vms = await self.discover()
+            self._remove_vms(set(self._vms) - set(vms))
+            for vm in vms:
+                if vm not in self._vms:
+                    self._vms[vm] = self._add_vm(vm, interval)
         except OSError as error:
-            raise of_this_host(error) from error
+            raise from_os_error(error) from error
 
-    def _arrived(self, resident: Resident, every: float) -> _Guest:
-        leave = ExitStack()
-        protector = leave.enter_context(self.protecting(resident))
+    def _add_vm(self, vm: LocalVm, interval: float) -> _ProtectedVm:
+        cleanup = ExitStack()
+        protector = cleanup.enter_context(self.open_protector(vm))
         now = asyncio.get_running_loop().time()
-        turn = Turn(due=now)
+        state = SyncState(due_at=now)
         # Else it was never copied.
         with suppress(OSError):
-            age = time.time() - protector.memory.stat().st_mtime
-            turn = replace(turn, copied=now - max(0.0, age), is_slow=False)
-        schedule = Schedule(every=every)
-        return _Guest(resident=resident, protector=protector, leave=leave, turn=turn, schedule=schedule)
+            age = time.time() - protector.digest_path.stat().st_mtime
+            state = replace(state, last_success_at=now - max(0.0, age), is_slow=False)
+        schedule = SyncSchedule(interval=interval)
+        return _ProtectedVm(vm=vm, protector=protector, cleanup=cleanup, state=state, schedule=schedule)
 
-    def _leave(self, residents: Collection[Resident]) -> None:
+    def _remove_vms(self, vms: Collection[LocalVm]) -> None:
         # A copy that still runs ends by itself: its machine is away.
-        for each in list(residents):
-            self._guests.pop(each).leave.close()
+        for vm in list(vms):
+            self._vms.pop(vm).cleanup.close()
 
-    def _begin_one(self, group: asyncio.TaskGroup, guests: Iterable[_Guest]) -> _Guest | None:
+    def _start_next_sync(
+        self, group: asyncio.TaskGroup, candidates: Iterable[_ProtectedVm]
+    ) -> _ProtectedVm | None:
         """Begin the copy of one of them, if it is time for one."""
         now = asyncio.get_running_loop().time()
-        for each in self._copying:
-            each.look(now)
-            if each.turn.is_stuck(now) and not each.is_told:
-                each.is_told = True
-                self.tell(
-                    f"{each.resident.name}: the sync has made no progress for {STUCK_SECONDS:.0f} s; it "
+        for entry in self._running_syncs:
+            entry.update_progress(now)
+            if entry.state.is_stuck(now) and not entry.stall_reported:
+                entry.stall_reported = True
+                self.report(
+                    f"{entry.vm.name}: the sync has made no progress for {STUCK_AFTER_SECONDS:.0f} s; it "
                     "resumes when the VM's disks and the receiver respond"
                 )
-        found = following({each: each.turn for each in (*guests, *self._copying)}, now)
-        if found is not None:
-            found.turn, found.is_told = found.turn.begun(now), False
-            task = self._copying[found] = group.create_task(self._copy(found))
-            task.add_done_callback(lambda _: self._copying.pop(found))
-        return found
+        selected = next_to_sync({entry: entry.state for entry in (*candidates, *self._running_syncs)}, now)
+        if selected is not None:
+            selected.state, selected.stall_reported = selected.state.after_start(now), False
+            task = self._running_syncs[selected] = group.create_task(self._sync(selected))
+            task.add_done_callback(lambda _: self._running_syncs.pop(selected))
+        return selected
 
-    async def _copy(self, guest: _Guest) -> Exception | None:
+    async def _sync(self, entry: _ProtectedVm) -> Exception | None:
         """Why there is no copy, if there is none."""
-        loop, before = asyncio.get_running_loop(), guest.schedule
+        loop, before = asyncio.get_running_loop(), entry.schedule
         try:
-            await guest.protector.copy()
-        except HINDRANCES as error:
-            guest.schedule, pause, news = before.held_up(told(error), now=loop.time())
-            may_pass = isinstance(error, AwayError) and not isinstance(error, UnreadableWhileOffError)
-            if isinstance(error, NoPointDueError) or (may_pass and before.failures < AWAY_TRIES):
-                guest.schedule, news = replace(before, failures=before.failures + 1), False
-            if news and guest.resident in self._guests:
-                guest.protector.reports.held_up(told(error), pause)
-            guest.turn = guest.turn.ended(loop.time(), complete=False, pause=pause)
+            await entry.protector.sync()
+        except SYNC_ERRORS as error:
+            entry.schedule, delay, should_report = before.after_failure(error_message(error), now=loop.time())
+            is_transient = isinstance(error, VmUnavailableError) and not isinstance(
+                error, UnreadableWhileOffError
+            )
+            if isinstance(error, NoPointDueError) or (is_transient and before.failures < MAX_SILENT_RETRIES):
+                entry.schedule, should_report = replace(before, failures=before.failures + 1), False
+            if should_report and entry.vm in self._vms:
+                entry.protector.callbacks.on_retry(error_message(error), delay)
+            entry.state = entry.state.after_finish(loop.time(), complete=False, delay=delay)
             return error
-        guest.schedule, pause = before.copied(began=guest.turn.tried, now=loop.time())
-        guest.turn = guest.turn.ended(loop.time(), complete=True, pause=pause)
+        entry.schedule, delay = before.after_success(started_at=entry.state.last_attempt_at, now=loop.time())
+        entry.state = entry.state.after_finish(loop.time(), complete=True, delay=delay)
         return None

@@ -12,130 +12,154 @@ from types import SimpleNamespace
 
 import pytest
 
-from dwcp_runtime.vms.errors import AwayError, NeverError, NotNowError
-from dwcp_runtime.vms.protect.discovery import Resident
+from dwcp_runtime.vms.errors import PermanentError, RetryableError, VmUnavailableError
+from dwcp_runtime.vms.protect.discovery import LocalVm
 from dwcp_runtime.vms.protect.host_protector import (
-    AT_ONCE,
-    LONG_SECONDS,
-    LOOK_SECONDS,
-    MOST_AT_ONCE,
-    MOST_OPEN,
-    STUCK_SECONDS,
+    DISCOVERY_INTERVAL_SECONDS,
+    MAX_ACTIVE_SYNCS,
+    MAX_OPEN_SYNCS,
+    MAX_RECENT_SYNCS,
+    SLOW_AFTER_SECONDS,
+    STUCK_AFTER_SECONDS,
     HostProtector,
-    Turn,
-    following,
+    SyncState,
+    next_to_sync,
 )
 from tests.fakes import virtual_time_loop
 
 
-def copied(at, *, due=0.0):
-    return Turn(due=due, copied=at, is_slow=False)
+def synced(at, *, due=0.0):
+    return SyncState(due_at=due, last_success_at=at, is_slow=False)
 
 
-NEW = Turn(due=0)
-HUNG = copied(0).begun(0).ended(2 * LONG_SECONDS, complete=False, pause=0)
+NEW = SyncState(due_at=0)
+HUNG = synced(0).after_start(0).after_finish(2 * SLOW_AFTER_SECONDS, complete=False, delay=0)
 
 
-def test_of_those_that_are_due_the_one_with_the_oldest_copy_is_next():
-    turns = {"new": copied(50), "old": copied(10), "older, not due": copied(5, due=200)}
-    assert following(turns, 100) == "old"
-    assert following({"old": copied(10), "never": NEW}, 100) == "never"
+def test_due_vm_with_oldest_recovery_point_is_synced_next():
+    states = {"new": synced(50), "old": synced(10), "older, not due": synced(5, due=200)}
+    assert next_to_sync(states, 100) == "old"
+    assert next_to_sync({"old": synced(10), "never": NEW}, 100) == "never"
 
 
 @pytest.mark.parametrize(
-    ("what", "turn", "count", "following_one", "begins"),
+    ("scenario", "state", "count", "candidate", "starts"),
     [
-        ("few run at once", copied(0).begun(99), AT_ONCE, copied(0), False),
-        ("others go on beside those that take long", copied(0).begun(69), AT_ONCE, copied(0), True),
-        ("but not too many", replace(copied(0).begun(0), moved=99), MOST_AT_ONCE, copied(0), False),
-        ("those that stand still hold up nobody", copied(0).begun(0), MOST_OPEN - 1, copied(0), True),
-        ("until they are many", copied(0).begun(0), MOST_OPEN, copied(0), False),
-        ("or nobody waits for them", copied(0).begun(100 - STUCK_SECONDS), MOST_OPEN, copied(0), True),
-        ("first copies leave room for others", NEW.begun(70), AT_ONCE, copied(0), True),
-        ("and wait for each other", NEW.begun(70), AT_ONCE, NEW, False),
-        ("machines that hang leave room for others", HUNG.begun(70), AT_ONCE, copied(0), True),
-        ("and wait for each other, too", HUNG.begun(70), AT_ONCE, HUNG, False),
+        ("few run at once", synced(0).after_start(99), MAX_RECENT_SYNCS, synced(0), False),
+        (
+            "others go on beside those that take long",
+            synced(0).after_start(69),
+            MAX_RECENT_SYNCS,
+            synced(0),
+            True,
+        ),
+        (
+            "but not too many",
+            replace(synced(0).after_start(0), last_progress_at=99),
+            MAX_ACTIVE_SYNCS,
+            synced(0),
+            False,
+        ),
+        (
+            "those that stand still hold up nobody",
+            synced(0).after_start(0),
+            MAX_OPEN_SYNCS - 1,
+            synced(0),
+            True,
+        ),
+        ("until they are many", synced(0).after_start(0), MAX_OPEN_SYNCS, synced(0), False),
+        (
+            "or nobody waits for them",
+            synced(0).after_start(100 - STUCK_AFTER_SECONDS),
+            MAX_OPEN_SYNCS,
+            synced(0),
+            True,
+        ),
+        ("first copies leave room for others", NEW.after_start(70), MAX_RECENT_SYNCS, synced(0), True),
+        ("and wait for each other", NEW.after_start(70), MAX_RECENT_SYNCS, NEW, False),
+        ("machines that hang leave room for others", HUNG.after_start(70), MAX_RECENT_SYNCS, synced(0), True),
+        ("and wait for each other, too", HUNG.after_start(70), MAX_RECENT_SYNCS, HUNG, False),
     ],
 )
-def test_a_copy_begins_where_there_is_room(what, turn, count, following_one, begins):
-    running = dict.fromkeys(range(count), turn)
-    assert following({**running, "next": following_one}, 100) == ("next" if begins else None), what
+def test_sync_starts_only_within_concurrency_limits(scenario, state, count, candidate, starts):
+    running = dict.fromkeys(range(count), state)
+    assert next_to_sync({**running, "next": candidate}, 100) == ("next" if starts else None), scenario
 
 
-def test_a_machine_that_fails_at_once_is_no_slow_one():
-    assert not copied(0).begun(0).ended(1, complete=False, pause=5).is_slow
-    assert Turn(due=0).begun(0).ended(1, complete=False, pause=5).is_slow
+def test_fast_failure_counts_as_slow_only_before_initial_sync():
+    assert not synced(0).after_start(0).after_finish(1, complete=False, delay=5).is_slow
+    assert SyncState(due_at=0).after_start(0).after_finish(1, complete=False, delay=5).is_slow
 
 
-EVERY = 60.0
+INTERVAL = 60.0
 UUIDS = "00000000-0000-0000-0000-{:012d}"
 
 
-def resident(name, number=0):
-    return Resident(name, UUIDS.format(number))
+def local_vm(name, number=0):
+    return LocalVm(name, UUIDS.format(number))
 
 
 @dataclass
-class Host:
+class FakeHost:
     """What its machines do when they are copied, by name."""
 
-    seconds: dict = field(default_factory=lambda: defaultdict(lambda: 1.0))
-    problems: dict = field(default_factory=dict)
-    there: set = field(default_factory=set)
-    copied: dict = field(default_factory=lambda: defaultdict(list))
-    begun: list = field(default_factory=list)
-    said: list = field(default_factory=list)
+    durations: dict = field(default_factory=lambda: defaultdict(lambda: 1.0))
+    errors: dict = field(default_factory=dict)
+    present: set = field(default_factory=set)
+    completed_at: dict = field(default_factory=lambda: defaultdict(list))
+    started_at: list = field(default_factory=list)
+    messages: list = field(default_factory=list)
     protected: set = field(default_factory=set)
     running: int = 0
-    most: int = 0
-    is_deaf: bool = False
-    memories: Path = Path("/nowhere")
+    max_running: int = 0
+    is_unresponsive: bool = False
+    state_dir: Path = Path("/nowhere")
 
-    async def look(self):
-        if self.is_deaf:
-            raise NotNowError("libvirt doesn't answer")
-        return sorted(self.there)
+    async def discover(self):
+        if self.is_unresponsive:
+            raise RetryableError("libvirt doesn't answer")
+        return sorted(self.present)
 
     @contextmanager
-    def protecting(self, found):
-        self.protected.add(found)
-        reports = SimpleNamespace(held_up=lambda why, pause: self.said.append((found.name, why)))
+    def open_protector(self, vm):
+        self.protected.add(vm)
+        callbacks = SimpleNamespace(on_retry=lambda reason, delay: self.messages.append((vm.name, reason)))
         yield SimpleNamespace(
-            copy=lambda: self.copy(found),
+            sync=lambda: self.sync(vm),
             progress=lambda: None,
             checked_blocks=0,
-            memory=self.memories / found.name,
-            reports=reports,
+            digest_path=self.state_dir / vm.name,
+            callbacks=callbacks,
         )
-        self.protected.remove(found)
+        self.protected.remove(vm)
 
-    async def copy(self, found):
+    async def sync(self, vm):
         now = asyncio.get_running_loop().time
-        self.begun.append(now())
+        self.started_at.append(now())
         self.running += 1
-        self.most = max(self.most, self.running)
+        self.max_running = max(self.max_running, self.running)
         try:
-            await asyncio.sleep(self.seconds[found.name])
+            await asyncio.sleep(self.durations[vm.name])
         finally:
             self.running -= 1
-        if found not in self.there:
-            raise AwayError("the machine is off")
-        if found.name in self.problems:
-            raise self.problems[found.name]
-        self.copied[found.name].append(now())
+        if vm not in self.present:
+            raise VmUnavailableError("the machine is off")
+        if vm.name in self.errors:
+            raise self.errors[vm.name]
+        self.completed_at[vm.name].append(now())
 
     def protector(self):
         return HostProtector(
-            look=self.look,
-            protecting=self.protecting,
-            tell=lambda text: self.said.append((None, text)),
+            discover=self.discover,
+            open_protector=self.open_protector,
+            report=lambda text: self.messages.append((None, text)),
         )
 
     def run(self, script):
         """Protect the host for as long as the script takes."""
 
         async def both():
-            running = asyncio.ensure_future(self.protector().run(EVERY))
+            running = asyncio.ensure_future(self.protector().run(INTERVAL))
             await script()
             running.cancel()
             with suppress(asyncio.CancelledError):
@@ -144,135 +168,135 @@ class Host:
         virtual_time_loop.run(both())
 
 
-def test_fifty_machines_are_copied_in_turn_and_never_begin_together():
-    host = Host(there={resident(f"vm-{number}") for number in range(50)})
-    host.run(lambda: asyncio.sleep(10 * EVERY))
-    assert host.most <= MOST_OPEN
-    assert min(b - a for a, b in pairwise(host.begun)) > 0.4
-    assert {len(times) for times in host.copied.values()} <= {9, 10}
-    assert len(host.copied) == 50
+def test_fifty_vms_are_synced_every_interval_with_staggered_starts():
+    host = FakeHost(present={local_vm(f"vm-{number}") for number in range(50)})
+    host.run(lambda: asyncio.sleep(10 * INTERVAL))
+    assert host.max_running <= MAX_OPEN_SYNCS
+    assert min(b - a for a, b in pairwise(host.started_at)) > 0.4
+    assert {len(times) for times in host.completed_at.values()} <= {9, 10}
+    assert len(host.completed_at) == 50
     assert not host.protected
 
 
-def test_after_a_restart_the_oldest_copy_comes_first_and_new_machines_before_it(tmp_path):
-    host = Host(there={resident(name) for name in ("a", "b", "c")}, memories=tmp_path)
+def test_after_restart_new_vms_are_synced_first_and_then_the_oldest(tmp_path):
+    host = FakeHost(present={local_vm(name) for name in ("a", "b", "c")}, state_dir=tmp_path)
     for name, at in (("a", 2000), ("b", 1000)):
         (tmp_path / name).touch()
         os.utime(tmp_path / name, (at, at))
-    host.run(lambda: asyncio.sleep(EVERY / 2))
-    assert list(host.copied) == ["c", "b", "a"]
+    host.run(lambda: asyncio.sleep(INTERVAL / 2))
+    assert list(host.completed_at) == ["c", "b", "a"]
 
 
-def test_machines_that_hang_hold_up_no_other_one():
-    host = Host(there={resident(name) for name in ("a", "b", "c", "d", "e", "well")})
+def test_hanging_vms_do_not_delay_healthy_vm():
+    host = FakeHost(present={local_vm(name) for name in ("a", "b", "c", "d", "e", "well")})
     for name in "abcde":
-        host.seconds[name], host.problems[name] = 180.0, NotNowError("libvirt doesn't answer")
-    host.run(lambda: asyncio.sleep(60 * EVERY))
-    times = host.copied["well"]
-    assert max(b - a for a, b in pairwise(times)) < 2 * EVERY
-    assert {name for name, _ in host.said if name} == set("abcde")
+        host.durations[name], host.errors[name] = 180.0, RetryableError("libvirt doesn't answer")
+    host.run(lambda: asyncio.sleep(60 * INTERVAL))
+    times = host.completed_at["well"]
+    assert max(b - a for a, b in pairwise(times)) < 2 * INTERVAL
+    assert {name for name, _ in host.messages if name} == set("abcde")
 
 
-def test_machines_whose_storage_is_dead_hold_up_no_other_one_and_are_named():
+def test_vms_on_failed_storage_are_reported_and_do_not_delay_healthy_vm():
     dead = [f"dead-{number}" for number in range(20)]
-    host = Host(there={resident(name) for name in [*dead, "well"]})
-    host.seconds.update(dict.fromkeys(dead, float("inf")))
-    host.run(lambda: asyncio.sleep(60 * EVERY))
-    times = host.copied["well"]
-    assert max(b - a for a, b in pairwise(times[10:])) <= EVERY + 1
-    assert sum("has made no progress" in text for _, text in host.said) == len(dead)
+    host = FakeHost(present={local_vm(name) for name in [*dead, "well"]})
+    host.durations.update(dict.fromkeys(dead, float("inf")))
+    host.run(lambda: asyncio.sleep(60 * INTERVAL))
+    times = host.completed_at["well"]
+    assert max(b - a for a, b in pairwise(times[10:])) <= INTERVAL + 1
+    assert sum("has made no progress" in text for _, text in host.messages) == len(dead)
 
 
-def test_who_leaves_ends_without_a_word_and_comes_back_as_another_one():
-    host = Host(there={resident("db"), resident("web")})
-
-    async def script():
-        await asyncio.sleep(EVERY)
-        host.seconds["db"] = 30.0
-        await asyncio.sleep(EVERY)
-        host.there = {resident("web")}
-        await asyncio.sleep(EVERY)
-        assert host.protected == {resident("web")}
-        host.there |= {resident("db", 1)}
-        await asyncio.sleep(EVERY + LOOK_SECONDS)
-        assert host.protected == host.there
-
-    host.run(script)
-    assert host.said == []
-
-
-def test_a_machine_that_moves_is_told_of_only_where_that_never_ends():
-    host = Host(there={resident("db")}, problems={"db": AwayError("libvirt moves the machine")})
-    host.run(lambda: asyncio.sleep(EVERY))
-    assert host.said == []
-    host.run(lambda: asyncio.sleep(10 * EVERY))
-    assert host.said == [("db", "libvirt moves the machine")]
-
-
-def test_machines_stay_protected_while_libvirt_says_nothing():
-    host = Host(there={resident("db")})
+def test_removed_vm_is_dropped_silently_and_protected_again_with_new_uuid():
+    host = FakeHost(present={local_vm("db"), local_vm("web")})
 
     async def script():
-        await asyncio.sleep(EVERY)
-        host.is_deaf = True
-        before = len(host.copied["db"])
-        await asyncio.sleep(10 * EVERY)
-        assert len(host.copied["db"]) - before >= 9
+        await asyncio.sleep(INTERVAL)
+        host.durations["db"] = 30.0
+        await asyncio.sleep(INTERVAL)
+        host.present = {local_vm("web")}
+        await asyncio.sleep(INTERVAL)
+        assert host.protected == {local_vm("web")}
+        host.present |= {local_vm("db", 1)}
+        await asyncio.sleep(INTERVAL + DISCOVERY_INTERVAL_SECONDS)
+        assert host.protected == host.present
 
     host.run(script)
-    assert host.said == [(None, "cannot list the VMs on this host: libvirt doesn't answer")]
+    assert host.messages == []
+
+
+def test_migrating_vm_is_reported_only_after_repeated_failures():
+    host = FakeHost(present={local_vm("db")}, errors={"db": VmUnavailableError("libvirt moves the machine")})
+    host.run(lambda: asyncio.sleep(INTERVAL))
+    assert host.messages == []
+    host.run(lambda: asyncio.sleep(10 * INTERVAL))
+    assert host.messages == [("db", "libvirt moves the machine")]
+
+
+def test_replication_continues_while_vm_discovery_fails():
+    host = FakeHost(present={local_vm("db")})
+
+    async def script():
+        await asyncio.sleep(INTERVAL)
+        host.is_unresponsive = True
+        before = len(host.completed_at["db"])
+        await asyncio.sleep(10 * INTERVAL)
+        assert len(host.completed_at["db"]) - before >= 9
+
+    host.run(script)
+    assert host.messages == [(None, "cannot list the VMs on this host: libvirt doesn't answer")]
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_whatever_machines_do_the_others_get_their_copies(seed):
+def test_healthy_vms_stay_on_schedule_under_random_faults_of_other_vms(seed):
     """Those that are well all the time have no gap, and those that were here are protected now."""
-    draw, host = random.Random(seed), Host()
-    well = [resident(f"well-{number}") for number in range(8)]
-    others = [resident(f"vm-{number}", number) for number in range(12)]
+    rng, host = random.Random(seed), FakeHost()
+    healthy = [local_vm(f"well-{number}") for number in range(8)]
+    others = [local_vm(f"vm-{number}", number) for number in range(12)]
 
     async def script():
-        host.there.update(well)
+        host.present.update(healthy)
         for _ in range(200):
-            each = draw.choice(others)
-            match draw.choice(["come", "go", "hang", "break", "mend", "move"]):
+            vm = rng.choice(others)
+            match rng.choice(["come", "go", "hang", "break", "mend", "move"]):
                 case "come":
-                    host.there.add(each)
+                    host.present.add(vm)
                 case "go":
-                    host.there.discard(each)
+                    host.present.discard(vm)
                 case "hang":
-                    host.seconds[each.name] = draw.choice([20.0, 70.0, 400.0])
+                    host.durations[vm.name] = rng.choice([20.0, 70.0, 400.0])
                 case "break":
-                    host.problems[each.name] = draw.choice([NotNowError("full"), NeverError("threads")])
+                    host.errors[vm.name] = rng.choice([RetryableError("full"), PermanentError("threads")])
                 case "mend":
-                    host.seconds[each.name] = 1.0
-                    host.problems.pop(each.name, None)
+                    host.durations[vm.name] = 1.0
+                    host.errors.pop(vm.name, None)
                 case "move":
-                    host.problems[each.name] = AwayError("libvirt moves the machine")
-            await asyncio.sleep(draw.choice([1, 10, 60]))
-        host.problems.clear()
-        host.seconds.clear()
-        await asyncio.sleep(10 * EVERY + 400)
-        assert host.protected == host.there
+                    host.errors[vm.name] = VmUnavailableError("libvirt moves the machine")
+            await asyncio.sleep(rng.choice([1, 10, 60]))
+        host.errors.clear()
+        host.durations.clear()
+        await asyncio.sleep(10 * INTERVAL + 400)
+        assert host.protected == host.present
         now = asyncio.get_running_loop().time()
-        assert all(now - host.copied[each.name][-1] < 2 * EVERY for each in host.there)
+        assert all(now - host.completed_at[vm.name][-1] < 2 * INTERVAL for vm in host.present)
 
     host.run(script)
-    assert host.most <= MOST_OPEN
-    for each in well:
-        times = host.copied[each.name]
-        assert max(b - a for a, b in pairwise(times)) < 2 * EVERY
+    assert host.max_running <= MAX_OPEN_SYNCS
+    for each in healthy:
+        times = host.completed_at[each.name]
+        assert max(b - a for a, b in pairwise(times)) < 2 * INTERVAL
 
 
-def test_once_copies_each_once_and_tells_what_has_no_copy():
-    host = Host(there={resident(name) for name in ("a", "b", "c", "d")})
-    full = host.problems["b"] = NotNowError("full")
-    host.seconds["c"] = 100.0
-    found = virtual_time_loop.run(host.protector().copy())
-    assert found == {resident("a"): None, resident("b"): full, resident("c"): None, resident("d"): None}
-    assert len(host.begun) == 4
+def test_sync_all_syncs_each_vm_once_and_returns_errors():
+    host = FakeHost(present={local_vm(name) for name in ("a", "b", "c", "d")})
+    full = host.errors["b"] = RetryableError("full")
+    host.durations["c"] = 100.0
+    results = virtual_time_loop.run(host.protector().sync_all())
+    assert results == {local_vm("a"): None, local_vm("b"): full, local_vm("c"): None, local_vm("d"): None}
+    assert len(host.started_at) == 4
     assert not host.protected
 
 
-def test_once_says_when_nobody_knows_which_machines_there_are():
-    with pytest.raises(NotNowError):
-        virtual_time_loop.run(Host(is_deaf=True).protector().copy())
+def test_sync_all_raises_when_vm_discovery_fails():
+    with pytest.raises(RetryableError):
+        virtual_time_loop.run(FakeHost(is_unresponsive=True).protector().sync_all())

@@ -12,12 +12,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.encoding.file_blocks import next_data, read_into
+from dwcp_runtime.encoding.file_blocks import next_data_range, read_into
 from dwcp_runtime.vms.protect import firmware_reader
-from dwcp_runtime.vms.protect.kubevirt_export import CHANGES, connected
-from dwcp_runtime.vms.protect.nbd import READS_AT_A_TIME, ZERO, Extent, NbdError
-from dwcp_runtime.vms.protect.point_in_time import Kept, View, ViewedDisk
-from dwcp_runtime.vms.recovery_points.snapshot_job import Served, SnapshotCopy
+from dwcp_runtime.vms.protect.kubevirt_export import CHANGES, connect_to_export
+from dwcp_runtime.vms.protect.nbd import CONNECTIONS_PER_DISK, ZERO, Extent, NbdError
+from dwcp_runtime.vms.protect.point_in_time import DiskView, FirmwareState, PointInTimeView
+from dwcp_runtime.vms.recovery_points.snapshot_job import BackupExport, SnapshotJob
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
 
 
@@ -27,22 +27,22 @@ class SnapshotReader:
     def __init__(self, path: str) -> None:
         """OSError."""
         self._path = path
-        self._file = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-        self.size = os.lseek(self._file, 0, os.SEEK_END)
+        self._fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+        self.size = os.lseek(self._fd, 0, os.SEEK_END)
 
     def read(self, offset: int, into: memoryview) -> None:
         try:
-            whole = read_into(self._file, offset, into)
+            is_complete = read_into(self._fd, offset, into)
         except OSError as error:
             raise NbdError(f"{self._path}: {error.strerror}") from error
-        if not whole:
+        if not is_complete:
             raise NbdError(f"{self._path} was truncated while it was being read")
 
     def status(self, _context: str, start: int, length: int) -> Iterator[Extent]:
         """Where it has holes. There is nothing else to be said of a snapshot."""
         end = start + length
         while start < end:
-            data, hole = (min(each, end) for each in next_data(self._file, start, self.size))
+            data, hole = (min(each, end) for each in next_data_range(self._fd, start, self.size))
             if data > start:
                 yield Extent(start, data - start, ZERO)
             if hole > data:
@@ -50,52 +50,54 @@ class SnapshotReader:
             start = hole
 
     def close(self) -> None:
-        os.close(self._file)
+        os.close(self._fd)
 
 
 @dataclass(frozen=True, kw_only=True)
-class SnapshotMachine:
-    copy: SnapshotCopy
+class KubeVirtVm:
+    request: SnapshotJob
 
     @asynccontextmanager
-    async def view(self, _mark: str, *, since: str | None) -> AsyncIterator[View]:
-        """See `RunningMachine`. Of snapshots nobody lists what was written since the last copy."""
-        copy, served = self.copy, self.copy.served
-        with ExitStack() as opened:
+    async def view(self, _checkpoint_id: str, *, since: str | None) -> AsyncIterator[PointInTimeView]:
+        """See `ReplicationSource`. Of snapshots nobody lists what was written since the last copy."""
+        request, export = self.request, self.request.served
+        with ExitStack() as stack:
             disks = []
-            for name, path in copy.disks.items():
-                readers = [SnapshotReader(path) for _ in range(READS_AT_A_TIME)]
-                for each in readers:
-                    opened.callback(each.close)
-                disks.append(ViewedDisk(name=name, connections=tuple(readers), changes=None))
-            if served is not None:
-                await asyncio.to_thread(_make_room, served, copy.vm)
-                changes = CHANGES if served.since is not None and served.since == since else None
-                for name in served.disks:
-                    connections = await asyncio.to_thread(connected, served, name)
+            for name, path in request.disks.items():
+                readers = [SnapshotReader(path) for _ in range(CONNECTIONS_PER_DISK)]
+                for reader in readers:
+                    stack.callback(reader.close)
+                disks.append(DiskView(name=name, connections=tuple(readers), dirty_context=None))
+            if export is not None:
+                await asyncio.to_thread(_delete_stale_scratch, export, request.vm)
+                dirty_context = CHANGES if export.since is not None and export.since == since else None
+                for name in export.disks:
+                    connections = await asyncio.to_thread(connect_to_export, export, name)
                     for connection in connections:
-                        opened.callback(connection.close)
-                    disks.append(ViewedDisk(name=name, connections=connections, changes=changes))
-            yield View(
-                instant=copy.instant,
-                uuid=copy.uuid,
-                mark=served.mark if served else None,
+                        stack.callback(connection.close)
+                    disks.append(DiskView(name=name, connections=connections, dirty_context=dirty_context))
+            yield PointInTimeView(
+                timestamp=request.instant,
+                uuid=request.uuid,
+                checkpoint_id=export.mark if export else None,
                 disks=tuple(disks),
                 hypervisor="kubevirt",
-                definition=copy.definition,
-                not_frozen_why=copy.not_frozen_why,
-                given_up=_never,
-                kept=Kept() if copy.state is None else await asyncio.to_thread(_kept, Path(copy.state)),
+                definition=request.definition,
+                not_frozen_reason=request.not_frozen_why,
+                wait_for_abort=_wait_forever,
+                firmware_state=FirmwareState()
+                if request.state is None
+                else await asyncio.to_thread(_read_firmware_state, Path(request.state)),
             )
 
 
-def _make_room(served: Served, vm: str) -> None:
+def _delete_stale_scratch(export: BackupExport, vm: str) -> None:
     """Remove what KubeVirt put aside for backups that ended with their machine: nobody else does, and without
     room the guest's writes fail. Its folder for a backup is called like the mark: `getBackupPath` in
     pkg/virt-launcher/virtwrap/storage."""
-    for each in (Path(served.memory).parent / vm).glob("*"):
-        if not served.mark.startswith(each.name):
-            shutil.rmtree(each, ignore_errors=True)
+    for path in (Path(export.memory).parent / vm).glob("*"):
+        if not export.mark.startswith(path.name):
+            shutil.rmtree(path, ignore_errors=True)
 
 
 _STATE_FILES: Final = {
@@ -105,14 +107,14 @@ _STATE_FILES: Final = {
 """In words, and where KubeVirt has them: `renderer.podVolumeMounts` in pkg/virt-controller/services."""
 
 
-def _kept(folder: Path) -> Kept:
-    return firmware_reader.kept(
-        (name, words, partial(firmware_reader.file, path))
-        for name, (words, pattern) in _STATE_FILES.items()
-        for path in folder.glob(pattern)
+def _read_firmware_state(directory: Path) -> FirmwareState:
+    return firmware_reader.collect_state(
+        (name, label, partial(firmware_reader.read_regular_file, path))
+        for name, (label, pattern) in _STATE_FILES.items()
+        for path in directory.glob(pattern)
     )
 
 
-async def _never() -> str:
+async def _wait_forever() -> str:
     await asyncio.Event().wait()
     return ""

@@ -18,13 +18,13 @@ from urllib.parse import urlencode, urlsplit
 
 import msgspec
 
-from dwcp_runtime.vms.protect.nbd import ANSWER_SECONDS, READS_AT_A_TIME, Extent, NbdError
-from dwcp_runtime.vms.recovery_points.snapshot_job import Served
+from dwcp_runtime.vms.protect.nbd import CONNECTIONS_PER_DISK, RESPONSE_TIMEOUT_SECONDS, Extent, NbdError
+from dwcp_runtime.vms.recovery_points.snapshot_job import BackupExport
 
 CHANGES: Final = "changes"
 """What KubeVirt says of zeros and of what was written comes together, with the flags of NBD."""
 
-_MOST_EXTENTS: Final = 65536
+_MAX_EXTENTS_PER_PAGE: Final = 65536
 """Of one answer."""
 
 
@@ -43,81 +43,83 @@ class _Page:
 class ExportedDisk:
     """One connection to it, which has the errors of `nbd.Connection`."""
 
-    def __init__(self, served: Served, name: str, extents: Sequence[Extent] | None = None) -> None:
+    def __init__(self, export: BackupExport, name: str, extents: Sequence[Extent] | None = None) -> None:
         """`extents`, where another connection has asked for them. NbdError, OSError."""
         self._name = name
-        self._data, self._map = served.disks[name]
-        self._headers = {"x-kubevirt-export-token": Path(served.token).read_text()}
-        server = urlsplit(self._data)
-        trust = ssl.create_default_context(cadata=served.authority)
-        self._connection = HTTPSConnection(server.netloc, timeout=ANSWER_SECONDS, context=trust)
-        self.extents = extents if extents is not None else list(self._listed())
+        self._data_url, self._map_url = export.disks[name]
+        self._headers = {"x-kubevirt-export-token": Path(export.token).read_text()}
+        server = urlsplit(self._data_url)
+        tls_context = ssl.create_default_context(cadata=export.authority)
+        self._connection = HTTPSConnection(
+            server.netloc, timeout=RESPONSE_TIMEOUT_SECONDS, context=tls_context
+        )
+        self.extents = extents if extents is not None else list(self._list_extents())
         self.size = self.extents[-1].start + self.extents[-1].length if self.extents else 0
 
-    def _listed(self) -> Iterator[Extent]:
+    def _list_extents(self) -> Iterator[Extent]:
         """An answer counts up to its first gap, and its end is not the disk's: KubeVirt 1.9 joins two lists,
         and drops the rest of the longer one."""
         end = 0
-        while found := self._listed_from(end):
+        while page := self._extents_from(end):
             begin = end
-            for each in found:
-                if each.offset != end:
+            for extent in page:
+                if extent.offset != end:
                     break
-                yield Extent(each.offset, each.length, each.type)
-                end += each.length
+                yield Extent(extent.offset, extent.length, extent.type)
+                end += extent.length
             if end == begin:
                 raise NbdError(f"{self._name}: KubeVirt's block map has a gap at byte {begin}")
 
-    def _listed_from(self, offset: int) -> Sequence[_Extent]:
+    def _extents_from(self, offset: int) -> Sequence[_Extent]:
         """Nothing at the end of the disk."""
         try:
-            return self._asked(offset=offset, page_size=_MOST_EXTENTS)
+            return self._fetch_map_page(offset=offset, page_size=_MAX_EXTENTS_PER_PAGE)
         except NbdError:
             if offset == 0:
                 raise
             # It refuses what is beyond the end. If it fails, it does so here too.
-            self._asked(offset=offset - 1, page_size=1)
+            self._fetch_map_page(offset=offset - 1, page_size=1)
             return ()
 
-    def _asked(self, **where: int) -> Sequence[_Extent]:
-        with self._answer(self._map, **where) as answer:
-            return msgspec.json.decode(answer.read(), type=_Page).extents or ()
+    def _fetch_map_page(self, **query: int) -> Sequence[_Extent]:
+        with self._get(self._map_url, **query) as response:
+            return msgspec.json.decode(response.read(), type=_Page).extents or ()
 
     def read(self, offset: int, into: memoryview) -> None:
         filled, length = 0, len(into)
-        with self._answer(self._data, offset=offset, length=length) as answer:
-            while filled < length and (count := answer.readinto(into[filled:])):
+        with self._get(self._data_url, offset=offset, length=length) as response:
+            while filled < length and (count := response.readinto(into[filled:])):
                 filled += count
-            rest = answer.read()
+            rest = response.read()
         if filled < length or rest:
             raise NbdError(f"{self._name}: KubeVirt sent {filled + len(rest)} of {length} bytes")
 
     def status(self, _context: str, start: int, length: int) -> Iterator[Extent]:
         end = start + length
-        at = max(0, bisect_right(self.extents, start, key=attrgetter("start")) - 1)
-        while at < len(self.extents) and (each := self.extents[at]).start < end:
-            first, last = max(start, each.start), min(end, each.start + each.length)
-            yield Extent(first, last - first, each.flags)
-            at += 1
+        index = max(0, bisect_right(self.extents, start, key=attrgetter("start")) - 1)
+        while index < len(self.extents) and (extent := self.extents[index]).start < end:
+            first, last = max(start, extent.start), min(end, extent.start + extent.length)
+            yield Extent(first, last - first, extent.flags)
+            index += 1
 
     @contextmanager
-    def _answer(self, url: str, **asked: int) -> Iterator[HTTPResponse]:
-        target = f"{urlsplit(url).path}?{urlencode(asked)}"
+    def _get(self, url: str, **query: int) -> Iterator[HTTPResponse]:
+        target = f"{urlsplit(url).path}?{urlencode(query)}"
         try:
             try:
                 self._connection.request("GET", target, headers=self._headers)
-                answer = self._connection.getresponse()
+                response = self._connection.getresponse()
             except (ConnectionError, HTTPException):
                 # The server ends connections on which nothing was asked for a while.
                 self._connection.close()
                 self._connection.request("GET", target, headers=self._headers)
-                answer = self._connection.getresponse()
-            if answer.status != 200:
-                words = answer.read().decode(errors="replace").strip()
+                response = self._connection.getresponse()
+            if response.status != 200:
+                message = response.read().decode(errors="replace").strip()
                 raise NbdError(
-                    f"{self._name}: KubeVirt responded with {answer.status} {words or answer.reason}"
+                    f"{self._name}: KubeVirt responded with {response.status} {message or response.reason}"
                 )
-            yield answer
+            yield response
         except (OSError, HTTPException, msgspec.DecodeError) as error:
             self._connection.close()
             raise NbdError(f"{self._name}: KubeVirt no longer exports the disk: {error}") from error
@@ -126,7 +128,7 @@ class ExportedDisk:
         self._connection.close()
 
 
-def connected(served: Served, name: str) -> tuple[ExportedDisk, ...]:
+def connect_to_export(export: BackupExport, name: str) -> tuple[ExportedDisk, ...]:
     """NbdError, OSError."""
-    first = ExportedDisk(served, name)
-    return (first, *(ExportedDisk(served, name, first.extents) for _ in range(READS_AT_A_TIME - 1)))
+    first = ExportedDisk(export, name)
+    return (first, *(ExportedDisk(export, name, first.extents) for _ in range(CONNECTIONS_PER_DISK - 1)))

@@ -1,8 +1,8 @@
 import pytest
 
-from dwcp_runtime.vms.protect.kubevirt_export import CHANGES, connected
+from dwcp_runtime.vms.protect.kubevirt_export import CHANGES, connect_to_export
 from dwcp_runtime.vms.protect.nbd import DIRTY, ZERO, Extent, NbdError
-from dwcp_runtime.vms.recovery_points.snapshot_job import Served
+from dwcp_runtime.vms.recovery_points.snapshot_job import BackupExport
 from tests.fakes.kubevirt_export import KubeVirtExport
 from tests.fakes.transfer_ends import random_bytes
 
@@ -16,7 +16,7 @@ def served(tmp_path):
     (tmp_path / "token").write_text("word")
     with KubeVirtExport() as export:
         export.disks["root"] = CONTENT, EXTENTS
-        yield Served(
+        yield BackupExport(
             disks={"root": export.urls("root")},
             authority=export.authority,
             token=str(tmp_path / "token"),
@@ -26,25 +26,25 @@ def served(tmp_path):
         )
 
 
-def test_a_disk_is_read_with_what_was_written_to_it(served):
-    disk, second = connected(served, "root")
+def test_export_provides_disk_content_and_dirty_extents(served):
+    disk, second = connect_to_export(served, "root")
     assert disk.size == second.size == len(CONTENT)
     assert list(disk.status(CHANGES, 32 * KIB, 128 * KIB)) == [
         Extent(32 * KIB, 32 * KIB, 0),
         Extent(64 * KIB, 64 * KIB, ZERO),
         Extent(128 * KIB, 32 * KIB, DIRTY),
     ]
-    found = bytearray(100 * KIB)
-    second.read(60 * KIB, memoryview(found))
-    assert found == CONTENT[60 * KIB : 160 * KIB]
+    buffer = bytearray(100 * KIB)
+    second.read(60 * KIB, memoryview(buffer))
+    assert buffer == CONTENT[60 * KIB : 160 * KIB]
     disk.close()
     second.close()
 
 
-def test_a_server_that_refuses_or_sends_too_little_is_named_with_the_disk(served, tmp_path):
-    disk, _ = connected(served, "root")
+def test_short_read_and_rejected_token_errors_name_the_disk(served, tmp_path):
+    disk, _ = connect_to_export(served, "root")
     with pytest.raises(NbdError, match="root: KubeVirt sent 1024 of 2048 bytes"):
         disk.read(len(CONTENT) - KIB, memoryview(bytearray(2 * KIB)))
     (tmp_path / "token").write_text("another")
     with pytest.raises(NbdError, match="root: KubeVirt responded with 401 Unauthorized"):
-        connected(served, "root")
+        connect_to_export(served, "root")

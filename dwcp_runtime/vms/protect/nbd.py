@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.vms.errors import NotNowError
+from dwcp_runtime.vms.errors import RetryableError
 
 ALLOCATION: Final = "base:allocation"
 """The context that tells holes and zeros."""
@@ -27,19 +27,19 @@ ZERO: Final = 2
 DIRTY: Final = 1
 """The flag of a bitmap's context: written to since the bitmap began."""
 
-ANSWER_SECONDS: Final = 60.0
+RESPONSE_TIMEOUT_SECONDS: Final = 60.0
 """A disk that takes longer for one answer is as good as gone."""
 
-MOST_READ: Final = 32 << 20
+MAX_READ_BYTES: Final = 32 << 20
 """Bytes of one request: QEMU refuses more."""
 
-READS_AT_A_TIME: Final = 2
+CONNECTIONS_PER_DISK: Final = 2
 """Connections to a disk. More would keep it busier than its machine likes."""
 
-_MOST_STATUS: Final = 2 << 30
+_MAX_STATUS_BYTES: Final = 2 << 30
 """Bytes that one question covers. Lengths are 32 bits on the wire."""
 
-_DROPPED_BYTES: Final = 1 << 20
+_DRAIN_BYTES: Final = 1 << 20
 
 _GREETING: Final = b"NBDMAGICIHAVEOPT"
 _FIXED_NEWSTYLE: Final = 1
@@ -77,7 +77,7 @@ _STATUS: Final = 5
 _ERROR: Final = 1 << 15
 
 
-class NbdError(NotNowError):
+class NbdError(RetryableError):
     """The server refused, broke the protocol, or is gone; the message says why."""
 
 
@@ -94,24 +94,24 @@ class Connection:
     def __init__(self, path: Path, export: str, *, contexts: Sequence[str] = ()) -> None:
         """NbdError if the server has no such export, or doesn't know one of the contexts."""
         self._socket = socket.socket(socket.AF_UNIX)
-        self._socket.settimeout(ANSWER_SECONDS)
+        self._socket.settimeout(RESPONSE_TIMEOUT_SECONDS)
         self._requests = 0
         self.size = 0
         self._contexts: dict[str, int] = {}
         try:
-            with self._lost():
+            with self._translate_socket_errors():
                 self._socket.connect(str(path))
-            self._greet()
+            self._handshake()
             if contexts:
-                self._ask_for(export, contexts)
-            for kind, content in self._option(_GO, _text(export) + struct.pack(">H", 0)):
+                self._negotiate_contexts(export, contexts)
+            for kind, content in self._option(_GO, _encode_string(export) + struct.pack(">H", 0)):
                 if kind == _INFORMATION and struct.unpack_from(">H", content)[0] == _EXPORT_INFORMATION:
                     (self.size,) = struct.unpack_from(">Q", content, 2)
         except BaseException:
             self._socket.close()
             raise
 
-    def _greet(self) -> None:
+    def _handshake(self) -> None:
         if self._receive(len(_GREETING)) != _GREETING:
             raise NbdError("the server did not send a supported NBD greeting")
         (flags,) = struct.unpack(">H", self._receive(2))
@@ -125,39 +125,43 @@ class Connection:
     def _option(self, option: int, data: bytes) -> Iterator[tuple[int, bytes]]:
         self._send(_OPTION.pack(b"IHAVEOPT", option, len(data)) + data)
         while True:
-            magic, answered, kind, length = _OPTION_REPLY.unpack(self._receive(_OPTION_REPLY.size))
-            if magic != _OPTION_REPLY_MAGIC or answered != option:
+            magic, reply_option, kind, length = _OPTION_REPLY.unpack(self._receive(_OPTION_REPLY.size))
+            if magic != _OPTION_REPLY_MAGIC or reply_option != option:
                 raise NbdError("the NBD server sent an unexpected reply")
             content = self._receive(length)
             if kind & _REFUSED:
-                why = content.decode(errors="replace") or f"error {kind & ~_REFUSED}"
-                raise NbdError(f"the NBD server refused the request: {why}")
+                reason = content.decode(errors="replace") or f"error {kind & ~_REFUSED}"
+                raise NbdError(f"the NBD server refused the request: {reason}")
             yield kind, content
             if kind == _ACKNOWLEDGED:
                 return
 
-    def _ask_for(self, export: str, contexts: Sequence[str]) -> None:
-        question = _text(export) + struct.pack(">I", len(contexts)) + b"".join(map(_text, contexts))
-        for kind, content in self._option(_SET_META_CONTEXT, question):
+    def _negotiate_contexts(self, export: str, contexts: Sequence[str]) -> None:
+        payload = (
+            _encode_string(export)
+            + struct.pack(">I", len(contexts))
+            + b"".join(map(_encode_string, contexts))
+        )
+        for kind, content in self._option(_SET_META_CONTEXT, payload):
             if kind == _META_CONTEXT:
-                (number,) = struct.unpack_from(">I", content)
-                self._contexts[content[4:].decode()] = number
+                (context_id,) = struct.unpack_from(">I", content)
+                self._contexts[content[4:].decode()] = context_id
         if missing := set(contexts) - set(self._contexts):
             raise NbdError(f"the NBD export {export} does not provide {', '.join(sorted(missing))}")
 
     def read(self, offset: int, into: memoryview) -> None:
-        for start in range(0, len(into), MOST_READ):
-            part = into[start : start + MOST_READ]
+        for start in range(0, len(into), MAX_READ_BYTES):
+            part = into[start : start + MAX_READ_BYTES]
             self._request(_READ, offset + start, len(part))
             filled = 0
             for kind, length in self._chunks():
                 if kind == _DATA:
-                    (at,) = struct.unpack(">Q", self._receive(8))
+                    (chunk_offset,) = struct.unpack(">Q", self._receive(8))
                     count = length - 8
-                    self._receive_into(_within(part, at - offset - start, count))
+                    self._receive_into(_checked_slice(part, chunk_offset - offset - start, count))
                 elif kind == _ZEROS:
-                    at, count = struct.unpack(">QI", self._receive(12))
-                    _within(part, at - offset - start, count)[:] = bytes(count)
+                    chunk_offset, count = struct.unpack(">QI", self._receive(12))
+                    _checked_slice(part, chunk_offset - offset - start, count)[:] = bytes(count)
                 else:
                     raise NbdError(f"the NBD server sent reply type {kind} for a read")
                 filled += count
@@ -166,23 +170,23 @@ class Connection:
 
     def status(self, context: str, start: int, length: int) -> Iterator[Extent]:
         """What a context says of `length` bytes from `start` on, in order and without gaps."""
-        number, end = self._contexts[context], start + length
+        context_id, end = self._contexts[context], start + length
         while start < end:
-            self._request(_BLOCK_STATUS, start, min(end - start, _MOST_STATUS))
-            found: list[Extent] = []
+            self._request(_BLOCK_STATUS, start, min(end - start, _MAX_STATUS_BYTES))
+            extents: list[Extent] = []
             for kind, size in self._chunks():
                 content = self._receive(size)
                 if kind != _STATUS or size < 12 or size % 8 != 4:
                     raise NbdError("the NBD server sent an invalid block status")
-                if struct.unpack_from(">I", content)[0] != number:
+                if struct.unpack_from(">I", content)[0] != context_id:
                     continue
                 for count, flags in struct.iter_unpack(">II", content[4:]):
                     count = min(count, end - start)
-                    found.append(Extent(start, count, flags))
+                    extents.append(Extent(start, count, flags))
                     start += count
-            if not any(each.length for each in found):
+            if not any(each.length for each in extents):
                 raise NbdError("the NBD server sent no block status")
-            yield from found
+            yield from extents
 
     def flush(self) -> None:
         self._request(_FLUSH, 0, 0)
@@ -200,24 +204,26 @@ class Connection:
         while not flags & _DONE:
             (magic,) = struct.unpack(">I", self._receive(4))
             if magic == _SIMPLE_MAGIC:
-                number, request = _SIMPLE.unpack(self._receive(_SIMPLE.size))
+                error_number, request = _SIMPLE.unpack(self._receive(_SIMPLE.size))
                 flags, kind, length = _DONE, _NOTHING, 0
-                failure = self._refusal(number, "") if number else None
+                failure = self._server_error(error_number, "") if error_number else None
             else:
                 flags, kind, request, length = _CHUNK.unpack(self._receive(_CHUNK.size))
             if magic not in (_CHUNK_MAGIC, _SIMPLE_MAGIC) or request != self._requests:
                 raise NbdError("the NBD server violated the protocol")
             if kind & _ERROR:
                 content = self._receive(length)
-                number, words = struct.unpack_from(">IH", content)
-                failure = self._refusal(number, content[6 : 6 + words].decode(errors="replace"))
+                error_number, message_length = struct.unpack_from(">IH", content)
+                failure = self._server_error(
+                    error_number, content[6 : 6 + message_length].decode(errors="replace")
+                )
             elif kind != _NOTHING:
                 yield kind, length
         if failure is not None:
             raise failure
 
-    def _refusal(self, number: int, reason: str) -> NbdError:
-        return NbdError(f"cannot read the disk: {reason or os.strerror(number)}")
+    def _server_error(self, error_number: int, reason: str) -> NbdError:
+        return NbdError(f"cannot read the disk: {reason or os.strerror(error_number)}")
 
     def _receive(self, count: int) -> bytes:
         buffer = bytearray(count)
@@ -225,25 +231,25 @@ class Connection:
         return bytes(buffer)
 
     def _receive_into(self, into: memoryview) -> None:
-        with self._lost():
+        with self._translate_socket_errors():
             while into:
-                got = self._socket.recv_into(into)
-                if not got:
+                received = self._socket.recv_into(into)
+                if not received:
                     raise NbdError("the NBD server closed the connection")
-                into = into[got:]
+                into = into[received:]
 
     def _send(self, data: bytes) -> None:
-        with self._lost():
+        with self._translate_socket_errors():
             self._socket.sendall(data)
 
     @contextmanager
-    def _lost(self) -> Iterator[None]:
+    def _translate_socket_errors(self) -> Iterator[None]:
         try:
             yield
         except OSError as error:
             raise NbdError(f"lost the connection to the NBD server: {error.strerror or error}") from error
 
-    def is_served(self) -> bool:
+    def is_connected(self) -> bool:
         """Whether the server is still there."""
         self._socket.settimeout(0)
         try:
@@ -253,11 +259,11 @@ class Connection:
         except OSError:
             return False
 
-    def wait_ended(self, seconds: float) -> bool:
+    def wait_closed(self, timeout: float) -> bool:
         """Whether the server ends within this time. What it still answers is dropped."""
-        self._socket.settimeout(seconds)
+        self._socket.settimeout(timeout)
         try:
-            while self._socket.recv(_DROPPED_BYTES):
+            while self._socket.recv(_DRAIN_BYTES):
                 pass
         except ConnectionError:
             return True
@@ -271,16 +277,19 @@ class Connection:
 
 async def connect(path: Path, export: str, contexts: Sequence[str]) -> tuple[Connection, ...]:
     return tuple(
-        [await asyncio.to_thread(Connection, path, export, contexts=contexts) for _ in range(READS_AT_A_TIME)]
+        [
+            await asyncio.to_thread(Connection, path, export, contexts=contexts)
+            for _ in range(CONNECTIONS_PER_DISK)
+        ]
     )
 
 
-def _text(words: str) -> bytes:
-    encoded = words.encode()
+def _encode_string(text: str) -> bytes:
+    encoded = text.encode()
     return struct.pack(">I", len(encoded)) + encoded
 
 
-def _within(part: memoryview, start: int, count: int) -> memoryview:
+def _checked_slice(part: memoryview, start: int, count: int) -> memoryview:
     if start < 0 or count < 0 or start + count > len(part):
         raise NbdError("the NBD server sent data outside the requested range")
     return part[start : start + count]

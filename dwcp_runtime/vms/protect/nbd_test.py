@@ -11,7 +11,7 @@ CHANGES = "qemu:dirty-bitmap:changes"
 REQUEST = struct.Struct(">IHHQQI")
 
 
-class Server(threading.Thread):
+class FakeNbdServer(threading.Thread):
     """Speaks the protocol as QEMU does, from the words of the specification."""
 
     def __init__(self, path, disk, extents=(), refuses=()):
@@ -30,7 +30,7 @@ class Server(threading.Thread):
     def serve(self):
         self.sock, _ = self.listening.accept()
         self.sock.sendall(b"NBDMAGICIHAVEOPT" + struct.pack(">H", 3))
-        assert self.take(4) == struct.pack(">I", 3)
+        assert self.receive(4) == struct.pack(">I", 3)
         while (option := self.option()) != 7:
             if option == 10:
                 for number, name in enumerate((ALLOCATION, CHANGES)):
@@ -39,14 +39,14 @@ class Server(threading.Thread):
         self.reply(7, 3, struct.pack(">HQH", 0, len(self.disk), 1))
         self.reply(7, 1, b"")
         while head := self.sock.recv(REQUEST.size, socket.MSG_WAITALL):
-            self.answer(*REQUEST.unpack(head)[2:])
+            self.respond(*REQUEST.unpack(head)[2:])
 
-    def take(self, count):
+    def receive(self, count):
         return self.sock.recv(count, socket.MSG_WAITALL) if count else b""
 
     def option(self):
-        _, option, length = struct.unpack(">8sII", self.take(16))
-        self.take(length)
+        _, option, length = struct.unpack(">8sII", self.receive(16))
+        self.receive(length)
         return option
 
     def reply(self, option, kind, content):
@@ -55,11 +55,11 @@ class Server(threading.Thread):
     def chunk(self, handle, kind, content, *, done=1):
         self.sock.sendall(struct.pack(">IHHQI", 0x668E33EF, done, kind, handle, len(content)) + content)
 
-    def answer(self, kind, handle, offset, length):
+    def respond(self, kind, handle, offset, length):
         if kind == 7:
             for number, extents in enumerate(self.extents):
-                told = b"".join(struct.pack(">II", *each) for each in extents)
-                self.chunk(handle, 5, struct.pack(">I", number) + told, done=number == 1)
+                payload = b"".join(struct.pack(">II", *each) for each in extents)
+                self.chunk(handle, 5, struct.pack(">I", number) + payload, done=number == 1)
         elif kind == 3:
             self.sock.sendall(struct.pack(">IIQ", 0x67446698, 5 if "flush" in self.refuses else 0, handle))
         elif offset in self.refuses:
@@ -83,23 +83,23 @@ def read(connection, offset, length):
     return bytes(buffer)
 
 
-def test_a_disk_is_read_in_the_parts_that_the_server_likes(tmp_path):
-    Server(tmp_path / "nbd", DISK)
+def test_read_assembles_data_and_zero_chunks(tmp_path):
+    FakeNbdServer(tmp_path / "nbd", DISK)
     connection = Connection(tmp_path / "nbd", "vda")
     assert connection.size == 16
     assert read(connection, 0, 16) == DISK
     assert read(connection, 3, 4) == b"defg"
 
 
-def test_each_context_tells_its_own_of_the_blocks(tmp_path):
-    Server(tmp_path / "nbd", DISK, extents=([(8, 0), (8, 3)], [(4, 1), (12, 0)]))
+def test_block_status_returns_extents_of_requested_context(tmp_path):
+    FakeNbdServer(tmp_path / "nbd", DISK, extents=([(8, 0), (8, 3)], [(4, 1), (12, 0)]))
     connection = Connection(tmp_path / "nbd", "vda", contexts=[ALLOCATION, CHANGES])
     assert list(connection.status(ALLOCATION, 0, 16)) == [Extent(0, 8, 0), Extent(8, 8, ZERO | 1)]
     assert list(connection.status(CHANGES, 0, 16)) == [Extent(0, 4, DIRTY), Extent(4, 12, 0)]
 
 
-def test_a_refused_read_says_why_and_the_next_one_works(tmp_path):
-    Server(tmp_path / "nbd", DISK, refuses=[8])
+def test_failed_read_reports_error_and_connection_stays_usable(tmp_path):
+    FakeNbdServer(tmp_path / "nbd", DISK, refuses=[8])
     connection = Connection(tmp_path / "nbd", "vda")
     with pytest.raises(NbdError, match="Permission denied"):
         read(connection, 8, 4)
@@ -107,8 +107,8 @@ def test_a_refused_read_says_why_and_the_next_one_works(tmp_path):
 
 
 @pytest.mark.parametrize("refuses", [(), ("flush",)])
-def test_a_flush_says_whether_it_worked(tmp_path, refuses):
-    Server(tmp_path / "nbd", DISK, refuses=refuses)
+def test_flush_raises_only_on_server_error_and_connection_stays_usable(tmp_path, refuses):
+    FakeNbdServer(tmp_path / "nbd", DISK, refuses=refuses)
     connection = Connection(tmp_path / "nbd", "vda")
     if refuses:
         with pytest.raises(NbdError, match="Input/output error"):
@@ -118,21 +118,21 @@ def test_a_flush_says_whether_it_worked(tmp_path, refuses):
     assert read(connection, 0, 4) == b"abcd"
 
 
-def test_a_context_that_the_server_doesnt_have_is_named(tmp_path):
-    Server(tmp_path / "nbd", DISK)
+def test_missing_metadata_context_is_named_in_error(tmp_path):
+    FakeNbdServer(tmp_path / "nbd", DISK)
     with pytest.raises(NbdError, match="vda does not provide qemu:dirty-bitmap:other"):
         Connection(tmp_path / "nbd", "vda", contexts=["qemu:dirty-bitmap:other"])
 
 
-def test_nobody_at_the_socket_is_an_error_in_words(tmp_path):
+def test_missing_socket_raises_nbd_error(tmp_path):
     with pytest.raises(NbdError, match="No such file"):
         Connection(tmp_path / "nbd", "vda")
 
 
-def test_a_connection_tells_whether_the_server_is_still_there(tmp_path):
-    server = Server(tmp_path / "nbd", bytes(512))
+def test_is_connected_detects_server_shutdown(tmp_path):
+    server = FakeNbdServer(tmp_path / "nbd", bytes(512))
     connection = Connection(tmp_path / "nbd", "vda")
-    assert connection.is_served()
+    assert connection.is_connected()
     server.sock.shutdown(socket.SHUT_RDWR)
-    assert not connection.is_served()
+    assert not connection.is_connected()
     connection.close()

@@ -19,11 +19,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from dwcp_runtime.vms.protect.host_resources import run_folder
+from dwcp_runtime.vms.protect.host_resources import runtime_dir
 from dwcp_runtime.vms.protect.nbd import (
     ALLOCATION,
-    ANSWER_SECONDS,
-    READS_AT_A_TIME,
+    CONNECTIONS_PER_DISK,
+    RESPONSE_TIMEOUT_SECONDS,
     Connection,
     NbdError,
     connect,
@@ -116,11 +116,11 @@ async def exported(chain: Sequence[Image], bitmap: str | None) -> AsyncIterator[
 
     If this process is killed, `qemu-nbd` exits because its last client has disconnected.
     """
-    with tempfile.TemporaryDirectory(dir=run_folder()) as directory:
+    with tempfile.TemporaryDirectory(dir=runtime_dir()) as directory:
         socket = Path(directory) / "nbd"
         try:
             server = await asyncio.create_subprocess_exec(
-                *(_PROGRAM, "--read-only", f"--shared={READS_AT_A_TIME}", f"--socket={socket}"),
+                *(_PROGRAM, "--read-only", f"--shared={CONNECTIONS_PER_DISK}", f"--socket={socket}"),
                 *(f"--export-name={_EXPORT}", *([f"--bitmap={bitmap}"] if bitmap else [])),
                 f"json:{json.dumps(_block_options(chain))}",
                 stdin=asyncio.subprocess.DEVNULL,
@@ -156,7 +156,7 @@ def _block_options(chain: Sequence[Image]) -> dict[str, Any]:
 async def _connect_when_ready(
     server: asyncio.subprocess.Process, socket: Path, contexts: Sequence[str]
 ) -> tuple[Connection, ...]:
-    deadline = asyncio.get_running_loop().time() + ANSWER_SECONDS
+    deadline = asyncio.get_running_loop().time() + RESPONSE_TIMEOUT_SECONDS
     while server.returncode is None:
         try:
             return await connect(socket, _EXPORT, contexts)

@@ -29,7 +29,7 @@ def run(*command):
 @pytest.fixture
 def overlay(tmp_path, monkeypatch):
     """A qcow2 image with two bitmaps, whose header names a raw backing file by a relative path."""
-    monkeypatch.setattr(offline_image, "run_folder", lambda: tmp_path)
+    monkeypatch.setattr(offline_image, "runtime_dir", lambda: tmp_path)
     (tmp_path / "base").write_bytes(BASE)
     path = tmp_path / "top,1.qcow2"
     run("qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", "base", path)
@@ -100,10 +100,10 @@ def test_unsupported_chain_is_refused(tmp_path, options, message):
 
 
 def test_damaged_header_raises_only_documented_errors(overlay):
-    chance, intact = random.Random(2), overlay.path.read_bytes()[:1024]
+    rng, intact = random.Random(2), overlay.path.read_bytes()[:1024]
     for _ in range(300):
         damaged = bytearray(intact)
-        damaged[chance.randrange(600)] = chance.randrange(256)
+        damaged[rng.randrange(600)] = rng.randrange(256)
         with overlay.path.open("r+b") as file:
             file.write(damaged)
         with suppress(ValueError, OSError):

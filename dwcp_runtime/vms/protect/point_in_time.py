@@ -22,20 +22,20 @@ class DiskReader(Protocol):
 
 
 @dataclass(frozen=True, kw_only=True)
-class ViewedDisk:
+class DiskView:
     name: str
     """As in the record of the recovery point."""
     connections: tuple[DiskReader, ...]
     """They read it as it was. The machine closes them when the view ends."""
-    changes: str | None
+    dirty_context: str | None
     """The NBD context of what was written since the mark that was asked for; None where that is not known."""
-    remembers: bool = True
+    supports_bitmaps: bool = True
     encrypted: bool = False
     """Whether the host's own file or device is. It is read as the guest sees it."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Kept:
+class FirmwareState:
     """What the machine keeps beside its disks."""
 
     contents: Mapping[str, bytes] = field(default_factory=dict, repr=False)
@@ -45,22 +45,22 @@ class Kept:
 
 
 @dataclass(frozen=True, kw_only=True)
-class View:
-    instant: datetime
+class PointInTimeView:
+    timestamp: datetime
     """No disk is older than this. UTC."""
     uuid: str | None
     """What the hypervisor knows the machine by, whatever people call it; None if it has no such thing."""
-    disks: tuple[ViewedDisk, ...]
+    disks: tuple[DiskView, ...]
     hypervisor: str
     definition: str
     """Both as in the record of the recovery point."""
-    not_frozen_why: str | None
+    not_frozen_reason: str | None
     """Why the guest's file systems were not frozen at the instant; None if they were."""
-    given_up: Callable[[], Awaitable[str]]
+    wait_for_abort: Callable[[], Awaitable[str]]
     """Returns when the view has to end before all was read, and says why."""
-    mark: str | None = None
+    checkpoint_id: str | None = None
     """Under which the hypervisor lists what is written from now on, where it calls that as it likes."""
-    kept: Kept = Kept()
+    firmware_state: FirmwareState = FirmwareState()
     display_password: bool = False
     """Whether a display asks for one."""
     stopped: bool = False
@@ -71,8 +71,8 @@ class View:
     changed since the view began. Such a view starts no dirty bitmap."""
 
 
-class RunningMachine(Protocol):
-    def view(self, mark: str, *, since: str | None) -> AbstractAsyncContextManager[View]:
+class ReplicationSource(Protocol):
+    def view(self, checkpoint_id: str, *, since: str | None) -> AbstractAsyncContextManager[PointInTimeView]:
         """Show all disks as of now, for as long as the context lasts. What is written from now on is listed
         under `mark`, and the view tells what was written since the mark `since`. All older marks of this
         protection are dropped. NotNowError, NeverError."""

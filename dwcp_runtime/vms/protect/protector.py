@@ -11,53 +11,53 @@ from pathlib import Path
 from typing import Final, NoReturn, TypeVar
 
 from dwcp_runtime.transport.connection.dial import Dial
-from dwcp_runtime.transport.connection.frame_connection import greet
-from dwcp_runtime.transport.connection.socket_options import SocketPlan
+from dwcp_runtime.transport.connection.frame_connection import negotiate
+from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.first_error import as_dwcp_error, first_error
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.send.block_source import BlockSource
-from dwcp_runtime.transport.send.combined_progress import JointProgress
-from dwcp_runtime.transport.send.connections import ControlConnection, ControlLine
-from dwcp_runtime.transport.send.request import FEW_BYTES, SendRequest, Since
+from dwcp_runtime.transport.send.combined_progress import CombinedProgress
+from dwcp_runtime.transport.send.connections import ControlConnection, ControlConnectionCache
+from dwcp_runtime.transport.send.request import MAX_CONTROL_CONNECTION_BYTES, DiskDelta, SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
-from dwcp_runtime.vms.errors import MachineError, NotNowError
-from dwcp_runtime.vms.protect.disk_source import DiskSource, KnownBlocks, Memory, TextSource
-from dwcp_runtime.vms.protect.point_in_time import RunningMachine, View
+from dwcp_runtime.vms.errors import RetryableError, VmError
+from dwcp_runtime.vms.protect.disk_source import DigestCache, DiskSource, KnownBlocks, TextSource
+from dwcp_runtime.vms.protect.point_in_time import PointInTimeView, ReplicationSource
 from dwcp_runtime.vms.protect.state_directory import companion_file
 from dwcp_runtime.vms.protect.tracking_check import Mismatch, Position, compare_slices
 from dwcp_runtime.vms.recovery_points.capacity import RetentionCost
 from dwcp_runtime.vms.recovery_points.record import Disk, Record
 from dwcp_runtime.vms.recovery_points.retention_request import RetentionRequest
-from dwcp_runtime.vms.recovery_points.state_files import described, written
+from dwcp_runtime.vms.recovery_points.state_files import describe_state_files, encode_record
 from dwcp_runtime.vms.recovery_points.store_layout import name_to_send
-from dwcp_runtime.vms.recovery_points.vm_config import starts_of
+from dwcp_runtime.vms.recovery_points.vm_config import read_failover_ids
 
 T = TypeVar("T")
 
-DISKS_AT_A_TIME: Final = 4
+MAX_CONCURRENT_DISKS: Final = 4
 """Each transfer spends a few round trips on its beginning and end."""
 
 
-Known = Mapping[str, KnownBlocks]
+KnownDisks = Mapping[str, KnownBlocks]
 """By disk."""
 
-HINDRANCES: Final = (DwcpError, MachineError)
+SYNC_ERRORS: Final = (DwcpError, VmError)
 
-FIRST_PAUSE_SECONDS: Final = 5.0
+INITIAL_BACKOFF_SECONDS: Final = 5.0
 """After a first failure. Each further one doubles it, up to the time between two copies."""
 
-LEAST_PAUSE_SECONDS: Final = 1.0
+MIN_DELAY_SECONDS: Final = 1.0
 """Where a copy takes longer than the time to the next one."""
 
-SAY_AGAIN_SECONDS: Final = 3600.0
+REPORT_INTERVAL_SECONDS: Final = 3600.0
 """What still holds a copy up is told again after that."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Protection:
+class ReplicationSettings:
     vm: str
     host: str
     every_seconds: int | None
@@ -68,65 +68,70 @@ class PointSender:
     """One point. `run` may be called once. `before` is what is known of each disk as of the last view."""
 
     def __init__(
-        self, view: View, protection: Protection, request: SendRequest, dial: Dial, before: Known
+        self,
+        view: PointInTimeView,
+        settings: ReplicationSettings,
+        request: SendRequest,
+        dial: Dial,
+        previous: KnownDisks,
     ) -> None:
         self._view = view
-        self._protection = protection
+        self._settings = settings
         self._request = request
         self._dial = dial
-        self._before = before
+        self._previous = previous
         self.known: dict[str, KnownBlocks] | None = None
         """The same as of this view, whatever came of the point; None where the view was not looked at."""
-        self.written = 0
+        self.dirty_bytes = 0
         """Bytes of the disks that may differ from the last view."""
-        self.late: str | None = None
+        self.diverged_reason: str | None = None
         """Why the receiver has put the point aside; None: it is the newest there."""
         self.retention_cost: RetentionCost | None = None
         """Reported by a receiver without reflinks for the first recovery point, and while it does not fit."""
         # A receiver without the capability would refuse the name.
-        self._told_uuid = view.uuid if Capability.UUID in request.needs else None
+        self._uuid_to_send = view.uuid if Capability.UUID in request.needs else None
         self._retention: RetentionRequest | None = None
         if Capability.RETENTION in request.needs:
-            self._retention = RetentionRequest.of(protection.keep, starts_of(self._record(())))
-        self._joint = JointProgress(name=protection.vm, peer=request.peer)
-        self._begin = asyncio.get_running_loop().time()
+            self._retention = RetentionRequest.for_vm(settings.keep, read_failover_ids(self._record(())))
+        self._progress = CombinedProgress(name=settings.vm, peer=request.peer)
+        self._started_at = asyncio.get_running_loop().time()
 
     async def run(self) -> Record:
         """The record of the point, once the receiver has all of it. DwcpError."""
-        moment = self._view.instant.isoformat()
+        view_id = self._view.timestamp.isoformat()
         sources = await asyncio.gather(
             *(
-                asyncio.to_thread(DiskSource, disk, moment=moment, known=self._before.get(disk.name))
+                asyncio.to_thread(DiskSource, disk, view_id=view_id, known=self._previous.get(disk.name))
                 for disk in self._view.disks
             )
         )
         self.known = {each.name: each.known for each in sources if each.known}
-        self._joint.size = sum(each.size for each in sources)
-        self.written = sum(each.written for each in sources)
-        limit = asyncio.Semaphore(1 if self._is_limited() else DISKS_AT_A_TIME)
+        self._progress.size = sum(each.size for each in sources)
+        self.dirty_bytes = sum(each.dirty_bytes for each in sources)
+        limit = asyncio.Semaphore(1 if self._is_rate_limited() else MAX_CONCURRENT_DISKS)
         try:
             async with asyncio.TaskGroup() as group:
-                sent = [group.create_task(self._send_disk(each, limit)) for each in sources]
+                tasks = [group.create_task(self._send_disk(each, limit)) for each in sources]
         except ExceptionGroup as errors:
             raise first_error(errors) from None
         if self._view.check_unchanged is not None:
             await self._view.check_unchanged()
-        found = self._record([each.result() for each in sent])
-        text = TextSource(await asyncio.to_thread(written, found, self._view.kept.contents))
+        record = self._record([each.result() for each in tasks])
+        text = TextSource(await asyncio.to_thread(encode_record, record, self._view.firmware_state.contents))
         sender = self._sender(None, text, count=text.size)
-        await self._finish(sender, carries=False)
+        await self._run_sender(sender, carries_data=False)
         for _, outcome, detail in sender.outcomes:
             if outcome is Outcome.CHANGED:
                 self.retention_cost = RetentionCost.decode(detail)
             else:
-                self.late = detail.decode(errors="replace")
-        return found
+                self.diverged_reason = detail.decode(errors="replace")
+        return record
 
     async def _send_disk(self, source: DiskSource, limit: asyncio.Semaphore) -> Disk:
         async with limit:
-            sender = self._sender(source.name, source, count=source.written, since=source.since)
+            sender = self._sender(source.name, source, count=source.dirty_bytes, since=source.since)
             try:
-                await self._finish(sender, carries=True)
+                await self._run_sender(sender, carries_data=True)
             finally:
                 known = KnownBlocks(size=source.size, block_size=sender.block_size, digests=sender.digests)
                 if known.digests.count and self.known is not None:
@@ -140,106 +145,108 @@ class PointSender:
         )
 
     def _sender(
-        self, disk: str | None, source: BlockSource, *, count: int, since: Since | None = None
+        self, disk: str | None, source: BlockSource, *, count: int, since: DiskDelta | None = None
     ) -> Sender:
-        name = name_to_send(self._protection.vm, disk, uuid=self._told_uuid)
+        name = name_to_send(self._settings.vm, disk, uuid=self._uuid_to_send)
         request = replace(
             self._request.with_streams_for(count),
             name=name if self._retention is None else self._retention.add_to(name),
             source=lambda: source,
-            since=since if since and self._before[str(disk)].block_size == self._request.block_size else None,
-            by_control=count <= FEW_BYTES and not self._is_limited(),
+            delta=since
+            if since and self._previous[str(disk)].block_size == self._request.block_size
+            else None,
+            use_control_connection=count <= MAX_CONTROL_CONNECTION_BYTES and not self._is_rate_limited(),
         )
         return Sender(request, dial=self._dial)
 
-    def _is_limited(self) -> bool:
-        return bool(self._request.rate_limit or self._request.rate_now())
+    def _is_rate_limited(self) -> bool:
+        return bool(self._request.rate_limit or self._request.current_rate_limit())
 
-    async def _finish(self, sender: Sender, *, carries: bool) -> None:
-        with self._joint.watch(sender, carries=carries):
+    async def _run_sender(self, sender: Sender, *, carries_data: bool) -> None:
+        with self._progress.watch(sender, carries_content=carries_data):
             await sender.run()
         if sender.error is not None:
             raise sender.error
 
     def _record(self, disks: Sequence[Disk]) -> Record:
         return Record(
-            vm=self._protection.vm,
-            instant=self._view.instant,
-            host=self._protection.host,
+            vm=self._settings.vm,
+            instant=self._view.timestamp,
+            host=self._settings.host,
             hypervisor=self._view.hypervisor,
             definition=self._view.definition,
-            frozen=self._view.not_frozen_why is None,
-            not_frozen_why=self._view.not_frozen_why,
-            every_seconds=self._protection.every_seconds,
-            keep=self._protection.keep,
+            frozen=self._view.not_frozen_reason is None,
+            not_frozen_why=self._view.not_frozen_reason,
+            every_seconds=self._settings.every_seconds,
+            keep=self._settings.keep,
             disks=tuple(disks),
-            state=described(self._view.kept.contents),
+            state=describe_state_files(self._view.firmware_state.contents),
             display_password=self._view.display_password,
             stopped=self._view.stopped,
             autostart=self._view.autostart,
         )
 
     def progress(self) -> Progress:
-        return self._joint.now(asyncio.get_running_loop().time() - self._begin)
+        return self._progress.snapshot(asyncio.get_running_loop().time() - self._started_at)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Copied:
+class SyncResult:
     record: Record
     age: float
     """Seconds from its instant to its arrival."""
     seconds: float
     """From the begin of the copy to then."""
-    written: int
+    dirty_bytes: int
     progress: Progress
-    late: str | None
+    diverged_reason: str | None
     """Why the receiver has put it aside; None: it is the newest there."""
     retention_cost: RetentionCost | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
-class Reports:
-    begun: Callable[[View, Memory], None]
-    copied: Callable[[Copied], None]
-    held_up: Callable[[str, float], None]
+class SyncCallbacks:
+    on_start: Callable[[PointInTimeView, DigestCache], None]
+    on_complete: Callable[[SyncResult], None]
+    on_retry: Callable[[str, float], None]
     """Why, and in how many seconds it tries again."""
-    mismatch: Callable[[Mismatch], None] = lambda _: None
+    on_mismatch: Callable[[Mismatch], None] = lambda _: None
 
 
 @dataclass(frozen=True, kw_only=True)
-class Schedule:
+class SyncSchedule:
     """When the next copy is due, and what to say meanwhile. Times are seconds of one clock."""
 
-    every: float
+    interval: float
     failures: int = 0
     last_reason: str | None = None
     reported_at: float = 0.0
 
-    def copied(self, *, began: float, now: float) -> tuple[Schedule, float]:
+    def after_success(self, *, started_at: float, now: float) -> tuple[SyncSchedule, float]:
         """A copy that began then is complete. How long to wait for the next one."""
-        pause = max(LEAST_PAUSE_SECONDS, began + self.every - now)
-        return Schedule(every=self.every), pause
+        delay = max(MIN_DELAY_SECONDS, started_at + self.interval - now)
+        return SyncSchedule(interval=self.interval), delay
 
-    def held_up(self, why: str, *, now: float) -> tuple[Schedule, float, bool]:
+    def after_failure(self, reason: str, *, now: float) -> tuple[SyncSchedule, float, bool]:
         """There is no copy. How long to wait, and whether to say why."""
-        pause = min(self.every, FIRST_PAUSE_SECONDS * 2 ** min(self.failures, 20))
-        news = why != self.last_reason or now - self.reported_at >= SAY_AGAIN_SECONDS
+        delay = min(self.interval, INITIAL_BACKOFF_SECONDS * 2 ** min(self.failures, 20))
+        should_report = reason != self.last_reason or now - self.reported_at >= REPORT_INTERVAL_SECONDS
         after = replace(self, failures=self.failures + 1)
-        if news:
-            after = replace(after, last_reason=why, reported_at=now)
-        return after, pause, news
+        if should_report:
+            after = replace(after, last_reason=reason, reported_at=now)
+        return after, delay, should_report
 
 
 @dataclass
 class Protector:
     """One machine to one receiver. `memory` is the file in which it remembers between two copies."""
 
-    machine: RunningMachine
-    protection: Protection
+    source: ReplicationSource
+    settings: ReplicationSettings
     request: SendRequest
     dial: Dial
-    memory: Path
-    reports: Reports
+    digest_path: Path
+    callbacks: SyncCallbacks
     compare_all: bool = False
     """Whether to read all blocks, including those that changed block tracking reports as unchanged."""
     checked_blocks: int = 0
@@ -249,144 +256,148 @@ class Protector:
     def progress(self) -> Progress | None:
         return self._sender.progress() if self._sender else None
 
-    async def run(self, every: float) -> NoReturn:
+    async def run(self, interval: float) -> NoReturn:
         loop = asyncio.get_running_loop()
-        schedule = Schedule(every=every)
+        schedule = SyncSchedule(interval=interval)
         while True:
-            began = loop.time()
+            started_at = loop.time()
             try:
-                await self.copy()
-                schedule, pause = schedule.copied(began=began, now=loop.time())
-            except HINDRANCES as error:
-                schedule, pause, news = schedule.held_up(told(error), now=loop.time())
-                if news:
-                    self.reports.held_up(told(error), pause)
-            await asyncio.sleep(pause)
+                await self.sync()
+                schedule, delay = schedule.after_success(started_at=started_at, now=loop.time())
+            except SYNC_ERRORS as error:
+                schedule, delay, should_report = schedule.after_failure(error_message(error), now=loop.time())
+                if should_report:
+                    self.callbacks.on_retry(error_message(error), delay)
+            await asyncio.sleep(delay)
 
-    async def copy(self) -> Copied:
+    async def sync(self) -> SyncResult:
         """Make one recovery point. One of HINDRANCES where that can't be."""
         try:
-            return await self._copy()
+            return await self._connect_and_sync()
         except DwcpError as error:
             if error.code is ErrorCode.IO and not error.from_peer:
-                raise NotNowError(error.message) from error
+                raise RetryableError(error.message) from error
             raise
-        except MachineError:
+        except VmError:
             raise
         except OSError as error:
-            raise of_this_host(error) from error
+            raise from_os_error(error) from error
         except Exception as error:
             raise as_dwcp_error(error) from error
 
-    async def _copy(self) -> Copied:
-        began, line = time.monotonic(), ControlLine()
+    async def _connect_and_sync(self) -> SyncResult:
+        started_at, line = time.monotonic(), ControlConnectionCache()
         try:
             # The machine is left alone while nobody would take a copy.
-            known = await self._reach(line)
-            optional = known & (Capability.UUID | Capability.RETENTION)
-            request = replace(self.request, line=line, needs=self.request.needs | optional)
-            return await self._copy_by(request, began)
+            capabilities = await self._connect(line)
+            optional = capabilities & (Capability.UUID | Capability.RETENTION)
+            request = replace(self.request, connection_cache=line, needs=self.request.needs | optional)
+            return await self._sync_with_request(request, started_at)
         finally:
-            await line.shut()
+            await line.close()
 
-    async def _copy_by(self, request: SendRequest, began: float) -> Copied:
-        memory = await asyncio.to_thread(Memory.read, self.memory)
-        mark = f"{datetime.now(UTC):%Y%m%dT%H%M%S.%f}"
-        async with self.machine.view(mark, since=memory.mark) as view:
+    async def _sync_with_request(self, request: SendRequest, started_at: float) -> SyncResult:
+        cache = await asyncio.to_thread(DigestCache.read, self.digest_path)
+        checkpoint_id = f"{datetime.now(UTC):%Y%m%dT%H%M%S.%f}"
+        async with self.source.view(checkpoint_id, since=cache.checkpoint_id) as view:
             # Another machine may have taken the name.
-            memory = memory.of(view.uuid)
-            self.reports.begun(view, memory)
-            known, position = await self._trusted_digests(view, memory)
-            sender = self._sender = PointSender(view, self.protection, request, self.dial, known)
+            cache = cache.for_vm(view.uuid)
+            self.callbacks.on_start(view, cache)
+            known, position = await self._trusted_digests(view, cache)
+            sender = self._sender = PointSender(view, self.settings, request, self.dial, known)
             try:
-                record = await _unless_given_up(sender.run(), view)
+                record = await _run_unless_aborted(sender.run(), view)
                 age = (datetime.now(UTC) - record.instant).total_seconds()
-                seconds = time.monotonic() - began
+                seconds = time.monotonic() - started_at
             finally:
                 self._sender = None
                 # Without a new bitmap, the stored digests remain the base of the next sync.
                 if sender.known is not None and view.check_unchanged is None:
-                    Memory(mark=view.mark or mark, uuid=view.uuid, known=sender.known).write(self.memory)
+                    DigestCache(
+                        checkpoint_id=view.checkpoint_id or checkpoint_id, uuid=view.uuid, known=sender.known
+                    ).write(self.digest_path)
         position.write(self._position_file)
-        copied = Copied(
+        result = SyncResult(
             record=record,
             age=age,
             seconds=seconds,
-            written=sender.written,
+            dirty_bytes=sender.dirty_bytes,
             progress=sender.progress(),
-            late=sender.late,
+            diverged_reason=sender.diverged_reason,
             retention_cost=sender.retention_cost,
         )
-        self.reports.copied(copied)
-        return copied
+        self.callbacks.on_complete(result)
+        return result
 
     @property
     def _position_file(self) -> Path:
-        return companion_file(self.memory, "compared")
+        return companion_file(self.digest_path, "compared")
 
     def _count_checked(self, blocks: int) -> None:
         self.checked_blocks += blocks
 
-    async def _trusted_digests(self, view: View, memory: Memory) -> tuple[Known, Position]:
+    async def _trusted_digests(
+        self, view: PointInTimeView, cache: DigestCache
+    ) -> tuple[KnownDisks, Position]:
         """Check changed block tracking against the source. Returns the digests that this sync can rely on,
         and the position of the next check."""
         position = Position.read(self._position_file)
         if not self.compare_all:
-            interval = self.protection.every_seconds
+            interval = self.settings.every_seconds
             comparing = compare_slices(
                 view.disks,
-                memory.known,
+                cache.known,
                 position,
                 now=time.time(),
                 interval=interval,
                 on_progress=self._count_checked,
             )
-            position, mismatch = await _unless_given_up(comparing, view)
+            position, mismatch = await _run_unless_aborted(comparing, view)
             if mismatch is None:
-                return memory.known, position
+                return cache.known, position
             if view.check_unchanged is not None:
                 # A VM that has started in the meantime explains the difference.
                 await view.check_unchanged()
-            self.reports.mismatch(mismatch)
+            self.callbacks.on_mismatch(mismatch)
         # If this sync is killed, the next one must not rely on the digests either.
-        replace(memory, known={}).write(self.memory)
+        replace(cache, known={}).write(self.digest_path)
         return {}, position
 
-    async def _reach(self, line: ControlLine) -> Capability:
+    async def _connect(self, line: ControlConnectionCache) -> Capability:
         """What the receiver and this side can do."""
-        channel = await self.dial(SocketPlan())
+        channel = await self.dial(SocketOptions())
         try:
-            agreement = await greet(channel, self.request.offer, initiator=True)
+            agreement = await negotiate(channel, self.request.offer, initiator=True)
             if Capability.POINTS not in agreement.capabilities:
                 raise DwcpError(
                     ErrorCode.VERSION,
                     f"{self.request.peer} runs a version that cannot store recovery points; upgrade it",
                 )
-            line.keep(ControlConnection(channel, agreement, name=self.request.peer))
+            line.put(ControlConnection(channel, agreement, name=self.request.peer))
             return agreement.capabilities
         except BaseException:
             channel.close()
             raise
 
 
-def of_this_host(error: OSError) -> NotNowError:
-    return NotNowError(f"{error.filename or 'this host'}: {error.strerror or error}")
+def from_os_error(error: OSError) -> RetryableError:
+    return RetryableError(f"{error.filename or 'this host'}: {error.strerror or error}")
 
 
-def told(error: Exception) -> str:
+def error_message(error: Exception) -> str:
     """One of HINDRANCES in words."""
-    return error.told if isinstance(error, DwcpError) else str(error)
+    return error.display_message if isinstance(error, DwcpError) else str(error)
 
 
-async def _unless_given_up(work: Awaitable[T], view: View) -> T:
-    sending = asyncio.ensure_future(work)
-    watching = asyncio.ensure_future(view.given_up())
+async def _run_unless_aborted(work: Awaitable[T], view: PointInTimeView) -> T:
+    work_task = asyncio.ensure_future(work)
+    abort_task = asyncio.ensure_future(view.wait_for_abort())
     try:
-        await asyncio.wait({sending, watching}, return_when=asyncio.FIRST_COMPLETED)
-        if not sending.done():
-            raise NotNowError(watching.result())
-        return sending.result()
+        await asyncio.wait({work_task, abort_task}, return_when=asyncio.FIRST_COMPLETED)
+        if not work_task.done():
+            raise RetryableError(abort_task.result())
+        return work_task.result()
     finally:
-        for each in (sending, watching):
-            each.cancel()
-        await asyncio.wait({sending, watching})
+        for task in (work_task, abort_task):
+            task.cancel()
+        await asyncio.wait({work_task, abort_task})

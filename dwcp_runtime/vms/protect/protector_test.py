@@ -12,30 +12,41 @@ from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.errors import NotNowError
+from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.protect.nbd import ALLOCATION, DIRTY, Extent, NbdError
-from dwcp_runtime.vms.protect.point_in_time import Kept, View, ViewedDisk
-from dwcp_runtime.vms.protect.protector import SAY_AGAIN_SECONDS, Protection, Protector, Reports, Schedule
+from dwcp_runtime.vms.protect.point_in_time import DiskView, FirmwareState, PointInTimeView
+from dwcp_runtime.vms.protect.protector import (
+    REPORT_INTERVAL_SECONDS,
+    Protector,
+    ReplicationSettings,
+    SyncCallbacks,
+    SyncSchedule,
+)
 from dwcp_runtime.vms.recovery_points import state_files
-from dwcp_runtime.vms.recovery_points.store_layout import POINTS, RECORD, newest, points
-from dwcp_runtime.vms.recovery_points.stored_vms import take_over
+from dwcp_runtime.vms.recovery_points.store_layout import (
+    POINTS_DIR,
+    RECORD_FILE,
+    find_newest_point,
+    list_points,
+)
+from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover
 from tests.fakes.transfer_ends import random_bytes, receiving
 
 BLOCKS = 20
 CHANGES = "changes"
 
 
-class Shown:
+class FakeDiskReader:
     """A disk as it was, in the place of a connection to QEMU."""
 
-    def __init__(self, machine, content, written):
-        self.machine, self.content, self.written = machine, content, written
+    def __init__(self, vm, content, written):
+        self.vm, self.content, self.written = vm, content, written
         self.size = len(content)
 
     def read(self, offset, into):
-        if offset // MIN_BLOCK == self.machine.breaks_at:
+        if offset // MIN_BLOCK == self.vm.failing_block:
             raise NbdError("the scratch file is full")
-        self.machine.were_read.add(offset // MIN_BLOCK)
+        self.vm.blocks_read.add(offset // MIN_BLOCK)
         into[:] = self.content[offset : offset + len(into)]
 
     def status(self, context, start, length):
@@ -46,59 +57,61 @@ class Shown:
                 yield Extent(block * MIN_BLOCK, min(MIN_BLOCK, self.size - block * MIN_BLOCK), DIRTY)
 
 
-class Machine:
+class FakeVm:
     """Disks of random bytes, and lists of what was written since each mark."""
 
     def __init__(self, uuid=None, **disks):
         self.uuid = uuid
         self.disks = {name: bytearray(random_bytes(size)) for name, size in disks.items()}
-        self.marks = {}
-        self.were_read = set()
-        self.views = 0
-        self.breaks_at = None
+        self.bitmaps = {}
+        self.blocks_read = set()
+        self.view_count = 0
+        self.failing_block = None
         self.off = False
-        self.kept = Kept()
+        self.firmware_state = FirmwareState()
 
     def write(self, disk, block):
         self.disks[disk][block * MIN_BLOCK] ^= 1
-        for written in self.marks.values():
+        for written in self.bitmaps.values():
             written.setdefault(disk, set()).add(block)
 
     @asynccontextmanager
-    async def view(self, mark, *, since):
+    async def view(self, checkpoint_id, *, since):
         if self.off:
-            raise NotNowError("the machine is off")
-        self.views += 1
-        self.were_read = set()
-        known = self.marks.get(since)
-        self.marks = {mark: {}} | ({since: known} if known is not None else {})
-        shown = [
-            ViewedDisk(
+            raise RetryableError("the machine is off")
+        self.view_count += 1
+        self.blocks_read = set()
+        known = self.bitmaps.get(since)
+        self.bitmaps = {checkpoint_id: {}} | ({since: known} if known is not None else {})
+        disk_views = [
+            DiskView(
                 name=name,
-                connections=(Shown(self, bytes(content), (known or {}).get(name, set())),),
-                changes=CHANGES if known is not None else None,
+                connections=(FakeDiskReader(self, bytes(content), (known or {}).get(name, set())),),
+                dirty_context=CHANGES if known is not None else None,
             )
             for name, content in self.disks.items()
         ]
-        yield View(
+        yield PointInTimeView(
             uuid=self.uuid,
-            instant=datetime.now(UTC),
-            disks=tuple(shown),
+            timestamp=datetime.now(UTC),
+            disks=tuple(disk_views),
             hypervisor="qemu",
             definition="[]",
-            not_frozen_why=None,
-            given_up=asyncio.Event().wait,
-            kept=self.kept,
+            not_frozen_reason=None,
+            wait_for_abort=asyncio.Event().wait,
+            firmware_state=self.firmware_state,
         )
 
 
-QUIET = Reports(begun=lambda view, memory: None, copied=lambda copied: None, held_up=lambda why, pause: None)
+QUIET = SyncCallbacks(
+    on_start=lambda view, memory: None, on_complete=lambda result: None, on_retry=lambda reason, delay: None
+)
 
 
-def protector(machine, ends, tmp_path, *, vm="web-1", keep=3, reports=QUIET, dial=None, **request):
+def make_protector(source, ends, tmp_path, *, vm="web-1", keep=3, reports=QUIET, dial=None, **request):
     return Protector(
-        machine,
-        Protection(vm=vm, host="kvm-1", every_seconds=60, keep=keep),
+        source,
+        ReplicationSettings(vm=vm, host="kvm-1", every_seconds=60, keep=keep),
         SendRequest(
             **{
                 "name": "web-1",
@@ -111,215 +124,218 @@ def protector(machine, ends, tmp_path, *, vm="web-1", keep=3, reports=QUIET, dia
             }
         ),
         dial=dial or ends.dial,
-        memory=tmp_path / "memory",
-        reports=reports,
+        digest_path=tmp_path / "memory",
+        callbacks=reports,
     )
 
 
-async def copy(machine, ends, tmp_path, **how):
+async def sync_and_verify(vm, ends, tmp_path, **options):
     """One whole copy, which has what the disks have."""
-    copied = await protector(machine, ends, tmp_path, **how).copy()
-    for disk, content in machine.disks.items():
-        assert newest(ends.folder, "web-1").disk(disk).read_bytes() == content
-    return copied
+    result = await make_protector(vm, ends, tmp_path, **options).sync()
+    for disk, content in vm.disks.items():
+        assert find_newest_point(ends.directory, "web-1").disk(disk).read_bytes() == content
+    return result
 
 
-async def test_what_the_machine_keeps_beside_its_disks_arrives_with_them(ends, tmp_path):
-    machine = Machine(vda=MIN_BLOCK)
-    machine.kept = Kept(contents={"tpm": b"a key", "nvram": bytes(540_672)})
-    await copy(machine, ends, tmp_path)
-    found = newest(ends.folder, "web-1")
-    text = found.path / RECORD
-    assert text.stat().st_mode & 0o777 == 0o600
+async def test_firmware_state_is_replicated_with_disks_in_private_record(ends, tmp_path):
+    vm = FakeVm(vda=MIN_BLOCK)
+    vm.firmware_state = FirmwareState(contents={"tpm": b"a key", "nvram": bytes(540_672)})
+    await sync_and_verify(vm, ends, tmp_path)
+    point = find_newest_point(ends.directory, "web-1")
+    record_file = point.path / RECORD_FILE
+    assert record_file.stat().st_mode & 0o777 == 0o600
     assert {
-        each.name: state_files.content(text.read_bytes(), each) for each in found.record.state
-    } == machine.kept.contents
+        each.name: state_files.extract_state_file(record_file.read_bytes(), each)
+        for each in point.record.state
+    } == vm.firmware_state.contents
 
 
-async def test_after_the_first_copy_only_what_was_written_is_read(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK + 5, vdb=MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    assert machine.were_read == set(range(BLOCKS + 1))
-    machine.write("vda", 7)
-    machine.write("vda", BLOCKS)
+async def test_incremental_sync_reads_only_dirty_blocks(ends, tmp_path):
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK + 5, vdb=MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    assert vm.blocks_read == set(range(BLOCKS + 1))
+    vm.write("vda", 7)
+    vm.write("vda", BLOCKS)
     # What is remembered outlives the process.
-    copied = await copy(machine, ends, tmp_path)
+    result = await sync_and_verify(vm, ends, tmp_path)
     # Block 0 is the slice that checks changed block tracking.
-    assert machine.were_read == {0, 7, BLOCKS}
-    assert copied.written == MIN_BLOCK + 5
+    assert vm.blocks_read == {0, 7, BLOCKS}
+    assert result.dirty_bytes == MIN_BLOCK + 5
 
 
-async def test_a_machine_that_took_the_name_of_another_one_has_nothing_from_its_memory(tmp_path):
+async def test_digest_cache_is_ignored_for_new_vm_with_same_name(tmp_path):
     async with receiving(tmp_path / "there", offer=Offer(capabilities=ALL & ~Capability.UUID)) as ends:
-        old = Machine(uuid="5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11", vda=BLOCKS * MIN_BLOCK)
-        await copy(old, ends, tmp_path)
+        old = FakeVm(uuid="5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11", vda=BLOCKS * MIN_BLOCK)
+        await sync_and_verify(old, ends, tmp_path)
         # Its disk was made of the other one's, with the list of changes that is on it.
-        new = Machine(uuid="c7a6b1f2-93d4-4f58-8f0e-6f1b7a2e9d04")
-        new.disks, new.marks = {"vda": bytearray(random_bytes(BLOCKS * MIN_BLOCK, seed=2))}, old.marks
-        await copy(new, ends, tmp_path)
+        new = FakeVm(uuid="c7a6b1f2-93d4-4f58-8f0e-6f1b7a2e9d04")
+        new.disks, new.bitmaps = {"vda": bytearray(random_bytes(BLOCKS * MIN_BLOCK, seed=2))}, old.bitmaps
+        await sync_and_verify(new, ends, tmp_path)
 
 
-async def test_when_the_list_of_changes_is_lost_all_is_compared_and_little_sent(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    machine.marks = {}
-    machine.write("vda", 3)
-    copied = await copy(machine, ends, tmp_path)
-    assert machine.were_read == set(range(BLOCKS))
-    assert copied.progress.wire < 2 * MIN_BLOCK
+async def test_lost_dirty_bitmap_compares_all_blocks_but_sends_only_changes(ends, tmp_path):
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.bitmaps = {}
+    vm.write("vda", 3)
+    result = await sync_and_verify(vm, ends, tmp_path)
+    assert vm.blocks_read == set(range(BLOCKS))
+    assert result.progress.wire < 2 * MIN_BLOCK
 
 
-async def test_what_a_broken_copy_has_read_is_not_read_again(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    machine.breaks_at = BLOCKS - 1
-    with pytest.raises(NotNowError, match="the scratch file is full"):
-        await copy(machine, ends, tmp_path)
-    assert newest(ends.folder, "web-1") is None
-    machine.breaks_at = None
-    machine.write("vda", 2)
-    await copy(machine, ends, tmp_path)
-    assert {2, BLOCKS - 1} <= machine.were_read
-    assert len(machine.were_read) < BLOCKS
+async def test_failed_sync_resumes_without_rereading_blocks(ends, tmp_path):
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    vm.failing_block = BLOCKS - 1
+    with pytest.raises(RetryableError, match="the scratch file is full"):
+        await sync_and_verify(vm, ends, tmp_path)
+    assert find_newest_point(ends.directory, "web-1") is None
+    vm.failing_block = None
+    vm.write("vda", 2)
+    await sync_and_verify(vm, ends, tmp_path)
+    assert {2, BLOCKS - 1} <= vm.blocks_read
+    assert len(vm.blocks_read) < BLOCKS
 
 
-async def test_a_disk_that_came_since_is_in_the_next_copy(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    machine.disks["vdb"] = bytearray(random_bytes(3 * MIN_BLOCK, seed=5))
-    await copy(machine, ends, tmp_path)
+async def test_newly_attached_disk_is_included_in_next_sync(ends, tmp_path):
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.disks["vdb"] = bytearray(random_bytes(3 * MIN_BLOCK, seed=5))
+    await sync_and_verify(vm, ends, tmp_path)
 
 
-async def test_a_machine_is_left_alone_while_nobody_would_take_a_copy(tmp_path):
-    async def nobody(plan):
+async def test_no_view_is_opened_while_receiver_is_unreachable_or_too_old(tmp_path):
+    async def refuse(plan):
         raise DwcpError(ErrorCode.CLOSED, "nobody listens there")
 
     old = Offer(capabilities=ALL & ~Capability.POINTS)
     async with receiving(tmp_path / "there", offer=old) as ends:
-        machine = Machine(vda=MIN_BLOCK)
+        vm = FakeVm(vda=MIN_BLOCK)
         with pytest.raises(DwcpError, match="cannot store recovery points; upgrade it"):
-            await copy(machine, ends, tmp_path)
+            await sync_and_verify(vm, ends, tmp_path)
         with pytest.raises(DwcpError, match="nobody listens there"):
-            await copy(machine, ends, tmp_path, dial=nobody)
-        assert machine.views == 0
+            await sync_and_verify(vm, ends, tmp_path, dial=refuse)
+        assert vm.view_count == 0
 
 
-async def test_it_waits_for_a_machine_that_is_off_and_says_so_once(ends, tmp_path, monkeypatch):
-    monkeypatch.setattr("dwcp_runtime.vms.protect.protector.FIRST_PAUSE_SECONDS", 0.01)
-    monkeypatch.setattr("dwcp_runtime.vms.protect.protector.LEAST_PAUSE_SECONDS", 0.01)
-    machine, copied, held_up = Machine(vda=MIN_BLOCK), [], []
-    reports = replace(QUIET, copied=copied.append, held_up=lambda why, pause: held_up.append(why))
-    machine.off = True
-    running = asyncio.ensure_future(protector(machine, ends, tmp_path, reports=reports).run(0.05))
+async def test_run_retries_while_vm_is_off_and_reports_it_once(ends, tmp_path, monkeypatch):
+    monkeypatch.setattr("dwcp_runtime.vms.protect.protector.INITIAL_BACKOFF_SECONDS", 0.01)
+    monkeypatch.setattr("dwcp_runtime.vms.protect.protector.MIN_DELAY_SECONDS", 0.01)
+    vm, results, retries = FakeVm(vda=MIN_BLOCK), [], []
+    reports = replace(
+        QUIET, on_complete=results.append, on_retry=lambda reason, delay: retries.append(reason)
+    )
+    vm.off = True
+    running = asyncio.ensure_future(make_protector(vm, ends, tmp_path, reports=reports).run(0.05))
     await asyncio.sleep(0.3)
-    machine.off = False
-    while len(copied) < 2:
+    vm.off = False
+    while len(results) < 2:
         await asyncio.sleep(0.01)
     running.cancel()
     with suppress(asyncio.CancelledError):
         await running
-    assert held_up == ["the machine is off"]
+    assert retries == ["the machine is off"]
 
 
 @pytest.mark.slow
-async def test_a_copy_of_which_little_changed_needs_one_connection_and_no_list_of_blocks(ends, tmp_path):
+async def test_small_incremental_sync_uses_one_connection_and_no_block_list(ends, tmp_path):
     dialled = []
 
-    async def counted(plan):
+    async def counting_dial(plan):
         dialled.append(await ends.dial(plan))
         return dialled[-1]
 
-    machine = Machine(vda=200 * MIN_BLOCK + 5)
-    await copy(machine, ends, tmp_path, dial=counted)
+    vm = FakeVm(vda=200 * MIN_BLOCK + 5)
+    await sync_and_verify(vm, ends, tmp_path, dial=counting_dial)
     dialled.clear()
-    machine.write("vda", 7)
-    await copy(machine, ends, tmp_path, dial=counted)
+    vm.write("vda", 7)
+    await sync_and_verify(vm, ends, tmp_path, dial=counting_dial)
     (only,) = dialled
     # A list of 200 blocks alone has 4800 bytes.
     assert only.bytes_in < 2000
 
 
-async def test_a_receiver_that_lost_its_copies_gets_all_of_the_machine_again(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK, vdb=MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    shutil.rmtree(ends.folder / POINTS)
-    machine.write("vda", 7)
-    await copy(machine, ends, tmp_path)
+async def test_receiver_that_lost_its_recovery_points_gets_full_sync(ends, tmp_path):
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK, vdb=MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    shutil.rmtree(ends.directory / POINTS_DIR)
+    vm.write("vda", 7)
+    await sync_and_verify(vm, ends, tmp_path)
 
 
-async def test_a_receiver_that_missed_a_copy_gets_what_changed_since_the_one_that_it_has(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    machine.write("vda", 7)
-    machine.write("vda", 8)
-    machine.breaks_at = 8
-    with pytest.raises(NotNowError):
-        await copy(machine, ends, tmp_path)
-    machine.breaks_at = None
-    machine.write("vda", 9)
-    await copy(machine, ends, tmp_path)
+async def test_sync_after_failed_sync_includes_all_changes_since_last_recovery_point(ends, tmp_path):
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.write("vda", 7)
+    vm.write("vda", 8)
+    vm.failing_block = 8
+    with pytest.raises(RetryableError):
+        await sync_and_verify(vm, ends, tmp_path)
+    vm.failing_block = None
+    vm.write("vda", 9)
+    await sync_and_verify(vm, ends, tmp_path)
 
 
-async def test_a_view_that_takes_long_costs_a_connection_and_no_copy(ends, tmp_path, monkeypatch):
-    monkeypatch.setattr(connections, "FRESH_SECONDS", 0.0)
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    machine.write("vda", 7)
-    await copy(machine, ends, tmp_path)
+async def test_sync_succeeds_when_control_connection_goes_stale_during_slow_view(ends, tmp_path, monkeypatch):
+    monkeypatch.setattr(connections, "MAX_IDLE_SECONDS", 0.0)
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.write("vda", 7)
+    await sync_and_verify(vm, ends, tmp_path)
 
 
-async def test_of_a_block_only_the_page_is_sent_that_changed(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK + 5)
-    how = {"level": 3, "block_size": 4 * MIN_BLOCK}
-    await copy(machine, ends, tmp_path, **how)
+async def test_only_changed_pages_of_a_block_are_sent(ends, tmp_path):
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK + 5)
+    options = {"level": 3, "block_size": 4 * MIN_BLOCK}
+    await sync_and_verify(vm, ends, tmp_path, **options)
     for block in (5, 7, 8, BLOCKS - 1, BLOCKS):
-        machine.write("vda", block)
-    copied = await copy(machine, ends, tmp_path, **how)
-    assert 4 * PAGE < copied.progress.wire < 5 * PAGE
-    assert copied.progress.encoding_failures == 0
+        vm.write("vda", block)
+    result = await sync_and_verify(vm, ends, tmp_path, **options)
+    assert 4 * PAGE < result.progress.wire < 5 * PAGE
+    assert result.progress.encoding_failures == 0
 
 
-@pytest.mark.parametrize(("took", "pause"), [(4, 56), (59.5, 1), (600, 1)])
-def test_copies_begin_in_equal_steps_and_never_overlap(took, pause):
-    _, found = Schedule(every=60).copied(began=100, now=100 + took)
-    assert found == pause
+@pytest.mark.parametrize(("duration", "delay"), [(4, 56), (59.5, 1), (600, 1)])
+def test_syncs_start_at_fixed_interval_and_never_overlap(duration, delay):
+    _, actual = SyncSchedule(interval=60).after_success(started_at=100, now=100 + duration)
+    assert actual == delay
 
 
-def test_after_failures_it_waits_longer_and_never_longer_than_between_two_copies():
-    schedule, pauses = Schedule(every=60), []
+def test_backoff_doubles_up_to_replication_interval():
+    schedule, delays = SyncSchedule(interval=60), []
     for _ in range(6):
-        schedule, pause, _ = schedule.held_up("off", now=0)
-        pauses.append(pause)
-    assert pauses == [5, 10, 20, 40, 60, 60]
+        schedule, delay, _ = schedule.after_failure("off", now=0)
+        delays.append(delay)
+    assert delays == [5, 10, 20, 40, 60, 60]
 
 
-def test_what_holds_a_copy_up_is_said_once_until_it_changes_or_an_hour_is_over():
-    schedule, said = Schedule(every=60), []
-    for why, now in [
+def test_failure_is_reported_again_only_when_it_changes_or_after_an_hour():
+    schedule, reported = SyncSchedule(interval=60), []
+    for reason, now in [
         ("off", 0),
         ("off", 60),
         ("full", 120),
         ("full", 180),
-        ("full", 120 + SAY_AGAIN_SECONDS),
+        ("full", 120 + REPORT_INTERVAL_SECONDS),
     ]:
-        schedule, _, news = schedule.held_up(why, now=now)
-        said.append(news)
-    assert said == [True, False, True, False, True]
+        schedule, _, should_report = schedule.after_failure(reason, now=now)
+        reported.append(should_report)
+    assert reported == [True, False, True, False, True]
 
 
-def test_a_copy_ends_what_was_held_up():
-    schedule, _, _ = Schedule(every=60).held_up("off", now=0)
-    schedule, _ = schedule.copied(began=5, now=6)
-    _, pause, news = schedule.held_up("off", now=70)
-    assert (pause, news) == (5, True)
+def test_successful_sync_resets_backoff_and_reporting():
+    schedule, _, _ = SyncSchedule(interval=60).after_failure("off", now=0)
+    schedule, _ = schedule.after_success(started_at=5, now=6)
+    _, delay, should_report = schedule.after_failure("off", now=70)
+    assert (delay, should_report) == (5, True)
 
 
-async def test_a_host_hears_that_its_copy_is_not_the_newest_there(tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
+async def test_sync_after_failover_is_reported_as_diverged(tmp_path):
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
     async with receiving(tmp_path / "store") as ends:
-        assert (await copy(machine, ends, tmp_path)).late is None
-        take_over(ends.folder, "web-1", by="ann", point=None, now=datetime.now(UTC))
-        assert "has failed over" in (await protector(machine, ends, tmp_path).copy()).late
+        assert (await sync_and_verify(vm, ends, tmp_path)).diverged_reason is None
+        commit_failover(ends.directory, "web-1", by="ann", point=None, now=datetime.now(UTC))
+        assert "has failed over" in (await make_protector(vm, ends, tmp_path).sync()).diverged_reason
         # A peer without the word for it isn't told, and its copy is there all the same.
         offer = Offer(capabilities=ALL & ~Capability.BUNDLES)
-        assert (await protector(machine, ends, tmp_path, offer=offer).copy()).late is None
-        assert [each.late for each in points(ends.folder, "web-1")] == [False, True, True]
+        assert (await make_protector(vm, ends, tmp_path, offer=offer).sync()).diverged_reason is None
+        assert [each.diverged for each in list_points(ends.directory, "web-1")] == [False, True, True]

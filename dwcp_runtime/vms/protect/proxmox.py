@@ -19,117 +19,117 @@ from pathlib import Path
 from typing import IO, Final
 
 from dwcp_runtime.vms import qemu_options
-from dwcp_runtime.vms.errors import AwayError, BusyError, NeverError, NotNowError
-from dwcp_runtime.vms.protect.point_in_time import View
-from dwcp_runtime.vms.protect.qemu import QemuMachine
+from dwcp_runtime.vms.errors import PermanentError, RetryableError, VmBusyError, VmUnavailableError
+from dwcp_runtime.vms.protect.point_in_time import PointInTimeView
+from dwcp_runtime.vms.protect.qemu import QemuVm
 from dwcp_runtime.vms.recovery_points import proxmox_config
 
 ROOT: Final = Path(os.environ.get("DWCP_PROXMOX_ROOT", "/"))
 """Tests have a host of their own below another folder."""
 
-_MACHINES: Final = "etc/pve/qemu-server"
+_CONFIG_DIR: Final = "etc/pve/qemu-server"
 """Configurations of the machines of this node. One that moves away takes its own along."""
-_LOCKS: Final = "var/lock/qemu-server"
-_RUNNING: Final = "var/run/qemu-server"
+_LOCK_DIR: Final = "var/lock/qemu-server"
+_RUN_DIR: Final = "var/run/qemu-server"
 
-WANTED_SECONDS: Final = 0.5
+LOCK_POLL_INTERVAL_SECONDS: Final = 0.5
 """From one look at who waits for the lock to the next. Proxmox gives up after 10."""
 
 
-def is_here() -> bool:
+def is_proxmox_host() -> bool:
     return (ROOT / "etc/pve").is_dir()
 
 
-class ProxmoxMachine:
-    """The one with this number. `key`, `scratch` and `without` are those of `QemuMachine`."""
+class ProxmoxVm:
+    """The one with this number. `key`, `scratch` and `without` are those of `QemuVm`."""
 
-    def __init__(self, number: str, *, key: str, scratch: Path, without: Sequence[str] = ()) -> None:
-        self._number = number
+    def __init__(self, vmid: str, *, key: str, scratch: Path, excluded_disks: Sequence[str] = ()) -> None:
+        self._vmid = vmid
         self._key = key
         self._scratch = scratch
-        self._without = without
+        self._excluded_disks = excluded_disks
 
     @asynccontextmanager
-    async def view(self, mark: str, *, since: str | None) -> AsyncIterator[View]:
-        if not self._number.isdecimal():
-            raise NeverError(
-                f"{self._number!r} is not a valid Proxmox VE VM ID; expected a number, for example 101"
+    async def view(self, checkpoint_id: str, *, since: str | None) -> AsyncIterator[PointInTimeView]:
+        if not self._vmid.isdecimal():
+            raise PermanentError(
+                f"{self._vmid!r} is not a valid Proxmox VE VM ID; expected a number, for example 101"
             )
-        with _locked(self._number) as lock:
-            text = _configuration(self._number)
+        with _locked(self._vmid) as lock:
+            text = _read_config(self._vmid)
             options = proxmox_config.options(text)
-            if why := options.get("lock"):
-                raise NotNowError(f"Proxmox VE has locked the VM: {why}")
-            uuid = proxmox_config.identity(self._number, text)
+            if reason := options.get("lock"):
+                raise RetryableError(f"Proxmox VE has locked the VM: {reason}")
+            uuid = proxmox_config.identity(self._vmid, text)
             if uuid is None:
-                raise NeverError(
+                raise PermanentError(
                     "the VM has no UUID, so it cannot be distinguished from a later VM with the same ID. "
-                    f"Run `qm set {self._number} --vmgenid 1`, then stop and start the VM"
+                    f"Run `qm set {self._vmid} --vmgenid 1`, then stop and start the VM"
                 )
-            machine = QemuMachine(
-                path=ROOT / _RUNNING / f"{self._number}.qmp",
+            qemu_vm = QemuVm(
+                path=ROOT / _RUN_DIR / f"{self._vmid}.qmp",
                 key=self._key,
                 scratch=self._scratch,
                 lock=lock.fileno(),
-                without=self._without,
-                unfrozen_why=None
+                excluded_disks=self._excluded_disks,
+                no_freeze_reason=None
                 if proxmox_config.may_freeze(options)
                 else "the VM's `agent` option disables freezing",
             )
-            async with machine.view(mark, since=since) as view:
+            async with qemu_vm.view(checkpoint_id, since=since) as view:
                 yield replace(
                     view,
                     uuid=uuid,
                     hypervisor="proxmox",
                     definition=without_passwords(text),
-                    given_up=lambda: _given_up(view, lock),
+                    wait_for_abort=lambda: _wait_for_abort(view, lock),
                     # Proxmox makes one whenever somebody looks.
                     display_password=False,
                 )
 
 
-def vms() -> Iterator[tuple[str, str, bool]]:
+def list_vms() -> Iterator[tuple[str, str, bool]]:
     """The ID and UUID of each VM on this host, and whether it is running."""
-    for path in (ROOT / _MACHINES).glob("*.conf"):
+    for path in (ROOT / _CONFIG_DIR).glob("*.conf"):
         # One may go meanwhile.
         with suppress(OSError):
             uuid = proxmox_config.identity(path.stem, path.read_text(errors="replace"))
             yield path.stem, uuid or "", _is_running(path.stem)
 
 
-def _is_running(number: str) -> bool:
+def _is_running(vmid: str) -> bool:
     try:
-        return (Path("/proc") / (ROOT / _RUNNING / f"{number}.pid").read_text().strip()).exists()
+        return (Path("/proc") / (ROOT / _RUN_DIR / f"{vmid}.pid").read_text().strip()).exists()
     except OSError:
         return False
 
 
-def _configuration(number: str) -> str:
+def _read_config(vmid: str) -> str:
     try:
-        return (ROOT / _MACHINES / f"{number}.conf").read_text(errors="replace")
+        return (ROOT / _CONFIG_DIR / f"{vmid}.conf").read_text(errors="replace")
     except FileNotFoundError:
-        raise AwayError(f"this host has no VM {number}") from None
+        raise VmUnavailableError(f"this host has no VM {vmid}") from None
 
 
 def without_passwords(text: str) -> str:
     """What a copy has of a configuration."""
     lines = []
-    for line in proxmox_config.first_part(text).splitlines():
+    for line in proxmox_config.strip_sections(text).splitlines():
         name, _, value = line.partition(":")
         if name == "args":
-            line = f"args: {shlex.join(qemu_options.without(proxmox_config.words(value)))}"
+            line = f"args: {shlex.join(qemu_options.strip_passwords(proxmox_config.split_args(value)))}"
         if name != "cipassword":
             lines.append(f"{line}\n")
     return "".join(lines)
 
 
 @contextmanager
-def _locked(number: str) -> Iterator[IO[str]]:
-    with (ROOT / _LOCKS / f"lock-{number}.conf").open("a") as file:
+def _locked(vmid: str) -> Iterator[IO[str]]:
+    with (ROOT / _LOCK_DIR / f"lock-{vmid}.conf").open("a") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise BusyError("Proxmox VE is running an operation on the VM") from None
+            raise VmBusyError("Proxmox VE is running an operation on the VM") from None
         try:
             yield file
         finally:
@@ -137,19 +137,19 @@ def _locked(number: str) -> Iterator[IO[str]]:
             fcntl.flock(file, fcntl.LOCK_UN)
 
 
-async def _given_up(view: View, lock: IO[str]) -> str:
-    other = asyncio.ensure_future(view.given_up())
+async def _wait_for_abort(view: PointInTimeView, lock: IO[str]) -> str:
+    view_aborted = asyncio.ensure_future(view.wait_for_abort())
     try:
-        while not other.done():
-            if is_wanted(os.fstat(lock.fileno()), Path("/proc/locks").read_text()):
+        while not view_aborted.done():
+            if has_lock_waiter(os.fstat(lock.fileno()), Path("/proc/locks").read_text()):
                 return "Proxmox VE is waiting to run an operation on the VM"
-            await asyncio.wait({other}, timeout=WANTED_SECONDS)
-        return other.result()
+            await asyncio.wait({view_aborted}, timeout=LOCK_POLL_INTERVAL_SECONDS)
+        return view_aborted.result()
     finally:
-        other.cancel()
+        view_aborted.cancel()
 
 
-def is_wanted(file: os.stat_result, locks: str) -> bool:
+def has_lock_waiter(file: os.stat_result, locks: str) -> bool:
     """Whether somebody waits for a lock on the file, by what proc_locks(5) tells."""
     device = f"{os.major(file.st_dev):02x}:{os.minor(file.st_dev):02x}"
     return re.search(rf"^\d+: +-> .* {device}:{file.st_ino} ", locks, re.MULTILINE) is not None

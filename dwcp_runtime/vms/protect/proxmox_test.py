@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from dwcp_runtime.vms.errors import AwayError, NeverError, NotNowError
+from dwcp_runtime.vms.errors import PermanentError, RetryableError, VmUnavailableError
 from dwcp_runtime.vms.protect import discovery, proxmox
-from dwcp_runtime.vms.protect.proxmox import ProxmoxMachine, is_wanted, without_passwords
+from dwcp_runtime.vms.protect.proxmox import ProxmoxVm, has_lock_waiter, without_passwords
 
 UUID = "uuid=5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11"
 
-WAITS = "import fcntl, sys; fcntl.flock(open(sys.argv[1]), fcntl.LOCK_EX)"
+LOCK_WAITER_SCRIPT = "import fcntl, sys; fcntl.flock(open(sys.argv[1]), fcntl.LOCK_EX)"
 
 
 @pytest.fixture
@@ -25,74 +25,74 @@ def host(tmp_path, monkeypatch):
     return tmp_path
 
 
-def configured(host, number, *lines):
-    (host / f"etc/pve/qemu-server/{number}.conf").write_text("\n".join([f"smbios1: {UUID}", *lines, ""]))
+def write_config(host, vmid, *lines):
+    (host / f"etc/pve/qemu-server/{vmid}.conf").write_text("\n".join([f"smbios1: {UUID}", *lines, ""]))
 
 
-async def why_not(host, number="101"):
-    async with ProxmoxMachine(number, key="k", scratch=host).view("mark", since=None):
+async def open_view(host, vmid="101"):
+    async with ProxmoxVm(vmid, key="k", scratch=host).view("mark", since=None):
         pass
 
 
-async def test_a_machine_is_left_alone_while_proxmox_works_with_it(host):
-    configured(host, 101)
+async def test_view_is_refused_while_proxmox_has_vm_locked(host):
+    write_config(host, 101)
     with (host / "var/lock/qemu-server/lock-101.conf").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        with pytest.raises(NotNowError, match="is running an operation on the VM"):
-            await why_not(host)
-    configured(host, 101, "lock: backup")
-    with pytest.raises(NotNowError, match="has locked the VM: backup"):
-        await why_not(host)
+        with pytest.raises(RetryableError, match="is running an operation on the VM"):
+            await open_view(host)
+    write_config(host, 101, "lock: backup")
+    with pytest.raises(RetryableError, match="has locked the VM: backup"):
+        await open_view(host)
 
 
-async def test_a_machine_that_is_off_or_elsewhere_is_away(host):
-    with pytest.raises(AwayError, match="this host has no VM 101"):
-        await why_not(host)
-    configured(host, 101)
-    with pytest.raises(AwayError, match="the VM is not running"):
-        await why_not(host)
+async def test_missing_or_stopped_vm_is_reported_as_unavailable(host):
+    with pytest.raises(VmUnavailableError, match="this host has no VM 101"):
+        await open_view(host)
+    write_config(host, 101)
+    with pytest.raises(VmUnavailableError, match="the VM is not running"):
+        await open_view(host)
 
 
-async def test_a_machine_that_can_t_be_copied_is_told_what_to_change(host):
-    with pytest.raises(NeverError, match="'web-1' is not a valid Proxmox VE VM ID; expected a number"):
-        await why_not(host, "web-1")
+async def test_invalid_vmid_or_missing_uuid_error_explains_the_fix(host):
+    with pytest.raises(PermanentError, match="'web-1' is not a valid Proxmox VE VM ID; expected a number"):
+        await open_view(host, "web-1")
     (host / "etc/pve/qemu-server/101.conf").write_text("memory: 512\n")
-    with pytest.raises(NeverError, match="qm set 101 --vmgenid 1"):
-        await why_not(host)
+    with pytest.raises(PermanentError, match="qm set 101 --vmgenid 1"):
+        await open_view(host)
 
 
-async def test_it_is_seen_that_somebody_waits_for_the_lock_of_a_machine(tmp_path):
+async def test_lock_waiter_is_detected_only_for_its_own_file(tmp_path):
     files = [(tmp_path / name).open("w") for name in ("lock-101.conf", "lock-102.conf")]
     for each in files:
         fcntl.flock(each, fcntl.LOCK_EX)
 
-    def wanted():
+    def waiters():
         locks = Path("/proc/locks").read_text()
-        return [is_wanted(os.fstat(each.fileno()), locks) for each in files]
+        return [has_lock_waiter(os.fstat(each.fileno()), locks) for each in files]
 
-    assert wanted() == [False, False]
-    waiting = subprocess.Popen([sys.executable, "-c", WAITS, files[0].name])
+    assert waiters() == [False, False]
+    waiting = subprocess.Popen([sys.executable, "-c", LOCK_WAITER_SCRIPT, files[0].name])
     async with asyncio.timeout(60):
-        while not any(wanted()):
+        while not any(waiters()):
             await asyncio.sleep(0.05)
-    assert wanted() == [True, False]
+    assert waiters() == [True, False]
     files[0].close()
     assert waiting.wait() == 0
 
 
 async def test_host_lists_its_vms_and_whether_they_run(host):
-    for number, process in ((101, os.getpid()), (102, 1 << 30)):
-        configured(host, number)
-        (host / f"var/run/qemu-server/{number}.pid").write_text(f"{process}\n")
-    configured(host, 103)
-    assert {each.name: each.running for each in await discovery.residents()} == {
+    for vmid, pid in ((101, os.getpid()), (102, 1 << 30)):
+        write_config(host, vmid)
+        (host / f"var/run/qemu-server/{vmid}.pid").write_text(f"{pid}\n")
+    write_config(host, 103)
+    assert {each.name: each.running for each in await discovery.list_local_vms()} == {
         "101": True,
         "102": False,
         "103": False,
     }
 
 
-def test_a_copy_has_no_password():
+def test_replicated_config_omits_passwords_and_snapshots():
     text = (
         "args: -vnc :7 -object secret,id=s,data=hidden\ncipassword: hidden\nciuser: ann\n[before]\nname: a\n"
     )

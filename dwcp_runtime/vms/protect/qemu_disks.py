@@ -20,29 +20,29 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Any, Final
 
-from dwcp_runtime.vms.errors import NotNowError
+from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.protect.disk_identity import Layer
 from dwcp_runtime.vms.protect.qemu_graph import (
     PREFIX,
-    Graph,
-    OwnNodes,
+    BlockGraph,
+    ViewNodes,
+    busy_reason,
     device_path,
-    graph,
-    hindrance,
-    releases,
+    parse_graph,
+    possible_releases,
 )
 from dwcp_runtime.vms.protect.qmp import Monitor, NotRunningError, QmpError
 
-SLOWEST_WRITE_SECONDS: Final = 3
+CBW_TIMEOUT_SECONDS: Final = 3
 """A write of the guest that waits longer for the scratch file goes on without it."""
 
 GRANULARITY: Final = 1 << 16
 """Bytes that are noted as written to at once: QEMU's own choice for most disks, and libvirt's."""
 
-CHANGES: Final = "changes"
+CHANGES_BITMAP: Final = "changes"
 """The list of what was written since the last view, as this one shows it."""
 
-_NO_LIMITS: Final = f"{PREFIX}no-limits"
+_UNLIMITED_THROTTLE_GROUP: Final = f"{PREFIX}no-limits"
 """QEMU's filter that does nothing but limit has to have a group with limits. This one has none."""
 
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
@@ -55,7 +55,7 @@ _WITH_BACKING: Final = frozenset({"qcow2", "qcow", "qed", "vmdk"})
 """The image formats that can have a backing file."""
 
 _CLUSTER: Final = 512
-_BLANK: Final = b"".join(
+_BLANK_IMAGE: Final = b"".join(
     part.ljust(_CLUSTER, b"\0")
     for part in (
         # One cluster that nobody wrote to. Its tables follow: https://www.qemu.org/docs/master/interop/qcow2.html.
@@ -77,45 +77,45 @@ class QemuDisk:
     """The QOM path of the guest's device."""
     node: str
     size: int
-    marks: frozenset[str]
+    bitmaps: frozenset[str]
     """Its dirty bitmaps that record and can be read."""
     read_only: bool
     encrypted: bool = False
     """Whether QEMU decrypts it for the guest."""
     layers: tuple[Layer, ...] = ()
     """Its filters and images, from top to bottom."""
-    own: OwnNodes = field(default_factory=OwnNodes.new, compare=False)
+    nodes: ViewNodes = field(default_factory=ViewNodes.new, compare=False)
 
     @property
-    def shown(self) -> str:
+    def export_node(self) -> str:
         """The node that reads it as it was. Nobody writes to a read-only one."""
-        return self.own.bottom if self.read_only else self.own.access
+        return self.nodes.bottom if self.read_only else self.nodes.access
 
 
-def disks(blocks: Sequence[Mapping[str, Any]]) -> tuple[QemuDisk, ...]:
+def parse_disks(blocks: Sequence[Mapping[str, Any]]) -> tuple[QemuDisk, ...]:
     """From the answer to `query-block`, without removable media and flash chips."""
-    found: list[QemuDisk] = []
+    result: list[QemuDisk] = []
     for block in blocks:
-        facts, device = block.get("inserted"), block.get("qdev")
-        if facts is None or device is None or block.get("removable") or _FLASH.fullmatch(device):
+        inserted, device = block.get("inserted"), block.get("qdev")
+        if inserted is None or device is None or block.get("removable") or _FLASH.fullmatch(device):
             continue
-        found.append(
+        result.append(
             QemuDisk(
-                name=_name(block, device, taken=[each.name for each in found]),
+                name=_disk_name(block, device, taken=[each.name for each in result]),
                 device=device_path(device),
-                node=facts["node-name"],
-                size=facts["image"]["virtual-size"],
-                marks=frozenset(
+                node=inserted["node-name"],
+                size=inserted["image"]["virtual-size"],
+                bitmaps=frozenset(
                     each["name"]
-                    for each in facts.get("dirty-bitmaps", ())
+                    for each in inserted.get("dirty-bitmaps", ())
                     if "name" in each and each["recording"] and not each.get("inconsistent")
                 ),
-                read_only=facts["ro"],
-                encrypted=facts.get("encrypted", False),
-                layers=tuple(_layers(facts["image"])),
+                read_only=inserted["ro"],
+                encrypted=inserted.get("encrypted", False),
+                layers=tuple(_layers(inserted["image"])),
             )
         )
-    return tuple(found)
+    return tuple(result)
 
 
 def _layers(image: Mapping[str, Any] | None) -> Iterator[Layer]:
@@ -129,7 +129,7 @@ def _layers(image: Mapping[str, Any] | None) -> Iterator[Layer]:
         image = image.get("backing-image")
 
 
-def variables(blocks: Sequence[Mapping[str, Any]]) -> str | None:
+def nvram_node(blocks: Sequence[Mapping[str, Any]]) -> str | None:
     """The node of the flash chip with the variables of UEFI, from the same answer. Its program is in one that
     nobody writes to, or in the same one."""
     chips = {
@@ -140,197 +140,206 @@ def variables(blocks: Sequence[Mapping[str, Any]]) -> str | None:
     return chips[max(chips)] if chips else None
 
 
-def _name(block: Mapping[str, Any], device: str, *, taken: Iterable[str]) -> str:
+def _disk_name(block: Mapping[str, Any], device: str, *, taken: Iterable[str]) -> str:
     """The id of the device, else that of the drive, else a number."""
     peripheral = _PERIPHERAL.match(device)
-    given = peripheral[1] if peripheral else device
-    for name in (given, block.get("device", "")):
+    device_id = peripheral[1] if peripheral else device
+    for name in (device_id, block.get("device", "")):
         if _NAME.fullmatch(name) and name not in taken:
             return name
     return next(name for number in range(1000) if (name := f"disk{number}") not in taken)
 
 
-async def look(monitor: Monitor) -> Graph:
-    return graph(
-        await monitor.do("query-block"),
-        await monitor.do("query-blockstats", {"query-nodes": True}),
-        await monitor.do("query-jobs"),
+async def query_graph(monitor: Monitor) -> BlockGraph:
+    return parse_graph(
+        await monitor.execute("query-block"),
+        await monitor.execute("query-blockstats", {"query-nodes": True}),
+        await monitor.execute("query-jobs"),
     )
 
 
-async def query(monitor: Monitor) -> tuple[QemuDisk, ...]:
+async def query_disks(monitor: Monitor) -> tuple[QemuDisk, ...]:
     """NotNowError while others work with the disks."""
-    if why := hindrance(await look(monitor)):
-        raise NotNowError(why)
-    return disks(await monitor.do("query-block"))
+    if reason := busy_reason(await query_graph(monitor)):
+        raise RetryableError(reason)
+    return parse_disks(await monitor.execute("query-block"))
 
 
-async def put_in(monitor: Monitor, disks: Sequence[QemuDisk], *, scratch_folder: Path) -> None:
+async def insert_nodes(monitor: Monitor, disks: Sequence[QemuDisk], *, scratch_dir: Path) -> None:
     """All that the disks need, without any effect yet. NotNowError if others begin to work with them."""
-    await _try(monitor, "object-add", {"qom-type": "throttle-group", "id": _NO_LIMITS})
+    await _try_execute(monitor, "object-add", {"qom-type": "throttle-group", "id": _UNLIMITED_THROTTLE_GROUP})
     for disk in disks:
-        own = disk.own
-        await _add_blank(monitor, own, size=disk.size)
-        await _add_passing(monitor, own.bottom, own, below=disk.node, read_only=disk.read_only)
+        nodes = disk.nodes
+        await _add_blank(monitor, nodes, size=disk.size)
+        await _add_passthrough(monitor, nodes.bottom, nodes, below=disk.node, read_only=disk.read_only)
         if not disk.read_only:
-            await _add_passing(monitor, own.top, own, below=own.bottom)
-            await _add_guard(monitor, own.guard, own, of=own.top)
+            await _add_passthrough(monitor, nodes.top, nodes, below=nodes.bottom)
+            await _add_guard(monitor, nodes.guard, nodes, backing=nodes.top)
             # It has no name: nothing is left behind when QEMU closes it.
-            with tempfile.TemporaryFile(dir=scratch_folder) as scratch:
+            with tempfile.TemporaryFile(dir=scratch_dir) as scratch:
                 os.truncate(scratch.fileno(), disk.size)
-                await _add_file(monitor, own.scratch, scratch)
-    found = await look(monitor)
-    if why := hindrance(found):
-        raise NotNowError(why)
-    if any(found.attached.get(disk.device) != disk.node for disk in disks):
-        raise NotNowError("another program has just changed the VM's disks")
+                await _add_file(monitor, nodes.scratch, scratch)
+    block_graph = await query_graph(monitor)
+    if reason := busy_reason(block_graph):
+        raise RetryableError(reason)
+    if any(block_graph.attached.get(disk.device) != disk.node for disk in disks):
+        raise RetryableError("another program has just changed the VM's disks")
     # From here on, what others put above a disk gets between it and our bottom, too.
     for disk in disks:
         if not disk.read_only:
-            await monitor.do("qom-set", _drive(disk.device, disk.own.top))
-            await _add(
+            await monitor.execute("qom-set", _drive_property(disk.device, disk.nodes.top))
+            await _add_node(
                 monitor,
                 {
                     "driver": "copy-before-write",
-                    "node-name": disk.own.filter,
-                    "file": disk.own.bottom,
-                    "target": disk.own.scratch,
+                    "node-name": disk.nodes.filter,
+                    "file": disk.nodes.bottom,
+                    "target": disk.nodes.scratch,
                     "on-cbw-error": "break-snapshot",
-                    "cbw-timeout": SLOWEST_WRITE_SECONDS,
+                    "cbw-timeout": CBW_TIMEOUT_SECONDS,
                 },
             )
 
 
-async def begin(monitor: Monitor, disks: Sequence[QemuDisk]) -> None:
+async def start_copy_before_write(monitor: Monitor, disks: Sequence[QemuDisk]) -> None:
     """From now on what is overwritten is copied, on all of these disks."""
-    tops = [_passing(disk.own.top, below=disk.own.filter) for disk in disks if not disk.read_only]
+    tops = [
+        _passthrough_options(disk.nodes.top, below=disk.nodes.filter) for disk in disks if not disk.read_only
+    ]
     if tops:
-        await monitor.do("blockdev-reopen", {"options": tops})
+        await monitor.execute("blockdev-reopen", {"options": tops})
 
 
-async def open_access(monitor: Monitor, disks: Sequence[QemuDisk]) -> None:
+async def add_snapshot_access(monitor: Monitor, disks: Sequence[QemuDisk]) -> None:
     """Make the nodes that read the disks as they were when it began."""
     for disk in disks:
         if not disk.read_only:
-            reader = {"driver": "snapshot-access", "node-name": disk.own.access, "file": disk.own.filter}
-            await _add(monitor, reader)
+            reader = {"driver": "snapshot-access", "node-name": disk.nodes.access, "file": disk.nodes.filter}
+            await _add_node(monitor, reader)
 
 
-async def list_changes(monitor: Monitor, disk: QemuDisk, since: str) -> bool:
+async def copy_bitmap(monitor: Monitor, disk: QemuDisk, since: str) -> bool:
     """Have the list of what was written since a mark beside the view, or tell that there is none. The mark
     itself isn't shown: QEMU would end if others removed its disk meanwhile."""
-    if since not in disk.marks or (await look(monitor)).disk(disk.own.bottom) != disk.node:
+    if since not in disk.bitmaps or (await query_graph(monitor)).disk_below(disk.nodes.bottom) != disk.node:
         return False
-    own = {"node": disk.own.bottom}
-    await monitor.do(
-        "block-dirty-bitmap-add", {**own, "name": CHANGES, "granularity": GRANULARITY, "disabled": True}
+    bottom = {"node": disk.nodes.bottom}
+    await monitor.execute(
+        "block-dirty-bitmap-add",
+        {**bottom, "name": CHANGES_BITMAP, "granularity": GRANULARITY, "disabled": True},
     )
-    marked = {"node": disk.node, "name": since}
-    await monitor.do("block-dirty-bitmap-merge", {**own, "target": CHANGES, "bitmaps": [marked]})
+    source_bitmap = {"node": disk.node, "name": since}
+    await monitor.execute(
+        "block-dirty-bitmap-merge", {**bottom, "target": CHANGES_BITMAP, "bitmaps": [source_bitmap]}
+    )
     return True
 
 
-async def take_out(monitor: Monitor) -> None:
+async def remove_nodes(monitor: Monitor) -> None:
     """All that is ours, whether this run put it in or one that was killed. What can't go now, because others
     work with the disks, copies nothing any more and stays until the next time."""
-    found = await look(monitor)
-    for own in found.own():
-        await _drop(monitor, found, own.access)
-    filtered = [own for own in found.own() if own.filter in found.chain(own.top)]
+    block_graph = await query_graph(monitor)
+    for nodes in block_graph.view_nodes():
+        await _delete_nodes(monitor, block_graph, nodes.access)
+    filtered = [nodes for nodes in block_graph.view_nodes() if nodes.filter in block_graph.chain(nodes.top)]
     if filtered:
-        tops = [_passing(own.top, below=own.bottom) for own in filtered]
-        await _try(monitor, "blockdev-reopen", {"options": tops})
-    for own in found.own():
-        await _drop(monitor, found, own.filter, own.scratch)
-    if releases(found):
-        await _release(monitor, found)
-        found = await look(monitor)
-    for own in found.own():
-        await _drop(monitor, found, own.hold)
-        if not found.is_used(own.top):
-            await _drop(monitor, found, own.guard, own.top)
-            await _let_go(monitor, own)
-            await _drop(monitor, found, own.bottom, own.blank)
-    await _try(monitor, "object-del", {"id": _NO_LIMITS})
+        tops = [_passthrough_options(nodes.top, below=nodes.bottom) for nodes in filtered]
+        await _try_execute(monitor, "blockdev-reopen", {"options": tops})
+    for nodes in block_graph.view_nodes():
+        await _delete_nodes(monitor, block_graph, nodes.filter, nodes.scratch)
+    if possible_releases(block_graph):
+        await _reattach_disks(monitor, block_graph)
+        block_graph = await query_graph(monitor)
+    for nodes in block_graph.view_nodes():
+        await _delete_nodes(monitor, block_graph, nodes.hold)
+        if not block_graph.is_used(nodes.top):
+            await _delete_nodes(monitor, block_graph, nodes.guard, nodes.top)
+            await _detach_top(monitor, nodes)
+            await _delete_nodes(monitor, block_graph, nodes.bottom, nodes.blank)
+    await _try_execute(monitor, "object-del", {"id": _UNLIMITED_THROTTLE_GROUP})
     await _close_files(monitor)
 
 
-async def _release(monitor: Monitor, found: Graph) -> None:
+async def _reattach_disks(monitor: Monitor, block_graph: BlockGraph) -> None:
     """Give the devices their disks back."""
-    for each in releases(found):
-        if each.own.hold not in found.below:
-            if each.own.blank not in found.below:
-                await _add_blank(monitor, each.own, size=0)
+    for release in possible_releases(block_graph):
+        if release.nodes.hold not in block_graph.below:
+            if release.nodes.blank not in block_graph.below:
+                await _add_blank(monitor, release.nodes, size=0)
             # So nobody can begin a job or a snapshot between the look and the change.
-            await _add_guard(monitor, each.own.hold, each.own, of=each.disk)
-    for each in releases(await look(monitor)):
-        await _try(monitor, "qom-set", _drive(each.device, each.disk))
+            await _add_guard(monitor, release.nodes.hold, release.nodes, backing=release.disk)
+    for release in possible_releases(await query_graph(monitor)):
+        await _try_execute(monitor, "qom-set", _drive_property(release.device, release.disk))
 
 
-async def _let_go(monitor: Monitor, own: OwnNodes) -> None:
+async def _detach_top(monitor: Monitor, nodes: ViewNodes) -> None:
     """QEMU never frees the node above a disk for which it refused a stream: `stream_start` in its
     block/stream.c. So that node gets an empty image in the place of the disk."""
-    if own.top in (await look(monitor)).below:
-        await _try(
-            monitor, "blockdev-reopen", {"options": [_passing(own.top, below=own.blank, read_only=True)]}
+    if nodes.top in (await query_graph(monitor)).below:
+        await _try_execute(
+            monitor,
+            "blockdev-reopen",
+            {"options": [_passthrough_options(nodes.top, below=nodes.blank, read_only=True)]},
         )
 
 
-async def _add(monitor: Monitor, node: Mapping[str, Any]) -> None:
-    await monitor.do("blockdev-add", node)
+async def _add_node(monitor: Monitor, node: Mapping[str, Any]) -> None:
+    await monitor.execute("blockdev-add", node)
 
 
 async def _add_file(monitor: Monitor, name: str, file: IO[bytes], *, read_only: bool = False) -> None:
-    async with monitor.together() as one:
-        given = await one.do("add-fd", {"opaque": PREFIX}, file=file.fileno())
-        place = f"/dev/fdset/{given['fdset-id']}"
-        await _add(one, {"driver": "file", "node-name": name, "filename": place, "read-only": read_only})
+    async with monitor.session() as session:
+        fdset = await session.execute("add-fd", {"opaque": PREFIX}, file=file.fileno())
+        path = f"/dev/fdset/{fdset['fdset-id']}"
+        await _add_node(
+            session, {"driver": "file", "node-name": name, "filename": path, "read-only": read_only}
+        )
 
 
-async def _add_blank(monitor: Monitor, own: OwnNodes, *, size: int) -> None:
+async def _add_blank(monitor: Monitor, nodes: ViewNodes, *, size: int) -> None:
     with tempfile.NamedTemporaryFile() as image:
-        image.write(_BLANK)
-        image.truncate(max(size, len(_BLANK)))
+        image.write(_BLANK_IMAGE)
+        image.truncate(max(size, len(_BLANK_IMAGE)))
         with Path(image.name).open("rb") as file:
-            await _add_file(monitor, own.blank, file, read_only=True)
+            await _add_file(monitor, nodes.blank, file, read_only=True)
 
 
-async def _add_passing(
-    monitor: Monitor, name: str, own: OwnNodes, *, below: str, read_only: bool = False
+async def _add_passthrough(
+    monitor: Monitor, name: str, nodes: ViewNodes, *, below: str, read_only: bool = False
 ) -> None:
     """It begins above the empty image, and keeps the size of that. QEMU 10.0 ends where one is made above a
     disk with an I/O thread: `throttle_open` in its block/throttle.c follows the disk there too early."""
-    await _add(monitor, _passing(name, below=own.blank, read_only=True))
-    passing = _passing(name, below=below, read_only=read_only)
-    await monitor.do("blockdev-reopen", {"options": [passing]})
+    await _add_node(monitor, _passthrough_options(name, below=nodes.blank, read_only=True))
+    options = _passthrough_options(name, below=below, read_only=read_only)
+    await monitor.execute("blockdev-reopen", {"options": [options]})
 
 
-async def _add_guard(monitor: Monitor, name: str, own: OwnNodes, *, of: str) -> None:
-    guard = {"driver": "qcow2", "node-name": name, "file": own.blank, "backing": of, "read-only": True}
-    await _add(monitor, guard)
+async def _add_guard(monitor: Monitor, name: str, nodes: ViewNodes, *, backing: str) -> None:
+    guard = {"driver": "qcow2", "node-name": name, "file": nodes.blank, "backing": backing, "read-only": True}
+    await _add_node(monitor, guard)
 
 
-def _passing(name: str, *, below: str, read_only: bool = False) -> dict[str, Any]:
+def _passthrough_options(name: str, *, below: str, read_only: bool = False) -> dict[str, Any]:
     """A node that passes all on, also what the guest discards. It is a filter, so that others who name a disk
     by its drive reach what is below."""
-    how = {"throttle-group": _NO_LIMITS, "discard": "unmap", "read-only": read_only}
-    return {"driver": "throttle", "node-name": name, "file": below, **how}
+    options = {"throttle-group": _UNLIMITED_THROTTLE_GROUP, "discard": "unmap", "read-only": read_only}
+    return {"driver": "throttle", "node-name": name, "file": below, **options}
 
 
-def _drive(device: str, node: str) -> dict[str, str]:
+def _drive_property(device: str, node: str) -> dict[str, str]:
     return {"path": device, "property": "drive", "value": node}
 
 
-async def _drop(monitor: Monitor, found: Graph, *names: str) -> None:
+async def _delete_nodes(monitor: Monitor, block_graph: BlockGraph, *names: str) -> None:
     for name in names:
-        if name in found.below:
-            await _try(monitor, "blockdev-del", {"node-name": name})
+        if name in block_graph.below:
+            await _try_execute(monitor, "blockdev-del", {"node-name": name})
 
 
-async def _try(monitor: Monitor, command: str, arguments: Mapping[str, Any]) -> None:
+async def _try_execute(monitor: Monitor, command: str, arguments: Mapping[str, Any]) -> None:
     """QEMU refuses what others' work doesn't allow, and then it is left as it is."""
     try:
-        await monitor.do(command, arguments)
+        await monitor.execute(command, arguments)
     except NotRunningError:
         raise
     except QmpError:
@@ -340,11 +349,11 @@ async def _try(monitor: Monitor, command: str, arguments: Mapping[str, Any]) -> 
 async def _close_files(monitor: Monitor) -> None:
     """Whoever closes a large file last waits for the file system. So that this isn't QEMU, whose guest would
     wait too, the files are opened here before."""
-    with ExitStack() as held:
-        for files in await monitor.do("query-fdsets"):
-            for each in files["fds"]:
-                if each.get("opaque") == PREFIX:
+    with ExitStack() as stack:
+        for fdset in await monitor.execute("query-fdsets"):
+            for entry in fdset["fds"]:
+                if entry.get("opaque") == PREFIX:
                     with suppress(OSError):
-                        held.enter_context(Path(f"/proc/{monitor.process}/fd/{each['fd']}").open("rb"))
-                    await monitor.do("remove-fd", {"fdset-id": files["fdset-id"], "fd": each["fd"]})
-        await asyncio.to_thread(held.close)
+                        stack.enter_context(Path(f"/proc/{monitor.pid}/fd/{entry['fd']}").open("rb"))
+                    await monitor.execute("remove-fd", {"fdset-id": fdset["fdset-id"], "fd": entry["fd"]})
+        await asyncio.to_thread(stack.close)

@@ -19,17 +19,17 @@ PREFIX: Final = "dwcp-"
 
 _ROLES: Final = ("top", "filter", "bottom", "scratch", "access", "guard", "hold", "blank")
 
-_OWN: Final = re.compile(rf"{PREFIX}({'|'.join(_ROLES)})-([0-9a-f]{{16}})")
+_OWN_NODE_NAME: Final = re.compile(rf"{PREFIX}({'|'.join(_ROLES)})-([0-9a-f]{{16}})")
 
-_VIEW: Final = "copy-before-write"
+_CBW_DRIVER: Final = "copy-before-write"
 """The driver by which a program reads a disk as it was."""
 
-_ENDED: Final = frozenset({"concluded", "null"})
+_FINISHED_JOB_STATES: Final = frozenset({"concluded", "null"})
 """States of a job that has left the disks."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class OwnNodes:
+class ViewNodes:
     """What belongs to one disk for as long as there is a view."""
 
     top: str
@@ -51,21 +51,21 @@ class OwnNodes:
     """The empty image of both."""
 
     @classmethod
-    def of(cls, key: str) -> OwnNodes:
+    def from_key(cls, key: str) -> ViewNodes:
         return cls(**{role: f"{PREFIX}{role}-{key}" for role in _ROLES})
 
     @classmethod
-    def new(cls) -> OwnNodes:
-        return cls.of(_signed(secrets.token_hex(6)))
+    def new(cls) -> ViewNodes:
+        return cls.from_key(_with_checksum(secrets.token_hex(6)))
 
 
-def _signed(number: str) -> str:
+def _with_checksum(token: str) -> str:
     """The number, and what shows that it is one of ours: a name alone can be anybody's."""
-    return number + blake3(f"{PREFIX}{number}".encode()).hexdigest(2)
+    return token + blake3(f"{PREFIX}{token}".encode()).hexdigest(2)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Graph:
+class BlockGraph:
     below: Mapping[str, str | None]
     """All nodes, each with the one that has its data."""
     attached: Mapping[str, str]
@@ -77,19 +77,19 @@ class Graph:
 
     def chain(self, name: str) -> Iterator[str]:
         """This node, and what is below it in turn."""
-        found: str | None = name
-        while found is not None:
-            yield found
-            found = self.below.get(found)
+        node: str | None = name
+        while node is not None:
+            yield node
+            node = self.below.get(node)
 
-    def own(self) -> tuple[OwnNodes, ...]:
+    def view_nodes(self) -> tuple[ViewNodes, ...]:
         """Of this run, or of one that was killed. Not all of the nodes need to be there."""
         keys = {key for name in self.below if (key := _own_key(name))}
-        return tuple(OwnNodes.of(key) for key in sorted(keys))
+        return tuple(ViewNodes.from_key(key) for key in sorted(keys))
 
-    def disk(self, own: str) -> str | None:
+    def disk_below(self, node: str) -> str | None:
         """The first node below one of ours that isn't."""
-        return next((name for name in self.chain(own) if not _own_key(name)), None)
+        return next((name for name in self.chain(node) if not _own_key(name)), None)
 
     def is_used(self, name: str) -> bool:
         """Whether a device or a node uses it, as far as can be seen."""
@@ -97,8 +97,8 @@ class Graph:
 
 
 def _own_key(name: str) -> str | None:
-    match = _OWN.fullmatch(name)
-    return match[2] if match and match[2] == _signed(match[2][:12]) else None
+    match = _OWN_NODE_NAME.fullmatch(name)
+    return match[2] if match and match[2] == _with_checksum(match[2][:12]) else None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -106,13 +106,13 @@ class Release:
     """A device that can have its disk back."""
 
     device: str
-    own: OwnNodes
+    nodes: ViewNodes
     disk: str
 
 
-def graph(
+def parse_graph(
     blocks: Sequence[Mapping[str, Any]], stats: Sequence[Mapping[str, Any]], jobs: Sequence[Mapping[str, Any]]
-) -> Graph:
+) -> BlockGraph:
     """From the answers to `query-block`, `query-blockstats` with nodes, and `query-jobs`.
 
     `query-named-block-nodes` would tell more, and ends QEMU (7.2 and 10.0) while a stream is over that nobody
@@ -123,11 +123,13 @@ def graph(
         for each in blocks
         if each.get("qdev") and "node-name" in each.get("inserted", {})
     }
-    return Graph(
+    return BlockGraph(
         below={each["node-name"]: each.get("parent", {}).get("node-name") for each in stats},
         attached={device: inserted["node-name"] for device, inserted in used.items()},
-        jobs=[f"{each['type']} job {each['id']}" for each in jobs if each["status"] not in _ENDED],
-        views=[inserted["node-name"] for inserted in used.values() if inserted["drv"] == _VIEW],
+        jobs=[
+            f"{each['type']} job {each['id']}" for each in jobs if each["status"] not in _FINISHED_JOB_STATES
+        ],
+        views=[inserted["node-name"] for inserted in used.values() if inserted["drv"] == _CBW_DRIVER],
     )
 
 
@@ -135,26 +137,26 @@ def device_path(qdev: str) -> str:
     return qdev if qdev.startswith("/") else f"/machine/peripheral/{qdev}"
 
 
-def hindrance(found: Graph) -> str | None:
+def busy_reason(graph: BlockGraph) -> str | None:
     """Why nothing may be put in now: others work with the disks, or ours is still there because they did."""
-    if found.jobs:
-        return f"another program is running a job on the VM's disks: {', '.join(found.jobs)}"
-    if found.views:
-        return f"another program is reading a snapshot of the VM's disks through block node {found.views[0]}"
-    for attached in found.attached.values():
-        if found.disk(attached) != attached:
+    if graph.jobs:
+        return f"another program is running a job on the VM's disks: {', '.join(graph.jobs)}"
+    if graph.views:
+        return f"another program is reading a snapshot of the VM's disks through block node {graph.views[0]}"
+    for attached in graph.attached.values():
+        if graph.disk_below(attached) != attached:
             return f"QEMU has not released a block node of the previous sync: {attached}"
     return None
 
 
-def releases(found: Graph) -> tuple[Release, ...]:
+def possible_releases(graph: BlockGraph) -> tuple[Release, ...]:
     """The devices that can have their disks back now. While others work, a filter of theirs may be between,
     and what is written would miss it."""
-    if found.jobs:
+    if graph.jobs:
         return ()
-    own = {each.top: each for each in found.own()}
+    nodes_by_top = {each.top: each for each in graph.view_nodes()}
     return tuple(
-        Release(device=device, own=own[top], disk=disk)
-        for device, top in found.attached.items()
-        if top in own and top not in found.below.values() and (disk := found.disk(top))
+        Release(device=device, nodes=nodes_by_top[top], disk=disk)
+        for device, top in graph.attached.items()
+        if top in nodes_by_top and top not in graph.below.values() and (disk := graph.disk_below(top))
     )

@@ -1,17 +1,23 @@
-from dwcp_runtime.vms.protect.qemu_graph import Graph, OwnNodes, graph, hindrance, releases
+from dwcp_runtime.vms.protect.qemu_graph import (
+    BlockGraph,
+    ViewNodes,
+    busy_reason,
+    parse_graph,
+    possible_releases,
+)
 
 VDA = "/machine/peripheral/vda/virtio-backend"
-OWN = OwnNodes.new()
+NODES = ViewNodes.new()
 
 
-def drawn(*chain, above=None, **more):
+def make_graph(*chain, above=None, **fields):
     """A machine with one disk: the node that its device uses, and what is below that in turn."""
     below = dict(zip(chain, (*chain[1:], None), strict=True))
-    return Graph(below=below | ({above: chain[0]} if above else {}), attached={VDA: chain[0]}, **more)
+    return BlockGraph(below=below | ({above: chain[0]} if above else {}), attached={VDA: chain[0]}, **fields)
 
 
-def test_a_graph_is_read_from_what_qemu_answers():
-    found = graph(
+def test_graph_is_parsed_from_qmp_responses():
+    parsed = parse_graph(
         [
             {"qdev": VDA, "inserted": {"node-name": "disk", "drv": "qcow2"}},
             {"qdev": "sda", "inserted": {"node-name": "theirs", "drv": "copy-before-write"}},
@@ -24,7 +30,7 @@ def test_a_graph_is_read_from_what_qemu_answers():
             {"id": "over", "type": "mirror", "status": "concluded"},
         ],
     )
-    assert found == Graph(
+    assert parsed == BlockGraph(
         below={"disk": "file", "file": None},
         attached={VDA: "disk", "/machine/peripheral/sda": "theirs"},
         jobs=["backup job nightly"],
@@ -32,32 +38,36 @@ def test_a_graph_is_read_from_what_qemu_answers():
     )
 
 
-def test_nothing_is_put_in_while_others_work_with_the_disks():
-    assert hindrance(drawn("disk", "file")) is None
-    assert "backup job nightly" in hindrance(drawn("disk", jobs=["backup job nightly"]))
-    assert "block node theirs" in hindrance(drawn("theirs", "disk", views=["theirs"]))
-    assert OWN.top in hindrance(drawn(OWN.top, OWN.bottom, "disk")), "what a killed run left is still there"
+def test_foreign_jobs_views_and_leftover_nodes_block_a_sync():
+    assert busy_reason(make_graph("disk", "file")) is None
+    assert "backup job nightly" in busy_reason(make_graph("disk", jobs=["backup job nightly"]))
+    assert "block node theirs" in busy_reason(make_graph("theirs", "disk", views=["theirs"]))
+    assert NODES.top in busy_reason(make_graph(NODES.top, NODES.bottom, "disk")), (
+        "what a killed run left is still there"
+    )
 
 
-def test_a_device_gets_the_disk_back_that_is_below_ours_now():
-    for chain in ([OWN.top, OWN.bottom], [OWN.top, OWN.filter, OWN.bottom]):
-        (found,) = releases(drawn(*chain, "mirrored", "file"))
-        assert (found.device, found.own, found.disk) == (VDA, OWN, "mirrored")
+def test_device_is_reattached_to_disk_currently_below_our_nodes():
+    for chain in ([NODES.top, NODES.bottom], [NODES.top, NODES.filter, NODES.bottom]):
+        (release,) = possible_releases(make_graph(*chain, "mirrored", "file"))
+        assert (release.device, release.nodes, release.disk) == (VDA, NODES, "mirrored")
 
 
-def test_a_device_keeps_ours_while_others_work_with_its_disk():
-    chain = (OWN.top, OWN.bottom, "disk")
-    assert releases(drawn(*chain))
-    assert not releases(drawn(*chain, jobs=["mirror job away"]))
-    assert not releases(drawn(*chain, above="#block1")), "a filter that QEMU hides from the device"
+def test_device_is_not_reattached_while_another_program_uses_its_disk():
+    chain = (NODES.top, NODES.bottom, "disk")
+    assert possible_releases(make_graph(*chain))
+    assert not possible_releases(make_graph(*chain, jobs=["mirror job away"]))
+    assert not possible_releases(make_graph(*chain, above="#block1")), (
+        "a filter that QEMU hides from the device"
+    )
 
 
-def test_a_name_that_looks_like_ours_makes_no_node_ours():
-    assert drawn(OWN.top).own() == (OWN,)
-    for name in ("dwcp-backups", "dwcp-top-0123456789abcdef", f"{OWN.top}0"):
-        assert not drawn(name).own()
-        assert hindrance(drawn(name, "disk")) is None
+def test_node_with_similar_name_but_no_checksum_is_not_ours():
+    assert make_graph(NODES.top).view_nodes() == (NODES,)
+    for name in ("dwcp-backups", "dwcp-top-0123456789abcdef", f"{NODES.top}0"):
+        assert not make_graph(name).view_nodes()
+        assert busy_reason(make_graph(name, "disk")) is None
 
 
-def test_names_of_own_nodes_fit_into_qemu():
-    assert all(len(name) <= 31 for name in vars(OWN).values())
+def test_node_names_fit_qemu_length_limit():
+    assert all(len(name) <= 31 for name in vars(NODES).values())

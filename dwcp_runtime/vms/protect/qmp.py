@@ -12,26 +12,26 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, Self
 
-from dwcp_runtime.vms.errors import AwayError, NotNowError
+from dwcp_runtime.vms.errors import RetryableError, VmUnavailableError
 
-ANSWER_SECONDS: Final = 60.0
+RESPONSE_TIMEOUT_SECONDS: Final = 60.0
 """A command that waits for a disk may take long; one that takes longer is lost."""
 
-GREETING_SECONDS: Final = 5.0
+GREETING_TIMEOUT_SECONDS: Final = 5.0
 """QEMU greets at once. It serves one client at a time and lets the others wait."""
 
-FULL_SECONDS: Final = 0.02
+CONNECT_RETRY_SECONDS: Final = 0.02
 """From one try to connect to the next where as many wait as there is room for."""
 
 _CHUNK: Final = 65536
 _CREDENTIALS: Final = struct.Struct("3i")
 
 
-class QmpError(NotNowError):
+class QmpError(RetryableError):
     """QEMU refused a command, or can't be spoken to; the message says why."""
 
 
-class NotRunningError(QmpError, AwayError):
+class NotRunningError(QmpError, VmUnavailableError):
     """Nobody answers at the socket: the machine is off."""
 
 
@@ -42,10 +42,10 @@ class Monitor:
         self._socket = connection
         self._path = path
         self._buffer = b""
-        self._turn = asyncio.Lock()
-        self._last = 0
+        self._lock = asyncio.Lock()
+        self._last_id = 0
         self.version: tuple[int, int, int] = (0, 0, 0)
-        self.process = 0
+        self.pid = 0
         """The id of QEMU's process; 0 if that can't be known."""
 
     @classmethod
@@ -54,17 +54,17 @@ class Monitor:
         connection.setblocking(False)
         qmp = cls(connection, path)
         try:
-            await qmp._greet()
+            await qmp._handshake()
         except BaseException:
             connection.close()
             raise
         return qmp
 
-    async def _greet(self) -> None:
+    async def _handshake(self) -> None:
         try:
-            async with asyncio.timeout(GREETING_SECONDS):
+            async with asyncio.timeout(GREETING_TIMEOUT_SECONDS):
                 await self._connect()
-                greeting = await self._next()
+                greeting = await self._read_message()
         except (FileNotFoundError, ConnectionRefusedError) as error:
             raise NotRunningError(f"the VM is not running: no QEMU is listening on {self._path}") from error
         except TimeoutError as error:
@@ -75,8 +75,8 @@ class Monitor:
         except OSError as error:
             raise QmpError(f"cannot connect to {self._path}: {error.strerror or error}") from error
         try:
-            found = greeting["QMP"]["version"]["qemu"]
-            self.version = (found["major"], found["minor"], found["micro"])
+            version = greeting["QMP"]["version"]["qemu"]
+            self.version = (version["major"], version["minor"], version["micro"])
         except (KeyError, TypeError) as error:
             raise QmpError(
                 f"{self._path} is not a QMP socket; start QEMU with -qmp unix:PATH,server=on,wait=off"
@@ -88,17 +88,19 @@ class Monitor:
             with suppress(BlockingIOError):
                 self._socket.connect(str(self._path))
                 # Who made the socket.
-                found = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
-                self.process = _CREDENTIALS.unpack(found)[0]
+                credentials = self._socket.getsockopt(
+                    socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size
+                )
+                self.pid = _CREDENTIALS.unpack(credentials)[0]
                 return
-            await asyncio.sleep(FULL_SECONDS)
+            await asyncio.sleep(CONNECT_RETRY_SECONDS)
 
     @asynccontextmanager
-    async def together(self) -> AsyncIterator[Monitor]:
+    async def session(self) -> AsyncIterator[Monitor]:
         """For commands that need one connection: QEMU forgets a file that nobody uses when that ends."""
         yield self
 
-    async def do(
+    async def execute(
         self, command: str, arguments: Mapping[str, Any] | None = None, *, file: int | None = None
     ) -> Any:
         """Run a command, and hand an open file over with it. What it returns; QmpError if QEMU refuses."""
@@ -108,24 +110,26 @@ class Monitor:
     async def _exchange(
         self, command: str, arguments: Mapping[str, Any] | None = None, file: int | None = None
     ) -> Any:
-        self._last += 1
-        message: dict[str, Any] = {"execute": command, "id": f"{os.getpid()}-{self._last}"}
+        self._last_id += 1
+        message: dict[str, Any] = {"execute": command, "id": f"{os.getpid()}-{self._last_id}"}
         if arguments:
             message["arguments"] = arguments
         try:
-            async with self._turn, asyncio.timeout(ANSWER_SECONDS):
+            async with self._lock, asyncio.timeout(RESPONSE_TIMEOUT_SECONDS):
                 await self._send(json.dumps(message).encode() + b"\n", file)
                 # There are events, and answers to whoever used the connection before.
-                while (answer := await self._next()).get("id") != message["id"]:
+                while (response := await self._read_message()).get("id") != message["id"]:
                     pass
         except TimeoutError as error:
             self.close()
-            raise QmpError(f"QEMU did not respond to {command} within {ANSWER_SECONDS:.0f} s") from error
+            raise QmpError(
+                f"QEMU did not respond to {command} within {RESPONSE_TIMEOUT_SECONDS:.0f} s"
+            ) from error
         except OSError as error:
             raise NotRunningError(f"the VM stopped: QEMU has exited ({error.strerror or error})") from error
-        if "error" in answer:
-            raise QmpError(f"QEMU refused {command}: {answer['error'].get('desc', answer['error'])}")
-        return answer["return"]
+        if "error" in response:
+            raise QmpError(f"QEMU refused {command}: {response['error'].get('desc', response['error'])}")
+        return response["return"]
 
     async def _send(self, data: bytes, file: int | None) -> None:
         if file is not None:
@@ -134,7 +138,7 @@ class Monitor:
             data = data[sent:]
         await asyncio.get_running_loop().sock_sendall(self._socket, data)
 
-    async def _next(self) -> dict[str, Any]:
+    async def _read_message(self) -> dict[str, Any]:
         while b"\n" not in self._buffer:
             chunk = await asyncio.get_running_loop().sock_recv(self._socket, _CHUNK)
             if not chunk:
@@ -142,16 +146,16 @@ class Monitor:
             self._buffer += chunk
         line, _, self._buffer = self._buffer.partition(b"\n")
         try:
-            found = json.loads(line)
+            message = json.loads(line)
         except ValueError:
-            found = None
-        if not isinstance(found, dict):
+            message = None
+        if not isinstance(message, dict):
             raise QmpError(f"{self._path} is not a QMP socket: its response is not valid QMP")
-        return found
+        return message
 
-    async def end(self) -> None:
+    async def close_when_idle(self) -> None:
         """Close it once the last answer is here, also that of a command for which nobody waits any more."""
-        async with self._turn:
+        async with self._lock:
             self.close()
 
     def close(self) -> None:
@@ -165,20 +169,20 @@ class SharedMonitor(Monitor):
 
     @classmethod
     async def connect(cls, path: Path) -> Self:
-        found = await super().connect(path)
-        found.close()
-        return found
+        monitor = await super().connect(path)
+        monitor.close()
+        return monitor
 
-    async def do(
+    async def execute(
         self, command: str, arguments: Mapping[str, Any] | None = None, *, file: int | None = None
     ) -> Any:
-        async with self.together() as one:
-            return await one.do(command, arguments, file=file)
+        async with self.session() as connection:
+            return await connection.execute(command, arguments, file=file)
 
     @asynccontextmanager
-    async def together(self) -> AsyncIterator[Monitor]:
-        one = await Monitor.connect(self._path)
+    async def session(self) -> AsyncIterator[Monitor]:
+        connection = await Monitor.connect(self._path)
         try:
-            yield one
+            yield connection
         finally:
-            await asyncio.shield(one.end())
+            await asyncio.shield(connection.close_when_idle())

@@ -6,52 +6,52 @@ from dwcp_runtime.vms.protect.qmp import Monitor, SharedMonitor
 GREETING = {"QMP": {"version": {"qemu": {"major": 10, "minor": 0, "micro": 2}}}}
 
 
-async def test_the_answer_to_whoever_had_the_connection_before_is_passed_over(tmp_path):
+async def test_events_and_responses_for_previous_client_are_skipped(tmp_path):
     async def serve(reader, writer):
-        def say(answer):
-            writer.write(json.dumps(answer).encode() + b"\n")
+        def send(message):
+            writer.write(json.dumps(message).encode() + b"\n")
 
-        say(GREETING)
+        send(GREETING)
         while line := await reader.readline():
-            asked = json.loads(line)
-            say({"event": "STOP"})
-            say({"return": "of a killed run", "id": "1-7"})
-            say({"return": asked["execute"], "id": asked["id"]})
+            request = json.loads(line)
+            send({"event": "STOP"})
+            send({"return": "of a killed run", "id": "1-7"})
+            send({"return": request["execute"], "id": request["id"]})
         writer.close()
 
     async with await asyncio.start_unix_server(serve, tmp_path / "qmp"):
         monitor = await Monitor.connect(tmp_path / "qmp")
-        assert await monitor.do("query-status") == "query-status"
+        assert await monitor.execute("query-status") == "query-status"
         monitor.close()
 
 
-async def test_whoever_waits_for_a_shared_monitor_gets_it_before_the_next_command(tmp_path):
-    path, turn, waits, order = tmp_path / "qmp", asyncio.Lock(), asyncio.Event(), []
+async def test_shared_monitor_lets_waiting_client_in_between_sessions(tmp_path):
+    path, lock, has_waiter, order = tmp_path / "qmp", asyncio.Lock(), asyncio.Event(), []
 
     async def serve(reader, writer):
-        if turn.locked():
-            waits.set()
-        async with turn:
+        if lock.locked():
+            has_waiter.set()
+        async with lock:
             writer.write(json.dumps(GREETING).encode() + b"\n")
             while line := await reader.readline():
-                asked = json.loads(line)
-                order.append(asked["execute"])
-                writer.write(json.dumps({"return": {}, "id": asked["id"]}).encode() + b"\n")
+                request = json.loads(line)
+                order.append(request["execute"])
+                writer.write(json.dumps({"return": {}, "id": request["id"]}).encode() + b"\n")
         writer.close()
 
-    async def ask_as_others_do():
+    async def other_client():
         monitor = await Monitor.connect(path)
-        await monitor.do("of others")
+        await monitor.execute("of others")
         monitor.close()
 
     async with await asyncio.start_unix_server(serve, path):
         shared = await SharedMonitor.connect(path)
-        async with shared.together() as one:
-            other = asyncio.ensure_future(ask_as_others_do())
-            await waits.wait()
-            await one.do("getfd")
-            await one.do("nbd-server-start")
-        await shared.do("query-block")
+        async with shared.session() as session:
+            other = asyncio.ensure_future(other_client())
+            await has_waiter.wait()
+            await session.execute("getfd")
+            await session.execute("nbd-server-start")
+        await shared.execute("query-block")
         await other
     commands = [each for each in order if each != "qmp_capabilities"]
     assert commands == ["getfd", "nbd-server-start", "of others", "query-block"]

@@ -20,7 +20,7 @@ def stored_bitmaps(domain: Domain) -> list[str]:
     """Return the names of the bitmaps in the domain's top images, as far as they can be read on this host."""
     names: list[str] = []
     for disk in domain.disks:
-        if disk.remembers and disk.path is not None:
+        if disk.supports_bitmaps and disk.path is not None:
             # QEMU may be rewriting the header. The next sync tries again.
             with suppress(OSError, ValueError):
                 names += read_header(Path(disk.path)).bitmaps
@@ -37,6 +37,6 @@ def abandoned_prefixes(keys: Mapping[str, str], domain: Domain) -> tuple[str, ..
 
     def is_current(name: str) -> bool:
         digits = "".join(name.lower().replace("-", " ").split())
-        return name == domain.name or digits in (domain.uuid.replace("-", ""), str(domain.number))
+        return name == domain.name or digits in (domain.uuid.replace("-", ""), str(domain.domain_id))
 
     return tuple(f"{PREFIX}{key}-" for name, key in keys.items() if not is_current(name))

@@ -9,6 +9,6 @@ def test_only_keys_of_other_names_for_same_receiver_are_abandoned(tmp_path):
     for name in ("old name", "web", "7", UUID, UUID.upper().replace("-", "")):
         digest_file(tmp_path, name, "there:1").touch()
     digest_file(tmp_path, "older", "second:1").touch()
-    domain = Domain(number=7, name="web", uuid=UUID, disks=(), has_threads=False)
+    domain = Domain(domain_id=7, name="web", uuid=UUID, disks=(), has_iothreads=False)
     prefixes = abandoned_prefixes(bitmap_keys(tmp_path, "there:1"), domain)
     assert prefixes == (f"dwcp-{bitmap_key('old name', 'there:1')}-",)

@@ -7,12 +7,12 @@ from pathlib import Path
 
 from blake3 import blake3
 
-from dwcp_runtime.vms.recovery_points.store_layout import encoded, named
+from dwcp_runtime.vms.recovery_points.store_layout import decode_vm_name, encode_vm_name
 
 
 def digest_file(directory: Path, vm: str, receiver: str) -> Path:
     """The block digests of a VM as of its last sync. Raises PointsError for an invalid VM name."""
-    return directory / f"{encoded(vm)}@{encoded(receiver)}"
+    return directory / f"{encode_vm_name(vm)}@{encode_vm_name(receiver)}"
 
 
 def companion_file(digests: Path, kind: str) -> Path:
@@ -20,7 +20,7 @@ def companion_file(digests: Path, kind: str) -> Path:
     return digests.with_name(f".{kind}-{blake3(os.fsencode(digests.name)).hexdigest(16)}")
 
 
-def move_note(directory: Path, uuid: str) -> Path:
+def migration_state_file(directory: Path, uuid: str) -> Path:
     """Exists while `dwcp move` migrates the VM."""
     return directory / f"move-{uuid}.json"
 
@@ -38,5 +38,5 @@ def bitmap_key(vm: str, receiver: str) -> str:
 def bitmap_keys(directory: Path, receiver: str) -> dict[str, str]:
     """Return the key of each VM name that was replicated to `receiver` with this state directory."""
     names = (path.name.partition("@") for path in directory.iterdir())
-    vms = (named(vm) for vm, _, peer in names if peer == encoded(receiver))
+    vms = (decode_vm_name(vm) for vm, _, peer in names if peer == encode_vm_name(receiver))
     return {vm: bitmap_key(vm, receiver) for vm in vms if vm is not None}

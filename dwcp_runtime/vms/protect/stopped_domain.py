@@ -20,17 +20,17 @@ from xml.etree.ElementTree import Element
 
 from blake3 import blake3
 
-from dwcp_runtime.vms.errors import AwayError, NotNowError, ShutOffError, UnreadableWhileOffError
+from dwcp_runtime.vms.errors import RetryableError, ShutOffError, UnreadableWhileOffError, VmUnavailableError
 from dwcp_runtime.vms.protect import domain as domains
 from dwcp_runtime.vms.protect import offline_image
 from dwcp_runtime.vms.protect.disk_identity import QemuProcess, bitmap_name, fingerprint
 from dwcp_runtime.vms.protect.final_point import FinalPoint
-from dwcp_runtime.vms.protect.host_resources import alone
-from dwcp_runtime.vms.protect.libvirt import LibvirtMachine, firmware_state
+from dwcp_runtime.vms.protect.host_resources import exclusive_lock
+from dwcp_runtime.vms.protect.libvirt import LibvirtVm, read_firmware_state
 from dwcp_runtime.vms.protect.offline_image import Image, UnreadableImageError
-from dwcp_runtime.vms.protect.point_in_time import View, ViewedDisk
+from dwcp_runtime.vms.protect.point_in_time import DiskView, PointInTimeView
 from dwcp_runtime.vms.protect.qcow2_header import read_header
-from dwcp_runtime.vms.protect.virsh import checked, virsh, virsh_each
+from dwcp_runtime.vms.protect.virsh import checked, virsh, virsh_batch
 
 _POLL_SECONDS: Final = 2.0
 
@@ -56,23 +56,23 @@ class _Stopped:
 class DomainWithFinalPoint:
     """A libvirt domain that can be replicated both while it runs and while it is shut off."""
 
-    def __init__(self, running: LibvirtMachine, final: FinalPoint) -> None:
+    def __init__(self, running: LibvirtVm, final: FinalPoint) -> None:
         self._running = running
         self._final = final
 
     @asynccontextmanager
-    async def view(self, mark: str, *, since: str | None) -> AsyncIterator[View]:
+    async def view(self, checkpoint_id: str, *, since: str | None) -> AsyncIterator[PointInTimeView]:
         async with AsyncExitStack() as stack:
             try:
-                view = await stack.enter_async_context(self._running.view(mark, since=since))
-                self._final.note_running(view.uuid)
+                view = await stack.enter_async_context(self._running.view(checkpoint_id, since=since))
+                self._final.record_running(view.uuid)
             except ShutOffError:
                 view = await self._stopped_view(stack, since)
             yield view
 
-    async def _stopped_view(self, stack: AsyncExitStack, since: str | None) -> View:
+    async def _stopped_view(self, stack: AsyncExitStack, since: str | None) -> PointInTimeView:
         vm = await self._inspect()
-        stack.enter_context(alone(vm.domain.uuid))
+        stack.enter_context(exclusive_lock(vm.domain.uuid))
         stack.enter_context(self._final.once(vm.domain.uuid, vm.version))
         disks = []
         for disk in vm.domain.disks:
@@ -83,23 +83,30 @@ class DomainWithFinalPoint:
                         "another host may be writing to this block device, and libvirt has no record of "
                         "the VM shutting down on this host"
                     )
-                mark = None if since is None else self._running.prefix + since
-                bitmap = await asyncio.to_thread(_usable_bitmap, mark, disk.name, chain)
+                checkpoint_id = None if since is None else self._running.prefix + since
+                bitmap = await asyncio.to_thread(_usable_bitmap, checkpoint_id, disk.name, chain)
                 connections = await stack.enter_async_context(offline_image.exported(chain, bitmap))
-            changes = offline_image.bitmap_context(bitmap) if bitmap else None
+            dirty_context = offline_image.bitmap_context(bitmap) if bitmap else None
             disks.append(
-                ViewedDisk(name=disk.name, connections=connections, changes=changes, remembers=disk.remembers)
+                DiskView(
+                    name=disk.name,
+                    connections=connections,
+                    dirty_context=dirty_context,
+                    supports_bitmaps=disk.supports_bitmaps,
+                )
             )
         unclean = f"the VM is off, but libvirt does not report a clean shutdown (reason: {vm.reason})"
-        return View(
-            instant=datetime.now(UTC),
+        return PointInTimeView(
+            timestamp=datetime.now(UTC),
             uuid=vm.domain.uuid,
             disks=tuple(disks),
             hypervisor="libvirt",
             definition=vm.definition,
-            not_frozen_why=None if vm.reason == "shutdown" else unclean,
-            given_up=partial(self._wait_for_change, vm),
-            kept=await asyncio.to_thread(firmware_state, vm.domain, without_tpm=self._running.without_tpm),
+            not_frozen_reason=None if vm.reason == "shutdown" else unclean,
+            wait_for_abort=partial(self._wait_for_change, vm),
+            firmware_state=await asyncio.to_thread(
+                read_firmware_state, vm.domain, exclude_tpm=self._running.exclude_tpm
+            ),
             display_password=vm.domain.display_password,
             stopped=vm.reason not in _FAILURES,
             autostart=vm.autostart,
@@ -108,7 +115,7 @@ class DomainWithFinalPoint:
 
     async def _inspect(self) -> _Stopped:
         name = self._running.name
-        state, info, shown, secure, definition = await virsh_each(
+        state, info, plain_xml, secure_xml, definition = await virsh_batch(
             ("domstate", name, "--reason"),
             ("dominfo", name),
             ("dumpxml", name),
@@ -116,15 +123,15 @@ class DomainWithFinalPoint:
             ("dumpxml", name, "--migratable"),
         )
         if not checked(state).strip().startswith(_SHUT_OFF):
-            raise AwayError("the VM was started during the sync of its final recovery point")
+            raise VmUnavailableError("the VM was started during the sync of its final recovery point")
         reason = checked(state).strip().removeprefix(_SHUT_OFF).removesuffix(")")
-        xml = secure if isinstance(secure, str) else checked(shown)
-        domain = domains.without(domains.domain(xml), self._running.without)
+        xml = secure_xml if isinstance(secure_xml, str) else checked(plain_xml)
+        domain = domains.exclude_disks(domains.parse_domain(xml), self._running.excluded_disks)
         if reason == "migrated":
-            self._final.note_migrated(domain.uuid)
+            self._final.record_migrated(domain.uuid)
         self._final.check_not_migrated(domain.uuid)
         if not domain.disks:
-            raise AwayError("the VM is not running, and has no disk to replicate")
+            raise VmUnavailableError("the VM is not running, and has no disk to replicate")
         chains, versions = {}, []
         for disk in domain.disks:
             with _reading(disk.name):
@@ -143,7 +150,7 @@ class DomainWithFinalPoint:
 
     async def _check_unchanged(self, vm: _Stopped) -> None:
         if (await self._inspect()).version != vm.version:
-            raise NotNowError("the VM is shut off, but its disks or definition changed during the sync")
+            raise RetryableError("the VM is shut off, but its disks or definition changed during the sync")
 
     async def _wait_for_change(self, vm: _Stopped) -> str:
         """Raises instead of returning, which keeps the error's class and so the exit code."""
@@ -186,24 +193,26 @@ async def _image(element: Element) -> Image:
     path = source.get("file") or source.get("dev") or ""
     if element.get("type") == "volume":
         try:
-            found = await virsh(
+            output = await virsh(
                 "vol-path", "--pool", source.get("pool", ""), "--vol", source.get("volume", "")
             )
-        except NotNowError as error:
+        except RetryableError as error:
             raise UnreadableImageError(str(error)) from error
-        path = found.strip()
+        path = output.strip()
     return Image(path=Path(path), format="raw" if kind is None else kind.get("type", "raw"))
 
 
-def _usable_bitmap(mark: str | None, disk: str, chain: Sequence[Image]) -> str | None:
+def _usable_bitmap(checkpoint_id: str | None, disk: str, chain: Sequence[Image]) -> str | None:
     """Return the bitmap of the last sync of the running VM, if QEMU saved it and the backing files are the
     same: see `disk_identity`."""
     top, *backing = chain
-    if mark is None or top.format != "qcow2":
+    if checkpoint_id is None or top.format != "qcow2":
         return None
     files = frozenset((status.st_dev, status.st_ino) for status in (each.path.stat() for each in backing))
     layers = [domains.file_layer(str(each.path), each.format) for each in backing]
-    name = bitmap_name(mark, disk, fingerprint(layers, QemuProcess(run="shut off", open_files=files)))
+    name = bitmap_name(
+        checkpoint_id, disk, fingerprint(layers, QemuProcess(run_id="shut off", open_files=files))
+    )
     try:
         return name if read_header(top.path).bitmaps.get(name) else None
     except ValueError as error:

@@ -11,9 +11,9 @@ from dwcp_runtime.encoding.pages import PAGE
 from dwcp_runtime.transport.receive import fragmentation, staging
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.protect.protector_test import Machine, copy, protector
+from dwcp_runtime.vms.protect.protector_test import FakeVm, make_protector, sync_and_verify
 from dwcp_runtime.vms.recovery_points import reflink
-from dwcp_runtime.vms.recovery_points.store_layout import newest, points
+from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points
 from tests.fakes.transfer_ends import receiving
 
 BLOCKS = 8
@@ -25,7 +25,7 @@ def without_reflinks(monkeypatch):
 
 
 def inodes(ends, file):
-    return [(point.path / file).stat().st_ino for point in points(ends.folder, "web-1")]
+    return [(point.path / file).stat().st_ino for point in list_points(ends.directory, "web-1")]
 
 
 def flip_bit(path, offset, *, keep_time):
@@ -35,34 +35,34 @@ def flip_bit(path, offset, *, keep_time):
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns + (0 if keep_time else 10**9)))
 
 
-def trim(machine, blocks):
+def trim(vm, blocks):
     for block in blocks:
-        machine.write("vda", block)
-        machine.disks["vda"][block * MIN_BLOCK : (block + 1) * MIN_BLOCK] = bytes(MIN_BLOCK)
+        vm.write("vda", block)
+        vm.disks["vda"][block * MIN_BLOCK : (block + 1) * MIN_BLOCK] = bytes(MIN_BLOCK)
 
 
 @pytest.mark.usefixtures("without_reflinks")
 async def test_unchanged_disk_is_hard_linked_and_later_changes_leave_it_intact(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK + 5)
-    original = bytes(machine.disks["vda"])
-    await copy(machine, ends, tmp_path)
-    await copy(machine, ends, tmp_path)
-    machine.write("vda", 3)
-    await copy(machine, ends, tmp_path)
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK + 5)
+    original = bytes(vm.disks["vda"])
+    await sync_and_verify(vm, ends, tmp_path)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.write("vda", 3)
+    await sync_and_verify(vm, ends, tmp_path)
     for file in ("vda.raw", "vda.blocks"):
         first, second, third = inodes(ends, file)
         assert first == second != third
-    stored = points(ends.folder, "web-1")
+    stored = list_points(ends.directory, "web-1")
     assert [point.disk("vda").read_bytes() for point in stored[:2]] == [original] * 2
     assert not any(point.damage() for point in stored)
 
 
 @pytest.mark.usefixtures("without_reflinks")
 async def test_hard_linked_disk_survives_retention_of_its_original(ends, tmp_path):
-    machine = Machine(vda=MIN_BLOCK)
+    vm = FakeVm(vda=MIN_BLOCK)
     for _ in range(2):
-        await copy(machine, ends, tmp_path, keep=1)
-    (point,) = points(ends.folder, "web-1")
+        await sync_and_verify(vm, ends, tmp_path, keep=1)
+    (point,) = list_points(ends.directory, "web-1")
     assert (point.damage(), point.disk("vda").stat().st_nlink) == ({}, 1)
 
 
@@ -71,10 +71,10 @@ async def test_unchanged_disk_is_copied_when_it_has_too_many_links(ends, tmp_pat
     def refuse(*paths):
         raise OSError(errno.EMLINK, os.strerror(errno.EMLINK))
 
-    machine = Machine(vda=MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
+    vm = FakeVm(vda=MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
     monkeypatch.setattr(os, "link", refuse)
-    await copy(machine, ends, tmp_path)
+    await sync_and_verify(vm, ends, tmp_path)
     assert len(set(inodes(ends, "vda.raw"))) == 2
 
 
@@ -87,23 +87,23 @@ async def test_disk_modified_after_it_was_linked_is_not_sealed(ends, tmp_path, m
         if source.suffix == ".raw":
             flip_bit(source, 0, keep_time=False)
 
-    machine = Machine(vda=MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
+    vm = FakeVm(vda=MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
     with monkeypatch.context() as patch:
         patch.setattr(os, "link", link_and_modify)
         with pytest.raises(DwcpError, match="vda does not match"):
-            await protector(machine, ends, tmp_path).copy()
-    assert newest(ends.folder, "web-1") is None
-    await copy(machine, ends, tmp_path)
+            await make_protector(vm, ends, tmp_path).sync()
+    assert find_newest_point(ends.directory, "web-1") is None
+    await sync_and_verify(vm, ends, tmp_path)
 
 
 @pytest.mark.usefixtures("without_reflinks")
 async def test_flipped_bit_is_not_inherited_by_a_copied_disk(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    flip_bit(newest(ends.folder, "web-1").disk("vda"), 5 * MIN_BLOCK + 9, keep_time=True)
-    machine.write("vda", 1)
-    progress = (await copy(machine, ends, tmp_path)).progress
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    flip_bit(find_newest_point(ends.directory, "web-1").disk("vda"), 5 * MIN_BLOCK + 9, keep_time=True)
+    vm.write("vda", 1)
+    progress = (await sync_and_verify(vm, ends, tmp_path)).progress
     assert 2 * MIN_BLOCK <= progress.wire < 3 * MIN_BLOCK
 
 
@@ -114,13 +114,13 @@ async def test_trimmed_blocks_become_holes_where_the_file_system_supports_it(
     if not can_punch:
         monkeypatch.setattr(staging, "punch_hole", lambda *arguments: False)
         monkeypatch.setattr("dwcp_runtime.transport.receive.file_system.punch_hole", lambda *arguments: False)
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    trim(machine, range(1, BLOCKS))
-    machine.write("vda", 0)
-    machine.disks["vda"][PAGE:MIN_BLOCK] = bytes(MIN_BLOCK - PAGE)
-    await copy(machine, ends, tmp_path)
-    allocated = newest(ends.folder, "web-1").disk("vda").stat().st_blocks * 512
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    trim(vm, range(1, BLOCKS))
+    vm.write("vda", 0)
+    vm.disks["vda"][PAGE:MIN_BLOCK] = bytes(MIN_BLOCK - PAGE)
+    await sync_and_verify(vm, ends, tmp_path)
+    allocated = find_newest_point(ends.directory, "web-1").disk("vda").stat().st_blocks * 512
     assert (allocated < MIN_BLOCK) == can_punch
 
 
@@ -147,16 +147,16 @@ async def test_small_writes_on_xfs_allocate_only_their_pages(xfs, tmp_path):
         return usage.f_bfree * usage.f_frsize
 
     blocks = 128
-    machine = Machine(vda=blocks * MIN_BLOCK)
-    original = bytes(machine.disks["vda"])
+    vm = FakeVm(vda=blocks * MIN_BLOCK)
+    original = bytes(vm.disks["vda"])
     async with receiving(xfs / "store") as ends:
-        await copy(machine, ends, tmp_path)
+        await sync_and_verify(vm, ends, tmp_path)
         before = free_bytes()
         for block in range(blocks):
-            machine.write("vda", block)
-        await copy(machine, ends, tmp_path)
+            vm.write("vda", block)
+        await sync_and_verify(vm, ends, tmp_path)
         assert before - free_bytes() < 2 * blocks * PAGE
-        assert points(ends.folder, "web-1")[0].disk("vda").read_bytes() == original
+        assert list_points(ends.directory, "web-1")[0].disk("vda").read_bytes() == original
 
 
 @pytest.mark.slow
@@ -164,12 +164,12 @@ async def test_fragmented_blocks_on_xfs_are_merged_when_the_disk_exceeds_its_bud
     xfs, tmp_path, monkeypatch
 ):
     monkeypatch.setattr(fragmentation, "EXTENT_BUDGET", BLOCKS)
-    machine, extents = Machine(vda=BLOCKS * MIN_BLOCK), []
+    vm, extents = FakeVm(vda=BLOCKS * MIN_BLOCK), []
     async with receiving(xfs / "store") as ends:
         for _ in range(3):
             for block in range(BLOCKS):
-                machine.write("vda", block)
-            await copy(machine, ends, tmp_path)
-            with newest(ends.folder, "web-1").disk("vda").open("rb") as file:
+                vm.write("vda", block)
+            await sync_and_verify(vm, ends, tmp_path)
+            with find_newest_point(ends.directory, "web-1").disk("vda").open("rb") as file:
                 extents.append(fragmentation.count_extents(file.fileno(), 0, BLOCKS * MIN_BLOCK))
     assert extents[2] <= BLOCKS < extents[1]

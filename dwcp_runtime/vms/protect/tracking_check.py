@@ -18,12 +18,12 @@ import msgspec
 
 from dwcp_runtime.encoding.block_digest import digest, zero_digest
 from dwcp_runtime.encoding.digest_table import UNKNOWN
-from dwcp_runtime.encoding.pages import joined
+from dwcp_runtime.encoding.pages import merge_ranges
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.vms.protect.disk_source import KnownBlocks
 from dwcp_runtime.vms.protect.nbd import ALLOCATION, DIRTY, ZERO, NbdError
-from dwcp_runtime.vms.protect.point_in_time import DiskReader, ViewedDisk
+from dwcp_runtime.vms.protect.point_in_time import DiskReader, DiskView
 
 PERIOD_SECONDS: Final = 30 * 24 * 3600
 """Every block is compared once in this time. That reads 0.4 MiB/s for each TiB of data."""
@@ -90,7 +90,7 @@ def batches(first: int, length: int, *, blocks: int) -> Iterator[range]:
 
 
 async def compare_slices(
-    disks: Iterable[ViewedDisk],
+    disks: Iterable[DiskView],
     known: Mapping[str, KnownBlocks],
     position: Position,
     *,
@@ -108,13 +108,13 @@ async def compare_slices(
     for disk in disks:
         first = next_block[disk.name] = position.next_block.get(disk.name, 0)
         before, reader = known.get(disk.name), disk.connections[0]
-        if disk.changes is None or before is None or before.size != reader.size:
+        if disk.dirty_context is None or before is None or before.size != reader.size:
             continue
         blocks = before.digests.count
         length = slice_length(blocks, elapsed=elapsed, interval=interval)
         for batch in batches(first, length, blocks=blocks):
             try:
-                offset = await asyncio.to_thread(_first_difference, reader, disk.changes, before, batch)
+                offset = await asyncio.to_thread(_first_difference, reader, disk.dirty_context, before, batch)
             except NbdError as error:
                 raise DwcpError(ErrorCode.IO, f"cannot read disk {disk.name}: {error}") from error
             if offset is not None:
@@ -126,14 +126,14 @@ async def compare_slices(
     return Position(at=now, next_block=next_block), None
 
 
-def _first_difference(reader: DiskReader, changes: str, known: KnownBlocks, batch: range) -> int | None:
+def _first_difference(reader: DiskReader, dirty_context: str, known: KnownBlocks, batch: range) -> int | None:
     begin, end = batch.start * known.block_size, min(known.size, batch.stop * known.block_size)
 
     def ranges(context: str, flag: int) -> list[tuple[int, int]]:
         extents = reader.status(context, begin, end - begin)
-        return joined((each.start, each.start + each.length) for each in extents if each.flags & flag)
+        return merge_ranges((each.start, each.start + each.length) for each in extents if each.flags & flag)
 
-    dirty, zeros = ranges(changes, DIRTY), ranges(ALLOCATION, ZERO)
+    dirty, zeros = ranges(dirty_context, DIRTY), ranges(ALLOCATION, ZERO)
     buffer = memoryview(bytearray(known.block_size))
     for block in batch:
         start = block * known.block_size

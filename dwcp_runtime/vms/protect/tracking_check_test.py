@@ -6,11 +6,11 @@ import pytest
 from dwcp_runtime.encoding.block_digest import digest, zero_digest
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.errors import NotNowError
-from dwcp_runtime.vms.protect.disk_source import KnownBlocks, Memory
+from dwcp_runtime.vms.errors import RetryableError
+from dwcp_runtime.vms.protect.disk_source import DigestCache, KnownBlocks
 from dwcp_runtime.vms.protect.nbd import ALLOCATION, ZERO, Extent
-from dwcp_runtime.vms.protect.point_in_time import ViewedDisk
-from dwcp_runtime.vms.protect.protector_test import BLOCKS, QUIET, Machine, copy, protector
+from dwcp_runtime.vms.protect.point_in_time import DiskView
+from dwcp_runtime.vms.protect.protector_test import BLOCKS, QUIET, FakeVm, make_protector, sync_and_verify
 from dwcp_runtime.vms.protect.tracking_check import (
     PERIOD_SECONDS,
     Mismatch,
@@ -19,7 +19,7 @@ from dwcp_runtime.vms.protect.tracking_check import (
     compare_slices,
     slice_length,
 )
-from dwcp_runtime.vms.recovery_points.store_layout import newest
+from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point
 
 DAY = 24 * 3600
 TWO_TIB = 2 << 20
@@ -58,9 +58,9 @@ class EmptyDisk:
 
 
 async def test_untracked_discard_is_found_without_reading():
-    digests = DigestTable.of(2 * zero_digest(MIN_BLOCK) + digest(b"data"))
+    digests = DigestTable.from_digests(2 * zero_digest(MIN_BLOCK) + digest(b"data"))
     known = {"vda": KnownBlocks(size=EmptyDisk.size, block_size=MIN_BLOCK, digests=digests)}
-    disks = [ViewedDisk(name="vda", connections=(EmptyDisk(),), changes="changes")]
+    disks = [DiskView(name="vda", connections=(EmptyDisk(),), dirty_context="changes")]
     _, mismatch = await compare_slices(
         disks, known, Position(at=0), now=PERIOD_SECONDS, interval=PERIOD_SECONDS
     )
@@ -68,55 +68,55 @@ async def test_untracked_discard_is_found_without_reading():
 
 
 async def test_untracked_write_is_found_by_later_process_and_all_disks_are_repaired(ends, tmp_path):
-    machine, mismatches = Machine(vda=3 * MIN_BLOCK + 5, vdb=BLOCKS * MIN_BLOCK), []
-    reports = replace(QUIET, mismatch=mismatches.append)
-    await copy(machine, ends, tmp_path)
-    machine.disks["vda"][-1] ^= 1
-    machine.disks["vdb"][-1] ^= 1
+    vm, mismatches = FakeVm(vda=3 * MIN_BLOCK + 5, vdb=BLOCKS * MIN_BLOCK), []
+    reports = replace(QUIET, on_mismatch=mismatches.append)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.disks["vda"][-1] ^= 1
+    vm.disks["vdb"][-1] ^= 1
     for block in range(3):
-        process = protector(machine, ends, tmp_path, reports=reports)
-        copied = await process.copy()
+        process = make_protector(vm, ends, tmp_path, reports=reports)
+        result = await process.sync()
         assert process.checked_blocks == 2
-        assert (machine.were_read, copied.written, mismatches) == ({block}, 0, [])
-    await copy(machine, ends, tmp_path, reports=reports)
+        assert (vm.blocks_read, result.dirty_bytes, mismatches) == ({block}, 0, [])
+    await sync_and_verify(vm, ends, tmp_path, reports=reports)
     assert mismatches == [Mismatch(disk="vda", offset=3 * MIN_BLOCK)]
-    assert (await copy(machine, ends, tmp_path, reports=reports)).written == 0
+    assert (await sync_and_verify(vm, ends, tmp_path, reports=reports)).dirty_bytes == 0
     assert len(mismatches) == 1
 
 
-async def test_tracked_write_in_slice_is_no_mismatch(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    machine.write("vda", 0)
-    assert (await copy(machine, ends, tmp_path)).written == MIN_BLOCK
+async def test_tracked_write_in_slice_is_not_a_mismatch(ends, tmp_path):
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.write("vda", 0)
+    assert (await sync_and_verify(vm, ends, tmp_path)).dirty_bytes == MIN_BLOCK
 
 
 async def test_digests_are_discarded_before_full_comparison_begins(ends, tmp_path, monkeypatch):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    machine.disks["vda"][0] ^= 1
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.disks["vda"][0] ^= 1
 
     async def killed(_):
         raise asyncio.CancelledError
 
     monkeypatch.setattr("dwcp_runtime.vms.protect.protector.PointSender.run", killed)
     with pytest.raises(asyncio.CancelledError):
-        await copy(machine, ends, tmp_path)
-    assert not Memory.read(tmp_path / "memory").known
+        await sync_and_verify(vm, ends, tmp_path)
+    assert not DigestCache.read(tmp_path / "memory").known
 
 
 async def test_unreadable_slice_fails_sync(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    machine.breaks_at = 0
-    with pytest.raises(NotNowError, match="cannot read disk vda"):
-        await copy(machine, ends, tmp_path)
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.failing_block = 0
+    with pytest.raises(RetryableError, match="cannot read disk vda"):
+        await sync_and_verify(vm, ends, tmp_path)
 
 
 async def test_compare_all_repairs_untracked_write_and_sends_only_that_block(ends, tmp_path):
-    machine = Machine(vda=BLOCKS * MIN_BLOCK)
-    await copy(machine, ends, tmp_path)
-    machine.disks["vda"][-1] ^= 1
-    copied = await replace(protector(machine, ends, tmp_path), compare_all=True).copy()
-    assert newest(ends.folder, "web-1").disk("vda").read_bytes() == machine.disks["vda"]
-    assert copied.progress.wire < 2 * MIN_BLOCK
+    vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.disks["vda"][-1] ^= 1
+    result = await replace(make_protector(vm, ends, tmp_path), compare_all=True).sync()
+    assert find_newest_point(ends.directory, "web-1").disk("vda").read_bytes() == vm.disks["vda"]
+    assert result.progress.wire < 2 * MIN_BLOCK

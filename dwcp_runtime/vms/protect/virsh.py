@@ -15,24 +15,24 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from dwcp_runtime.vms.errors import NeverError, NotNowError
-from dwcp_runtime.vms.protect.guest_agent import FREEZE_SECONDS, THAW_SECONDS
+from dwcp_runtime.vms.errors import PermanentError, RetryableError
+from dwcp_runtime.vms.protect.guest_agent import FREEZE_TIMEOUT_SECONDS, THAW_TIMEOUT_SECONDS
 
 PROGRAM: Final = "virsh"
 
-ANSWER_SECONDS: Final = 60.0
+RESPONSE_TIMEOUT_SECONDS: Final = 60.0
 """libvirt itself gives up on another job of the same machine after 30."""
 
-_MARK: Final = "//dwcp//"
+_SEPARATOR: Final = "//dwcp//"
 """What `virsh` is told to say behind each command. No answer of libvirt has it."""
 
-_MARK_AMONG_ERRORS: Final = f"error: {_MARK}\n"
+_STDERR_SEPARATOR: Final = f"error: {_SEPARATOR}\n"
 
-Answer: TypeAlias = "str | VirshError"
+CommandResult: TypeAlias = "str | VirshError"
 
 _FROZEN: Final = b"//frozen//\n"
 
-_SCRIPT: Final = f"""\
+_FREEZE_SCRIPT: Final = f"""\
 trap '' PIPE
 why=$("$1" --quiet domfsfreeze "$2" 2>&1) || {{ echo "$why"; exit; }}
 echo {_FROZEN.decode().strip()}
@@ -43,20 +43,22 @@ exit 1
 """The end of its standard input is how the shell learns that nobody else will thaw the guest."""
 
 
-class VirshError(NotNowError):
+class VirshError(RetryableError):
     """libvirt refused, or can't be reached; the message is its own."""
 
 
-async def virsh(*command: str, seconds: float = ANSWER_SECONDS) -> str:
+async def virsh(*command: str, timeout: float = RESPONSE_TIMEOUT_SECONDS) -> str:
     """What it prints. VirshError, NeverError where it isn't installed, NotNowError after `seconds`."""
-    (answer,) = await virsh_each(command, seconds=seconds)
-    return checked(answer)
+    (result,) = await virsh_batch(command, timeout=timeout)
+    return checked(result)
 
 
-async def virsh_each(*commands: Sequence[str], seconds: float = ANSWER_SECONDS) -> list[Answer]:
+async def virsh_batch(
+    *commands: Sequence[str], timeout: float = RESPONSE_TIMEOUT_SECONDS
+) -> list[CommandResult]:
     """Each is given whatever becomes of those before: starting `virsh` takes ten times the CPU time of a
     command. VirshError if it doesn't get to all, NotNowError if it doesn't answer."""
-    script = "; ".join(f"{shlex.join(each)}; echo {_MARK}; echo --err {_MARK}" for each in commands)
+    script = "; ".join(f"{shlex.join(each)}; echo {_SEPARATOR}; echo --err {_SEPARATOR}" for each in commands)
     try:
         process = await asyncio.create_subprocess_exec(
             PROGRAM,
@@ -69,48 +71,48 @@ async def virsh_each(*commands: Sequence[str], seconds: float = ANSWER_SECONDS) 
             env={**os.environ, "LC_ALL": "C"},
         )
     except FileNotFoundError as error:
-        raise NeverError(
+        raise PermanentError(
             f"{PROGRAM} is not installed (Debian package: libvirt-clients). For QEMU without libvirt, pass "
             "its socket with --qmp"
         ) from error
     try:
-        async with asyncio.timeout(seconds):
+        async with asyncio.timeout(timeout):
             output, errors = await process.communicate()
     except TimeoutError:
-        raise NotNowError("libvirt does not respond") from None
+        raise RetryableError("libvirt does not respond") from None
     finally:
         if process.returncode is None:
             process.kill()
             await process.wait()
-    return answers(output.decode(), errors.decode(errors="replace"), count=len(commands))
+    return split_results(output.decode(), errors.decode(errors="replace"), count=len(commands))
 
 
-def answers(output: str, errors: str, *, count: int) -> list[Answer]:
+def split_results(output: str, errors: str, *, count: int) -> list[CommandResult]:
     """What `virsh` said to each of so many commands. VirshError if it did not get to all."""
-    printed, complaints = output.split(_MARK), errors.split(_MARK_AMONG_ERRORS)
-    if len(printed) != count + 1 or len(complaints) != count + 1:
-        raise VirshError(f"libvirt: {words(complaints[-1]) or 'virsh exited unexpectedly'}")
+    outputs, error_outputs = output.split(_SEPARATOR), errors.split(_STDERR_SEPARATOR)
+    if len(outputs) != count + 1 or len(error_outputs) != count + 1:
+        raise VirshError(f"libvirt: {format_error(error_outputs[-1]) or 'virsh exited unexpectedly'}")
     return [
-        VirshError(f"libvirt: {words(complaint)}") if "error: " in complaint else text
-        for text, complaint in zip(printed[:-1], complaints[:-1], strict=True)
+        VirshError(f"libvirt: {format_error(stderr)}") if "error: " in stderr else text
+        for text, stderr in zip(outputs[:-1], error_outputs[:-1], strict=True)
     ]
 
 
-def words(complaint: str) -> str:
+def format_error(stderr: str) -> str:
     """What `virsh` says on its standard error, in one line."""
-    return "; ".join(line.removeprefix("error: ") for line in complaint.strip().splitlines())
+    return "; ".join(line.removeprefix("error: ") for line in stderr.strip().splitlines())
 
 
-def checked(answer: Answer) -> str:
+def checked(result: CommandResult) -> str:
     """The answer to a command that had to work. VirshError if it did not."""
-    if isinstance(answer, VirshError):
-        raise answer
-    return answer
+    if isinstance(result, VirshError):
+        raise result
+    return result
 
 
 @dataclass
 class Freeze:
-    why_not: str | None = None
+    failure: str | None = None
     """Why the guest isn't frozen; None if it is."""
     is_thawed: bool = False
     """To be set by whoever has thawed it, which is quicker than to have it done."""
@@ -120,7 +122,7 @@ class Freeze:
 async def frozen(name: str) -> AsyncIterator[Freeze]:
     """During the block the file systems are frozen, if the guest can do that."""
     process = await asyncio.create_subprocess_exec(
-        *("/bin/sh", "-c", _SCRIPT, "dwcp-freeze", PROGRAM, name),
+        *("/bin/sh", "-c", _FREEZE_SCRIPT, "dwcp-freeze", PROGRAM, name),
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.DEVNULL,
@@ -132,26 +134,28 @@ async def frozen(name: str) -> AsyncIterator[Freeze]:
     freeze = Freeze()
     try:
         try:
-            async with asyncio.timeout(FREEZE_SECONDS):
+            async with asyncio.timeout(FREEZE_TIMEOUT_SECONDS):
                 await process.stdout.readuntil(_FROZEN)
         except TimeoutError:
-            freeze.why_not = f"the guest did not freeze its file systems within {FREEZE_SECONDS:.0f} s"
+            freeze.failure = (
+                f"the guest did not freeze its file systems within {FREEZE_TIMEOUT_SECONDS:.0f} s"
+            )
         except asyncio.IncompleteReadError as error:
-            freeze.why_not = words(error.partial.decode(errors="replace"))
+            freeze.failure = format_error(error.partial.decode(errors="replace"))
         yield freeze
     finally:
-        if freeze.why_not is None and freeze.is_thawed:
+        if freeze.failure is None and freeze.is_thawed:
             process.stdin.write(b"thawed\n")
         process.stdin.close()
-        if freeze.why_not is None:
-            await asyncio.shield(_end(process))
+        if freeze.failure is None:
+            await asyncio.shield(_wait_for_thaw(process))
 
 
-async def _end(process: asyncio.subprocess.Process) -> None:
+async def _wait_for_thaw(process: asyncio.subprocess.Process) -> None:
     try:
-        async with asyncio.timeout(THAW_SECONDS):
+        async with asyncio.timeout(THAW_TIMEOUT_SECONDS):
             code = await process.wait()
     except TimeoutError:
         code = 1
     if code:
-        raise NotNowError("libvirt failed to thaw the guest's file systems; check that the VM still works")
+        raise RetryableError("libvirt failed to thaw the guest's file systems; check that the VM still works")

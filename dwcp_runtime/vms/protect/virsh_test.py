@@ -5,25 +5,25 @@ import sys
 import pytest
 
 from dwcp_runtime.vms.protect import virsh
-from dwcp_runtime.vms.protect.libvirt import END_OWN
-from dwcp_runtime.vms.protect.virsh import VirshError, answers, checked, frozen
+from dwcp_runtime.vms.protect.libvirt import ABORT_OWN_BACKUP_COMMAND
+from dwcp_runtime.vms.protect.virsh import VirshError, checked, frozen, split_results
 
 
-def test_each_command_has_its_own_answer_or_refusal():
+def test_batch_output_is_split_into_result_or_error_per_command():
     output = "running\n//dwcp/////dwcp//<domain/>\n//dwcp//"
     errors = "error: //dwcp//\nerror: Requested operation is not valid\nerror: //dwcp//\nerror: //dwcp//\n"
-    state, refused, shown = answers(output, errors, count=3)
+    state, refused, xml = split_results(output, errors, count=3)
     assert checked(state) == "running\n"
-    assert checked(shown) == "<domain/>\n"
+    assert checked(xml) == "<domain/>\n"
     with pytest.raises(VirshError, match=r"^libvirt: Requested operation is not valid$"):
         checked(refused)
 
 
-def test_commands_that_virsh_did_not_get_to_are_no_empty_answers():
+def test_batch_that_exits_early_raises_instead_of_returning_empty_results():
     with pytest.raises(VirshError, match=r"^libvirt: failed to connect to the hypervisor; no such socket$"):
-        answers("", "error: failed to connect to the hypervisor\nerror: no such socket\n", count=2)
+        split_results("", "error: failed to connect to the hypervisor\nerror: no such socket\n", count=2)
     with pytest.raises(VirshError, match="exited unexpectedly"):
-        answers("running\n//dwcp//", "error: //dwcp//\n", count=2)
+        split_results("running\n//dwcp//", "error: //dwcp//\n", count=2)
 
 
 VIRSH = """\
@@ -53,37 +53,37 @@ def host(tmp_path, monkeypatch):
     return tmp_path
 
 
-async def until(holds):
+async def until(condition):
     async with asyncio.timeout(10):
-        while not holds():
+        while not condition():
             await asyncio.sleep(0.01)
 
 
-async def test_a_machine_is_frozen_during_the_block_and_thawed_after_it(host):
+async def test_vm_is_frozen_inside_block_and_thawed_afterwards(host):
     async with frozen("web") as freeze:
-        assert freeze.why_not is None
+        assert freeze.failure is None
         assert (host / "frozen").exists()
     assert not (host / "frozen").exists()
 
 
-async def test_a_machine_that_others_have_frozen_stays_frozen(host):
+async def test_vm_frozen_by_another_program_is_not_thawed(host):
     (host / "frozen").touch()
     async with frozen("web") as freeze:
-        assert freeze.why_not == "it is frozen"
+        assert freeze.failure == "it is frozen"
     assert (host / "frozen").exists()
 
 
-async def test_a_machine_that_freezes_too_late_is_thawed_then(host, monkeypatch):
-    monkeypatch.setattr(virsh, "FREEZE_SECONDS", 0.1)
+async def test_vm_that_freezes_after_timeout_is_thawed(host, monkeypatch):
+    monkeypatch.setattr(virsh, "FREEZE_TIMEOUT_SECONDS", 0.1)
     subprocess.run(["mkfifo", host / "slow"], check=True)
     async with frozen("web") as freeze:
-        assert "did not freeze" in freeze.why_not
+        assert "did not freeze" in freeze.failure
     (host / "slow").write_text("")
     await until((host / "thawed").exists)
     assert not (host / "frozen").exists()
 
 
-DIES = """
+KILLED_SCRIPT = """
 import asyncio, os, signal
 from dwcp_runtime.vms.protect.virsh import frozen
 async def main():
@@ -94,13 +94,13 @@ asyncio.run(main())
 """
 
 
-async def test_what_a_killed_process_has_frozen_is_thawed(host):
-    assert (await asyncio.to_thread(subprocess.run, [sys.executable, "-c", DIES])).returncode == -9
+async def test_vm_is_thawed_after_process_is_killed(host):
+    assert (await asyncio.to_thread(subprocess.run, [sys.executable, "-c", KILLED_SCRIPT])).returncode == -9
     await until(lambda: not (host / "frozen").exists())
 
 
-@pytest.mark.parametrize(("served_at", "ends"), [("/ours/dwcp-nbd", True), ("/theirs/nbd", False)])
-def test_the_will_of_a_killed_process_ends_its_own_backup_alone(host, served_at, ends):
+@pytest.mark.parametrize(("served_at", "is_aborted"), [("/ours/dwcp-nbd", True), ("/theirs/nbd", False)])
+def test_cleanup_command_aborts_only_our_own_backup(host, served_at, is_aborted):
     (host / "backup").write_text(f"<domainbackup><server socket='{served_at}'/></domainbackup>")
-    subprocess.run([*END_OWN, "web", "/ours/dwcp-nbd"])
-    assert (host / "backup").exists() != ends
+    subprocess.run([*ABORT_OWN_BACKUP_COMMAND, "web", "/ours/dwcp-nbd"])
+    assert (host / "backup").exists() != is_aborted

@@ -14,40 +14,40 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from dwcp_runtime.process.parent_death import tied_to
-from dwcp_runtime.vms.errors import NeverError, NotNowError, NotStartedError
+from dwcp_runtime.process.parent_death import die_with_parent
+from dwcp_runtime.vms.errors import PermanentError, RetryableError, StartFailedError
 from dwcp_runtime.vms.hardware import DefinitionError
 from dwcp_runtime.vms.recover import sandbox_boot
-from dwcp_runtime.vms.recover.failover import Attempt, Wanted, no_usable_point
-from dwcp_runtime.vms.recover.preflight import Needs, together
-from dwcp_runtime.vms.recover.region_client import Region
-from dwcp_runtime.vms.recover.sandbox_boot import LocalCopy
+from dwcp_runtime.vms.recover.failover import FailoverOptions, FailoverResult, no_usable_point_message
+from dwcp_runtime.vms.recover.preflight import Requirements, combine_requirements
+from dwcp_runtime.vms.recover.region_client import RegionClient
+from dwcp_runtime.vms.recover.sandbox_boot import LocalPoint
 from dwcp_runtime.vms.recover.selection import Selection
-from dwcp_runtime.vms.recovery_points.store_layout import encoded
-from dwcp_runtime.vms.start.targets import hardware
+from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name
+from dwcp_runtime.vms.start.targets import source_hardware
 
 
-def taps(nics: Mapping[str, Sequence[str]]) -> tuple[Mapping[str, Sequence[str]], Sequence[str]]:
+def plan_taps(nics: Mapping[str, Sequence[str]]) -> tuple[Mapping[str, Sequence[str]], Sequence[str]]:
     """The taps of each machine, whose cards are in these networks, and the commands of `ip` that make them:
     a bridge for each network. Pure."""
     bridges: dict[str, str] = {}
-    found: dict[str, list[str]] = {}
+    taps: dict[str, list[str]] = {}
     commands = []
-    for machine, networks in nics.items():
-        found[machine] = []
+    for vm, networks in nics.items():
+        taps[vm] = []
         for network in networks:
             if network not in bridges:
                 bridges[network] = f"net{len(bridges)}"
                 commands.append(f"link add {bridges[network]} type bridge")
                 commands.append(f"link set {bridges[network]} up")
-            tap = f"tap{sum(map(len, found.values()))}"
-            found[machine].append(tap)
+            tap = f"tap{sum(map(len, taps.values()))}"
+            taps[vm].append(tap)
             commands += [f"tuntap add {tap} mode tap", f"link set {tap} master {bridges[network]} up"]
-    return found, commands
+    return taps, commands
 
 
 @asynccontextmanager
-async def own_network(commands: Iterable[str]) -> AsyncIterator[Sequence[str]]:
+async def isolated_network(commands: Iterable[str]) -> AsyncIterator[Sequence[str]]:
     """What goes before a command that is to run in it. NeverError."""
     script = "\n".join(["set -e", *(f"ip {each}" for each in commands), "echo made", "exec cat"])
     try:
@@ -57,18 +57,18 @@ async def own_network(commands: Iterable[str]) -> AsyncIterator[Sequence[str]]:
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
-            preexec_fn=tied_to(os.getpid()),
+            preexec_fn=die_with_parent(os.getpid()),
             start_new_session=True,
         )
     except FileNotFoundError:
-        raise NeverError("unshare is not installed (Debian: util-linux)") from None
+        raise PermanentError("unshare is not installed (Debian: util-linux)") from None
     assert holder.stdout is not None
     assert holder.stderr is not None
     try:
         if await holder.stdout.readline() != b"made\n":
-            why = (await holder.stderr.read()).decode(errors="replace").strip().splitlines()
-            raise NeverError(
-                f"cannot create the isolated test network: {why[-1] if why else 'no reason was given'}. "
+            errors = (await holder.stderr.read()).decode(errors="replace").strip().splitlines()
+            raise PermanentError(
+                f"cannot create the isolated test network: {errors[-1] if errors else 'no reason was given'}. "
                 "This requires root and `ip` (Debian: iproute2)"
             )
         yield ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
@@ -79,93 +79,107 @@ async def own_network(commands: Iterable[str]) -> AsyncIterator[Sequence[str]]:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Site:
+class DrillEnvironment:
     """Where the machines run."""
 
-    folder: Path
+    directory: Path
     """For their disks, and what they write."""
-    inside: Sequence[str]
+    command_prefix: Sequence[str]
     """What goes before a command that is to run in their network."""
     taps: Mapping[str, Sequence[str]]
-    running: AsyncExitStack
+    exit_stack: AsyncExitStack
     """Ends them."""
-    wanted: Wanted
+    options: FailoverOptions
 
 
 @asynccontextmanager
-async def site(
-    region: Region, selections: Sequence[Selection], folder: Path, wanted: Wanted
-) -> AsyncIterator[Site]:
+async def drill_environment(
+    region: RegionClient, selections: Sequence[Selection], directory: Path, options: FailoverOptions
+) -> AsyncIterator[DrillEnvironment]:
     """For all machines that have a copy. MachineError where they have no room here."""
     needs, networks = {}, {}
     for selection in selections:
-        machine = selection.machine
-        if machine.point is None:
+        vm = selection.vm
+        if vm.point is None:
             continue
-        # The VM's own `Trial` reports these errors, so that the other VMs are still tested.
-        with suppress(DefinitionError, NotNowError, NotStartedError):
-            record = await region.record(machine.name, machine.point)
-            found = hardware(record)
-            networks[machine.name] = [nic.network for nic in found.nics]
-            room = await region.thin_size(machine.name, machine.point, record)
-            memory = 0 if wanted.leaves_off(selection) else found.mebibytes << 20
-            needs[machine.name] = Needs(memory=memory, room=room)
-    if missing := together(needs, folder):
-        raise NeverError(f"this host lacks {'; '.join(missing)}. Use --only to test fewer VMs")
-    ends, made = taps(networks)
-    async with own_network(made) as inside, AsyncExitStack() as running:
-        yield Site(
-            folder=folder,
-            inside=inside,
-            taps=ends,
-            running=running,
-            wanted=wanted,
+        # The VM's own `DrillVm` reports these errors, so that the other VMs are still tested.
+        with suppress(DefinitionError, RetryableError, StartFailedError):
+            record = await region.record(vm.name, vm.point)
+            vm_hardware = source_hardware(record)
+            networks[vm.name] = [nic.network for nic in vm_hardware.nics]
+            disk_space = await region.qcow2_size(vm.name, vm.point, record)
+            memory = 0 if options.leaves_off(selection) else vm_hardware.memory_mib << 20
+            needs[vm.name] = Requirements(memory=memory, disk_space=disk_space)
+    if missing := combine_requirements(needs, directory):
+        raise PermanentError(f"this host lacks {'; '.join(missing)}. Use --only to test fewer VMs")
+    taps, ip_commands = plan_taps(networks)
+    async with isolated_network(ip_commands) as command_prefix, AsyncExitStack() as stack:
+        yield DrillEnvironment(
+            directory=directory,
+            command_prefix=command_prefix,
+            taps=taps,
+            exit_stack=stack,
+            options=options,
         )
 
 
-class Trial:
+class DrillVm:
     """One machine of the drill."""
 
-    def __init__(self, region: Region, site: Site, selection: Selection, does: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        region: RegionClient,
+        environment: DrillEnvironment,
+        selection: Selection,
+        on_status: Callable[[str], None],
+    ) -> None:
         self._region = region
-        self._site = site
+        self._environment = environment
         self.selection = selection
-        self.machine = selection.machine
-        self._does = does
-        self._folder = site.folder / encoded(self.machine.name)
-        self._copy: LocalCopy | None = None
-        self.got: float | None = None
+        self.vm = selection.vm
+        self._on_status = on_status
+        self._directory = environment.directory / encode_vm_name(self.vm.name)
+        self._local_point: LocalPoint | None = None
+        self.download_seconds: float | None = None
 
-    async def bring(self) -> None:
-        name, point = self.machine.name, self.machine.point
+    async def restore(self) -> None:
+        name, point = self.vm.name, self.vm.point
         if point is None:
-            raise NotNowError(no_usable_point(self.machine))
+            raise RetryableError(no_usable_point_message(self.vm))
         record = await self._region.record(name, point)
-        sandbox_boot.check(record, with_tpm=True)
-        begun = time.monotonic()
-        self._does("is downloading its disks")
-        self._folder.mkdir(mode=0o700)
-        self._copy = await self._region.copy(name, point, record, self._folder, lambda count: None)
-        self.got = time.monotonic() - begun
-        self._does("is ready to start")
+        sandbox_boot.check_prerequisites(record, with_tpm=True)
+        started_at = time.monotonic()
+        self._on_status("is downloading its disks")
+        self._directory.mkdir(mode=0o700)
+        self._local_point = await self._region.download(
+            name, point, record, self._directory, lambda count: None
+        )
+        self.download_seconds = time.monotonic() - started_at
+        self._on_status("is ready to start")
 
-    async def start(self) -> Attempt:
+    async def start(self) -> FailoverResult:
         """It runs until the site ends."""
-        assert self._copy is not None
-        site, wanted = self._site, self._site.wanted
-        if wanted.leaves_off(self.selection):
-            return Attempt(selection=self.selection, state="stopped", got=self.got)
-        self._does("is booting")
-        answer = await site.running.enter_async_context(
-            sandbox_boot.running(
-                self._copy,
-                self._folder,
-                expected=wanted.expected,
-                seconds=wanted.seconds,
-                taps=site.taps.get(self.machine.name, ()),
-                inside=site.inside,
+        assert self._local_point is not None
+        environment, options = self._environment, self._environment.options
+        if options.leaves_off(self.selection):
+            return FailoverResult(
+                selection=self.selection, state="stopped", download_seconds=self.download_seconds
+            )
+        self._on_status("is booting")
+        boot = await environment.exit_stack.enter_async_context(
+            sandbox_boot.boot_in_sandbox(
+                self._local_point,
+                self._directory,
+                expected=options.expected_output,
+                timeout=options.boot_timeout,
+                taps=environment.taps.get(self.vm.name, ()),
+                command_prefix=environment.command_prefix,
             )
         )
-        return Attempt(
-            selection=self.selection, state="answered", got=self.got, answered=answer.seconds, by=answer.by
+        return FailoverResult(
+            selection=self.selection,
+            state="answered",
+            download_seconds=self.download_seconds,
+            boot_seconds=boot.seconds,
+            responder=boot.responder,
         )

@@ -17,24 +17,24 @@ from typing import Final, Literal
 
 import msgspec
 
-from charts_py.contract.program.terminal import line
+from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.api.models.recovery import Machine
 from dwcp_runtime.process.synced_file import write_synced
-from dwcp_runtime.vms.errors import DamagedError, MachineError, NotNowError, NotStartedError
+from dwcp_runtime.vms.errors import DamagedPointError, RetryableError, StartFailedError, VmError
 from dwcp_runtime.vms.recover import hypervisor, partial_downloads, point_in_time, script_runner
 from dwcp_runtime.vms.recover.hypervisor import Domain
-from dwcp_runtime.vms.recover.region_client import Region
+from dwcp_runtime.vms.recover.region_client import RegionClient
 from dwcp_runtime.vms.recover.selection import Selection, describe_skipped, select
-from dwcp_runtime.vms.recovery_points.start_order import is_among
-from dwcp_runtime.vms.recovery_points.store_layout import THIN_SUFFIX, encoded
+from dwcp_runtime.vms.recovery_points.start_order import matches_any
+from dwcp_runtime.vms.recovery_points.store_layout import THIN_SUFFIX, encode_vm_name
 from dwcp_runtime.vms.start.autostart import autostart
 
-_STARTS: Final = ".starts"
+_STATE_DIR: Final = ".starts"
 
-_WAIT_SECONDS: Final = 10.0
+_LOCK_TIMEOUT_SECONDS: Final = 10.0
 """What was killed is gone by then."""
 
-State = Literal["answered", "started", "stopped", "failed"]
+Outcome = Literal["answered", "started", "stopped", "failed"]
 """`started`: the VM runs, but has no console or guest agent. `stopped`: the VM was restored but not started,
 because it was shut off at its recovery point."""
 
@@ -43,11 +43,11 @@ _MISMATCHED_TWICE: Final = "two downloads did not match their checksums"
 _MAX_UNCONFIRMED: Final = 3
 """Stop after this many mismatches that the region does not confirm, because this host may be at fault."""
 
-HINDRANCES: Final = (MachineError, OSError)
+FAILOVER_ERRORS: Final = (VmError, OSError)
 
 
 @dataclass(frozen=True, kw_only=True)
-class NotedStart:
+class RestoreState:
     """The last start that was begun here."""
 
     format: Literal[1] = 1
@@ -66,67 +66,70 @@ class NotedStart:
     """The limit with which the recovery point was selected."""
 
 
-class Home:
+class VmStorage:
     """Where the disks of one machine go, below `images`."""
 
-    def __init__(self, images: Path, machine: Machine) -> None:
-        self._images = images
-        self._short = encoded(machine.name)
-        self._home = images / self._short
-        self._note = images / _STARTS / f"{self._short}.json"
+    def __init__(self, images_dir: Path, vm: Machine) -> None:
+        self._images = images_dir
+        self._encoded_name = encode_vm_name(vm.name)
+        self._default_dir = images_dir / self._encoded_name
+        self._state_file = images_dir / _STATE_DIR / f"{self._encoded_name}.json"
 
-    def read(self) -> NotedStart | None:
+    def read(self) -> RestoreState | None:
         try:
-            return msgspec.json.decode(self._note.read_bytes(), type=NotedStart)
+            return msgspec.json.decode(self._state_file.read_bytes(), type=RestoreState)
         except (OSError, ValueError):
             return None
 
-    def folder(self, point: str) -> Path:
+    def disk_dir(self, point: str) -> Path:
         """For the disks of this copy. Those of another one stay as they are, whoever has put them there."""
-        note = self.read()
-        is_free = not any(self._home.glob(f"*{THIN_SUFFIX}"))
-        if is_free or (note is not None and (note.point, note.folder) == (point, str(self._home))):
-            return self._home
-        return self._images / f"{self._short}.{point}"
+        restore_state = self.read()
+        is_free = not any(self._default_dir.glob(f"*{THIN_SUFFIX}"))
+        if is_free or (
+            restore_state is not None
+            and (restore_state.point, restore_state.folder) == (point, str(self._default_dir))
+        ):
+            return self._default_dir
+        return self._images / f"{self._encoded_name}.{point}"
 
-    def write(self, note: NotedStart) -> None:
+    def write(self, restore_state: RestoreState) -> None:
         """OSError."""
-        write_synced(self._note, msgspec.json.encode(note))
+        write_synced(self._state_file, msgspec.json.encode(restore_state))
 
     @asynccontextmanager
-    async def held(self) -> AsyncIterator[int]:
+    async def locked(self) -> AsyncIterator[int]:
         """Nobody else starts the machine meanwhile. The descriptor of the lock is for those who go on with
         that. OSError, NotStartedError."""
-        self._note.parent.mkdir(mode=0o700, exist_ok=True)
-        lock = os.open(self._note.with_suffix(".lock"), os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+        self._state_file.parent.mkdir(mode=0o700, exist_ok=True)
+        lock = os.open(self._state_file.with_suffix(".lock"), os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         try:
-            deadline = time.monotonic() + _WAIT_SECONDS
-            while not _locked(lock):
+            deadline = time.monotonic() + _LOCK_TIMEOUT_SECONDS
+            while not _try_lock(lock):
                 if time.monotonic() > deadline:
-                    raise NotStartedError("another `dwcp recover` is already starting this VM on this host")
+                    raise StartFailedError("another `dwcp recover` is already starting this VM on this host")
                 await asyncio.sleep(0.1)
             yield lock
         finally:
             os.close(lock)
 
 
-def _locked(file: int) -> bool:
+def _try_lock(fd: int) -> bool:
     try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         return False
     return True
 
 
 @dataclass(frozen=True, kw_only=True)
-class Wanted:
+class FailoverOptions:
     """What holds for all machines."""
 
-    images: Path
-    wishes: Mapping[str, str] = field(default_factory=dict)
+    images_dir: Path
+    overrides: Mapping[str, str] = field(default_factory=dict)
     """For the region's commands, such as the network."""
-    expected: str
-    seconds: float
+    expected_output: str
+    boot_timeout: float
     again: bool
     """Whether to start machines, too, that were started elsewhere since."""
     point_in_time: datetime | None = None
@@ -139,24 +142,24 @@ class Wanted:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Attempt:
+class FailoverResult:
     selection: Selection
-    state: State
-    got: float | None = None
+    state: Outcome
+    download_seconds: float | None = None
     """Seconds until its disks were here; None: they had been."""
-    answered: float | None = None
+    boot_seconds: float | None = None
     """Seconds from its start."""
-    by: str | None = None
+    responder: str | None = None
     """Who answered: `console` or `agent`."""
-    why: str | None = None
+    error: str | None = None
     """Why it failed."""
 
     @property
-    def machine(self) -> Machine:
-        return self.selection.machine
+    def vm(self) -> Machine:
+        return self.selection.vm
 
 
-class Recovery:
+class VmFailover:
     """The failover of one VM: first `bring` its disks, then `start` it.
 
     `does` receives the current step, and `warn` a message for the operator.
@@ -164,230 +167,246 @@ class Recovery:
 
     def __init__(
         self,
-        region: Region,
-        wanted: Wanted,
+        region: RegionClient,
+        options: FailoverOptions,
         selection: Selection,
-        does: Callable[[str], None],
+        on_status: Callable[[str], None],
         warn: Callable[[str], None],
     ) -> None:
         self._region = region
-        self._wanted = wanted
+        self._options = options
         self.selection = selection
-        self._home = Home(wanted.images, selection.machine)
-        self._does = does
+        self._storage = VmStorage(options.images_dir, selection.vm)
+        self._on_status = on_status
         self._warn = warn
-        self.got: float | None = None
+        self.download_seconds: float | None = None
 
     @property
-    def machine(self) -> Machine:
-        return self.selection.machine
+    def vm(self) -> Machine:
+        return self.selection.vm
 
-    async def bring(self) -> None:
+    async def restore(self) -> None:
         """Have the machine here, off, unless it runs. One of HINDRANCES."""
-        begun = time.monotonic()
-        async with self._home.held() as lock:
-            found, note = await here(self._home, self.machine), self._home.read()
-            if restored := already_restored(self.selection, self._wanted, found, note):
+        started_at = time.monotonic()
+        async with self._storage.locked() as lock:
+            domain, restore_state = await find_restored_domain(self._storage, self.vm), self._storage.read()
+            if restored := already_restored(self.selection, self._options, domain, restore_state):
                 self.selection = restored
                 return
-            if found is not None:
+            if domain is not None:
                 # Without its disks, or as it was before it ran elsewhere.
-                await hypervisor.undefine(found)
+                await hypervisor.undefine(domain)
                 # The user may have started that domain, so its disks stay.
-                note = None
-            await self._restore_with_fallback(lock, note)
-        self.got = time.monotonic() - begun
-        self._does("is ready to start")
+                restore_state = None
+            await self._restore_with_fallback(lock, restore_state)
+        self.download_seconds = time.monotonic() - started_at
+        self._on_status("is ready to start")
 
-    async def _restore_with_fallback(self, lock: int, earlier: NotedStart | None) -> None:
+    async def _restore_with_fallback(self, lock: int, earlier: RestoreState | None) -> None:
         """Download and define the VM. If its recovery point is damaged, continue with the next older one."""
         rejected: dict[str, str] = {}
-        while (point := self.machine.point) is not None:
+        while (point := self.vm.point) is not None:
             if self.selection.skipped:
                 self._warn(f"{describe_skipped(self.selection.skipped)}; falling back to {point}")
             if earlier is not None and not earlier.is_ready and earlier.point != point:
                 await self._discard(earlier.folder, point, lock)
             try:
-                await self._restore(point, lock)
+                await self._restore_point(point, lock)
                 return
-            except DamagedError as error:
+            except DamagedPointError as error:
                 rejected[point] = error.damage
-            earlier = self._home.read()
-            self.selection = await select(self._region, self.machine, self._wanted.point_in_time, rejected)
-            if self.machine.point and list(rejected.values()).count(_MISMATCHED_TWICE) >= _MAX_UNCONFIRMED:
-                raise NotNowError(
+            earlier = self._storage.read()
+            self.selection = await select(self._region, self.vm, self._options.point_in_time, rejected)
+            if self.vm.point and list(rejected.values()).count(_MISMATCHED_TWICE) >= _MAX_UNCONFIRMED:
+                raise RetryableError(
                     f"the downloads of {_MAX_UNCONFIRMED} recovery points did not match their checksums, but "
                     "the region reports no damage. Check this host's disk and memory, or choose an older "
                     f"recovery point with {point_in_time.OPTION}"
                 )
-        raise NotNowError(no_usable_point(self.machine))
+        raise RetryableError(no_usable_point_message(self.vm))
 
-    async def _restore(self, point: str, lock: int) -> None:
+    async def _restore_point(self, point: str, lock: int) -> None:
         """Raise DamagedError if the recovery point is at fault. Repeat a download that went wrong once."""
         for _ in range(2):
             try:
                 result = await self._run_script(point, lock)
-            except NotNowError:
+            except RetryableError:
                 # The region refuses the script if it has found damage since the point was selected.
                 await self._require_intact(point)
                 raise
-            if result.done:
+            if result.succeeded:
                 return
             if result.mismatched:
-                self._does("is waiting for the region to verify its disks")
-                await self._region.reread(self.machine.name, point)
-            if not result.lacks:
+                self._on_status("is waiting for the region to verify its disks")
+                await self._region.reread(self.vm.name, point)
+            if not result.missing:
                 await self._require_intact(point)
             if not result.mismatched:
-                raise NotNowError(result.why)
-            await self._discard(str(self._home.folder(point)), point, lock, only=result.mismatched)
-        raise DamagedError(point, _MISMATCHED_TWICE)
+                raise RetryableError(result.message)
+            await self._discard(str(self._storage.disk_dir(point)), point, lock, only=result.mismatched)
+        raise DamagedPointError(point, _MISMATCHED_TWICE)
 
     async def _require_intact(self, point: str) -> None:
-        if damage := await self._region.damage(self.machine.name, point):
-            raise DamagedError(point, damage)
+        if damage := await self._region.damage(self.vm.name, point):
+            raise DamagedPointError(point, damage)
 
-    async def _run_script(self, point: str, lock: int) -> script_runner.Said:
-        self._does("is downloading its disks")
-        folder = self._home.folder(point)
-        wishes = {**self._wanted.wishes, "folder": str(folder)}
-        how = await self._region.how_to_start(self.machine.name, point, wishes)
-        note = NotedStart(
-            point=how.point,
-            start=how.start,
-            folder=str(folder),
+    async def _run_script(self, point: str, lock: int) -> script_runner.ScriptResult:
+        self._on_status("is downloading its disks")
+        directory = self._storage.disk_dir(point)
+        overrides = {**self._options.overrides, "folder": str(directory)}
+        script = await self._region.get_start_script(self.vm.name, point, overrides)
+        restore_state = RestoreState(
+            point=script.point,
+            start=script.start,
+            folder=str(directory),
             stopped=self.selection.stopped,
-            autostart=bool(autostart(await self._region.record(self.machine.name, point))),
-            point_in_time=self._wanted.point_in_time,
+            autostart=bool(autostart(await self._region.record(self.vm.name, point))),
+            point_in_time=self._options.point_in_time,
         )
-        self._home.write(note)
-        result = await script_runner.run(how.commands, lock=lock, until="defined")
-        if result.done:
-            self._home.write(replace(note, is_ready=True))
+        self._storage.write(restore_state)
+        result = await script_runner.run(script.commands, lock=lock, until="defined")
+        if result.succeeded:
+            self._storage.write(replace(restore_state, is_ready=True))
         return result
 
-    async def _discard(self, folder: str, point: str, lock: int, *, only: Sequence[str] = ()) -> None:
-        record = await self._region.record(self.machine.name, point)
-        await partial_downloads.discard(folder, self.machine.name, record, lock=lock, only=only)
+    async def _discard(self, directory: str, point: str, lock: int, *, only: Sequence[str] = ()) -> None:
+        record = await self._region.record(self.vm.name, point)
+        await partial_downloads.discard(directory, self.vm.name, record, lock=lock, only=only)
 
-    async def start(self) -> Attempt:
+    async def start(self) -> FailoverResult:
         """Start what is here unless it runs, and wait for its answer. One of HINDRANCES."""
-        async with self._home.held():
-            found = await self._found()
-            is_new, note = not found.is_on, self._home.read()
-            if not _is_told(self.machine, found):
+        async with self._storage.locked():
+            domain = await self._require_domain()
+            is_new, restore_state = not domain.is_on, self._storage.read()
+            if not _is_committed(self.vm, domain):
                 # First: the region knows whether the machine has gone on elsewhere since.
-                point = None if note is None else note.point
-                await self._region.taken_over(self.machine.name, point, found.starts[-1])
-            if is_new and self._wanted.leaves_off(self.selection):
-                return Attempt(selection=self.selection, state="stopped", got=self.got)
+                point = None if restore_state is None else restore_state.point
+                await self._region.commit_failover(self.vm.name, point, domain.failover_ids[-1])
+            if is_new and self._options.leaves_off(self.selection):
+                return FailoverResult(
+                    selection=self.selection, state="stopped", download_seconds=self.download_seconds
+                )
             if is_new:
-                self._does("is starting")
+                self._on_status("is starting")
                 # Only after the commit, or a reboot of this host could start a second instance.
-                if note is not None and note.autostart and note.start == found.starts[-1]:
-                    await hypervisor.enable_autostart(found)
-                await hypervisor.start(found)
-                found = await self._found()
-        self._does("is booting")
-        begun = time.monotonic()
-        by = await hypervisor.first_answer(
-            found, expected=self._wanted.expected, seconds=self._wanted.seconds, is_new=is_new
+                if (
+                    restore_state is not None
+                    and restore_state.autostart
+                    and restore_state.start == domain.failover_ids[-1]
+                ):
+                    await hypervisor.enable_autostart(domain)
+                await hypervisor.start(domain)
+                domain = await self._require_domain()
+        self._on_status("is booting")
+        started_at = time.monotonic()
+        responder = await hypervisor.wait_for_boot(
+            domain, expected=self._options.expected_output, timeout=self._options.boot_timeout, is_new=is_new
         )
-        answered = None if by is None else time.monotonic() - begun
-        state: State = "started" if by is None else "answered"
-        return Attempt(selection=self.selection, state=state, got=self.got, answered=answered, by=by)
+        boot_seconds = None if responder is None else time.monotonic() - started_at
+        state: Outcome = "started" if responder is None else "answered"
+        return FailoverResult(
+            selection=self.selection,
+            state=state,
+            download_seconds=self.download_seconds,
+            boot_seconds=boot_seconds,
+            responder=responder,
+        )
 
-    async def _found(self) -> Domain:
-        if (found := await here(self._home, self.machine)) is None:
-            raise NotNowError("the VM was removed from libvirt during the failover")
-        return found
+    async def _require_domain(self) -> Domain:
+        if (domain := await find_restored_domain(self._storage, self.vm)) is None:
+            raise RetryableError("the VM was removed from libvirt during the failover")
+        return domain
 
 
-async def here(home: Home, machine: Machine) -> Domain | None:
+async def find_restored_domain(storage: VmStorage, vm: Machine) -> Domain | None:
     """The machine, if it was started on this host from its copy."""
-    marks = {known.start for known in (home.read(), machine.takeover) if known is not None}
-    return own(machine, await hypervisor.domains(), marks)
+    failover_ids = {known.start for known in (storage.read(), vm.takeover) if known is not None}
+    return match_domain(vm, await hypervisor.list_domains(), failover_ids)
 
 
-def chosen(machines: Iterable[Machine], only: Sequence[str]) -> list[Machine]:
-    return [each for each in machines if not only or is_among(only, (each.name, each.called))]
+def filter_vms(vms: Iterable[Machine], only: Sequence[str]) -> list[Machine]:
+    return [each for each in vms if not only or matches_any(only, (each.name, each.called))]
 
 
-def groups(machines: Iterable[Machine]) -> list[list[Machine]]:
+def boot_groups(vms: Iterable[Machine]) -> list[list[Machine]]:
     """One after the other; those of one start together."""
-    found = sorted(machines, key=lambda each: (each.group, each.name))
-    return [list(some) for _, some in groupby(found, key=lambda each: each.group)]
+    ordered = sorted(vms, key=lambda each: (each.group, each.name))
+    return [list(members) for _, members in groupby(ordered, key=lambda each: each.group)]
 
 
-def own(machine: Machine, here: Iterable[Domain], marks: Collection[str | None]) -> Domain | None:
+def match_domain(
+    vm: Machine, domains: Iterable[Domain], failover_ids: Collection[str | None]
+) -> Domain | None:
     """The machine, where a start with one of these marks has put it here. A name alone makes nobody the
     machine, nor does a mark: a clone has its original's."""
-    for each in here:
-        is_it = each.uuid == machine.uuid or each.name == machine.called
-        if is_it and each.starts and each.starts[-1] in marks:
-            return each
+    for domain in domains:
+        is_same_vm = domain.uuid == vm.uuid or domain.name == vm.called
+        if is_same_vm and domain.failover_ids and domain.failover_ids[-1] in failover_ids:
+            return domain
     return None
 
 
 def already_restored(
-    selection: Selection, wanted: Wanted, found: Domain | None, note: NotedStart | None
+    selection: Selection, options: FailoverOptions, domain: Domain | None, restore_state: RestoreState | None
 ) -> Selection | None:
     """Return the recovery point from which an earlier run restored the VM, or None if it must be restored.
 
     No I/O. Raises NotNowError if the VM cannot or may not be restored.
     """
-    machine = selection.machine
-    if found is not None and is_ready(machine, found, note):
-        ours = note if note is not None and note.start == found.starts[-1] else None
-        source = ours or machine.takeover
+    vm = selection.vm
+    if domain is not None and is_ready(vm, domain, restore_state):
+        ours = (
+            restore_state
+            if restore_state is not None and restore_state.start == domain.failover_ids[-1]
+            else None
+        )
+        source = ours or vm.takeover
         if source is None:
             return selection
-        same_request = ours is not None and ours.point_in_time == wanted.point_in_time
-        if wanted.point_in_time is None or source.point == machine.point or same_request:
+        same_request = ours is not None and ours.point_in_time == options.point_in_time
+        if options.point_in_time is None or source.point == vm.point or same_request:
             return selection.resumed_from(source.point, stopped=(ours or selection).stopped)
-        if machine.point is not None and (found.is_on or not wanted.again):
-            raise NotNowError(
+        if vm.point is not None and (domain.is_on or not options.again):
+            raise RetryableError(
                 f"this host has already restored the VM from recovery point {source.point}. To go to "
-                f"{machine.point} instead, make sure that the VM is off and add --again. Its current disks "
+                f"{vm.point} instead, make sure that the VM is off and add --again. Its current disks "
                 "are kept"
             )
-    if machine.point is None:
-        raise NotNowError(no_usable_point(machine))
-    if found is None and machine.takeover is not None and not wanted.again:
-        raise NotNowError(runs_elsewhere(machine))
+    if vm.point is None:
+        raise RetryableError(no_usable_point_message(vm))
+    if domain is None and vm.takeover is not None and not options.again:
+        raise RetryableError(active_elsewhere_message(vm))
     return None
 
 
-def no_usable_point(machine: Machine) -> str:
-    return f"the VM has no usable recovery point: {machine.why}"
+def no_usable_point_message(vm: Machine) -> str:
+    return f"the VM has no usable recovery point: {vm.why}"
 
 
-def is_ready(machine: Machine, found: Domain, note: NotedStart | None) -> bool:
+def is_ready(vm: Machine, domain: Domain, restore_state: RestoreState | None) -> bool:
     """Whether it runs, or can go on from its disks here."""
-    if _is_told(machine, found):
+    if _is_committed(vm, domain):
         return True
-    is_whole = note is not None and note.is_ready
-    if found.is_on:
+    is_complete = restore_state is not None and restore_state.is_ready
+    if domain.is_on:
         # The commands may show a machine to libvirt before it is whole, and without letting it run.
-        return is_whole or not found.is_paused
-    return note is not None and is_whole and note.point == machine.point
+        return is_complete or not domain.is_paused
+    return restore_state is not None and is_complete and restore_state.point == vm.point
 
 
-def _is_told(machine: Machine, found: Domain) -> bool:
+def _is_committed(vm: Machine, domain: Domain) -> bool:
     """Whether the region says that this one is the machine."""
-    return machine.takeover is not None and machine.takeover.start == found.starts[-1]
+    return vm.takeover is not None and vm.takeover.start == domain.failover_ids[-1]
 
 
-def runs_elsewhere(machine: Machine) -> str:
-    taken = machine.takeover
-    assert taken is not None
-    since = f"{taken.at:%Y-%m-%dT%H:%M:%SZ}"
-    return (
-        f"{taken.by} failed this VM over to another host at {since}. If that instance is off too, use --again"
-    )
+def active_elsewhere_message(vm: Machine) -> str:
+    failover = vm.takeover
+    assert failover is not None
+    since = f"{failover.at:%Y-%m-%dT%H:%M:%SZ}"
+    return f"{failover.by} failed this VM over to another host at {since}. If that instance is off too, use --again"
 
 
-def words(error: Exception) -> str:
+def describe_error(error: Exception) -> str:
     if isinstance(error, OSError) and error.filename:
-        return line(f"{error.filename}: {error.strerror}")
-    return line(str(error))
+        return escape_line(f"{error.filename}: {error.strerror}")
+    return escape_line(str(error))

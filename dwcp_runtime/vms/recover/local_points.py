@@ -10,17 +10,23 @@ from datetime import datetime
 from pathlib import Path
 
 from dwcp_runtime.encoding.file_blocks import read_blocks
-from dwcp_runtime.vms.errors import DamagedError, NotNowError
+from dwcp_runtime.vms.errors import DamagedPointError, RetryableError
 from dwcp_runtime.vms.recover import point_in_time
-from dwcp_runtime.vms.recover.sandbox_boot import LocalCopy
+from dwcp_runtime.vms.recover.sandbox_boot import LocalPoint
 from dwcp_runtime.vms.recovery_points import stored_vms
-from dwcp_runtime.vms.recovery_points.record import Disk, RecordError, state_of
-from dwcp_runtime.vms.recovery_points.seal import use
-from dwcp_runtime.vms.recovery_points.state_files import content
-from dwcp_runtime.vms.recovery_points.store_layout import RECORD, Point, handles, machine, read_point
+from dwcp_runtime.vms.recovery_points.record import Disk, RecordError, read_file_state
+from dwcp_runtime.vms.recovery_points.seal import mark_in_use
+from dwcp_runtime.vms.recovery_points.state_files import extract_state_file
+from dwcp_runtime.vms.recovery_points.store_layout import (
+    RECORD_FILE,
+    StoredPoint,
+    list_handles,
+    read_point,
+    vm_directory,
+)
 
 
-def select(directory: Path, vm: str, limit: datetime | None) -> tuple[Point, dict[str, str]]:
+def select(directory: Path, vm: str, limit: datetime | None) -> tuple[StoredPoint, dict[str, str]]:
     """Return the newest recovery point up to `limit`, and the newer ones that the receiver found damaged.
 
     File times are ignored, because a restore from backup changes them. `verify` decides by content.
@@ -29,36 +35,38 @@ def select(directory: Path, vm: str, limit: datetime | None) -> tuple[Point, dic
         NotNowError: There is no such recovery point.
         DamagedError: All are damaged, or the newest one cannot be read.
     """
-    found = stored_vms.find(directory, vm)
-    if found is None:
-        known = ", ".join(handles(directory)) or "none"
-        raise NotNowError(f"{directory} has no recovery points of {vm!r}. VMs in that directory: {known}")
-    points = [each for each in found.points if not each.late]
+    stored_vm = stored_vms.find_vm(directory, vm)
+    if stored_vm is None:
+        known = ", ".join(list_handles(directory)) or "none"
+        raise RetryableError(f"{directory} has no recovery points of {vm!r}. VMs in that directory: {known}")
+    points = [each for each in stored_vm.points if not each.diverged]
     skipped: dict[str, str] = {}
     for point in point_in_time.at_or_before(points, limit, lambda each: each.as_of):
         if damage := [f"{name}: {each.damage}" for name, each in point.sealed.disks.items() if each.damage]:
             skipped[point.path.name] = "; ".join(damage)
             continue
-        _require_readable(machine(directory, vm), after=point.path.name, limit=limit)
+        _require_readable(vm_directory(directory, vm), after=point.path.name, limit=limit)
         return point, skipped
-    _require_readable(machine(directory, vm), after="", limit=limit)
+    _require_readable(vm_directory(directory, vm), after="", limit=limit)
     if skipped:
-        raise DamagedError(*next(iter(skipped.items())))
+        raise DamagedPointError(*next(iter(skipped.items())))
     if limit is not None and points:
-        raise NotNowError(point_in_time.none_that_old(limit, points[0].as_of))
-    raise NotNowError(f"{directory} has no complete recovery point of {vm!r} yet")
+        raise RetryableError(point_in_time.none_that_old_message(limit, points[0].as_of))
+    raise RetryableError(f"{directory} has no complete recovery point of {vm!r} yet")
 
 
-def _require_readable(home: Path, *, after: str, limit: datetime | None) -> None:
+def _require_readable(vm_dir: Path, *, after: str, limit: datetime | None) -> None:
     """Report a recovery point whose metadata is unreadable. No list contains it, so it would go unnoticed."""
-    for path in sorted(home.glob("????????T??????.???Z"), reverse=True):
+    for path in sorted(vm_dir.glob("????????T??????.???Z"), reverse=True):
         with suppress(ValueError):
-            is_candidate = path.name > after and (limit is None or point_in_time.of_name(path.name) <= limit)
+            is_candidate = path.name > after and (
+                limit is None or point_in_time.from_point_name(path.name) <= limit
+            )
             if is_candidate and read_point(path) is None and path.exists():
-                raise DamagedError(path.name, f"cannot read the metadata in {path}")
+                raise DamagedPointError(path.name, f"cannot read the metadata in {path}")
 
 
-async def verify(point: Point, on_read: Callable[[int], None]) -> LocalCopy:
+async def verify(point: StoredPoint, on_read: Callable[[int], None]) -> LocalPoint:
     """Compare the disks and the VM state with their checksums. `on_read` receives counts of bytes.
 
     Raises:
@@ -67,25 +75,25 @@ async def verify(point: Point, on_read: Callable[[int], None]) -> LocalCopy:
     """
     # Keep retention from deleting the recovery point during the test.
     with suppress(OSError):
-        use(point.path)
+        mark_in_use(point.path)
     record, cancelled = point.record, threading.Event()
     try:
-        text = (point.path / RECORD).read_bytes()
-        state = {each.name: content(text, each) for each in record.state}
+        text = (point.path / RECORD_FILE).read_bytes()
+        state = {each.name: extract_state_file(text, each) for each in record.state}
     except RecordError as error:
-        raise DamagedError(record.place, str(error)) from None
+        raise DamagedPointError(record.point_name, str(error)) from None
     disks = {disk.name: point.disk(disk.name) for disk in record.disks}
     try:
         for disk in record.disks:
             if damage := await asyncio.to_thread(_damage, disks[disk.name], disk, on_read, cancelled):
-                raise DamagedError(record.place, f"{disk.name}: {damage}")
+                raise DamagedPointError(record.point_name, f"{disk.name}: {damage}")
     finally:
         cancelled.set()
-    return LocalCopy(record=record, disks=disks, kept=state)
+    return LocalPoint(record=record, disks=disks, firmware_state=state)
 
 
 def _damage(path: Path, disk: Disk, on_read: Callable[[int], None], cancelled: threading.Event) -> str | None:
-    state = state_of(path)
+    state = read_file_state(path)
     if state is None or state.size != disk.size:
         return "the disk image is missing or has the wrong size"
     digests = bytearray()
@@ -99,4 +107,4 @@ def _damage(path: Path, disk: Disk, on_read: Callable[[int], None], cancelled: t
         raise
     except OSError as error:
         return f"cannot read the disk image: {error.strerror}"
-    return None if disk.consists_of(digests) else "its checksum does not match"
+    return None if disk.matches_digests(digests) else "its checksum does not match"

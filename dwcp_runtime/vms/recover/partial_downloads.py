@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dwcp_runtime.vms.recover import script_runner
 from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.store_layout import THIN_SUFFIX
-from dwcp_runtime.vms.recovery_points.vm_config import uuid_of
+from dwcp_runtime.vms.recovery_points.vm_config import read_vm_uuid
 from dwcp_runtime.vms.start import ownership
 
 
@@ -21,7 +21,7 @@ async def discard(directory: str, vm: str, record: Record, *, lock: int, only: S
     """
     script = [
         f"cd {shlex.quote(directory)} || exit",
-        f'WORK="$PWD/{ownership.work_directory(uuid_of(record) or vm)}"',
+        f'WORK="$PWD/{ownership.work_directory(read_vm_uuid(record) or vm)}"',
         ownership.FUNCTIONS,
         f'for file in {shlex.join(only) or f"*{THIN_SUFFIX}"}; do discard "$file"; done',
         'rm -f -- "$WORK"/*.part',

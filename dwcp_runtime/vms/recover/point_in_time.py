@@ -44,7 +44,7 @@ def display(time: datetime) -> str:
     return time.astimezone(UTC).isoformat(timespec="seconds").replace("+00:00", "Z")
 
 
-def of_name(point: str) -> datetime:
+def from_point_name(point: str) -> datetime:
     """Return the timestamp that a recovery point is named after. Raises ValueError for any other name."""
     return datetime.fromisoformat(point).replace(tzinfo=UTC)
 
@@ -58,5 +58,5 @@ def at_or_before(points: Iterable[_T], limit: datetime | None, time: Callable[[_
     return list(takewhile(lambda each: limit is None or time(each) <= limit, points))[::-1]
 
 
-def none_that_old(limit: datetime, oldest: datetime) -> str:
+def none_that_old_message(limit: datetime, oldest: datetime) -> str:
     return f"no recovery point is from {display(limit)} or earlier; the oldest one is from {display(oldest)}"

@@ -3,7 +3,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from dwcp_runtime.vms.recover import point_in_time
-from dwcp_runtime.vms.recover.region_client import History, ListedPoint
+from dwcp_runtime.vms.recover.region_client import ListedPoint, PointListing
 from dwcp_runtime.vms.recover.selection import choose
 
 NOW = datetime(2026, 12, 22, 12, tzinfo=UTC)
@@ -45,11 +45,13 @@ def listed(hour, *, arrived=None, late=False):
 
 def test_backdated_and_diverged_points_are_not_chosen():
     points = (listed(1), listed(2, late=True), listed(5), listed(3, arrived=6))
-    chosen, _ = choose(History(points=points, damaged={}, why=None), NOW.replace(hour=4))
+    chosen, _ = choose(PointListing(points=points, damaged={}, why=None), NOW.replace(hour=4))
     assert chosen == points[0]
 
 
 def test_only_damaged_points_between_the_choice_and_the_limit_are_reported():
     damaged = {listed(hour).point: "bad" for hour in (1, 3, 5)}
-    chosen, skipped = choose(History(points=(listed(2),), damaged=damaged, why=None), NOW.replace(hour=4))
+    chosen, skipped = choose(
+        PointListing(points=(listed(2),), damaged=damaged, why=None), NOW.replace(hour=4)
+    )
     assert (chosen, list(skipped)) == (listed(2), [listed(3).point])

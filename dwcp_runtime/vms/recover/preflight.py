@@ -11,119 +11,133 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.vms.errors import NotNowError
+from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.hardware import DefinitionError
 from dwcp_runtime.vms.recover import script_runner
-from dwcp_runtime.vms.recover.failover import HINDRANCES, Home, Wanted, already_restored, here, words
-from dwcp_runtime.vms.recover.region_client import Region
+from dwcp_runtime.vms.recover.failover import (
+    FAILOVER_ERRORS,
+    FailoverOptions,
+    VmStorage,
+    already_restored,
+    describe_error,
+    find_restored_domain,
+)
+from dwcp_runtime.vms.recover.region_client import RegionClient
 from dwcp_runtime.vms.recover.selection import Selection
-from dwcp_runtime.vms.recovery_points.store_layout import encoded, tag, thin_file
-from dwcp_runtime.vms.recovery_points.vm_config import uuid_of
+from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name, thin_disk_etag, thin_file
+from dwcp_runtime.vms.recovery_points.vm_config import read_vm_uuid
 from dwcp_runtime.vms.start import ownership
-from dwcp_runtime.vms.start.targets import hardware
+from dwcp_runtime.vms.start.targets import source_hardware
 
-AT_A_TIME: Final = 8
+MAX_CONCURRENT_CHECKS: Final = 8
 
 _AVAILABLE: Final = re.compile(r"^MemAvailable:\s*(\d+) kB$", re.MULTILINE)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Needs:
+class Requirements:
     """Of one machine that is not here yet."""
 
-    lacks: tuple[str, ...] = ()
+    missing: tuple[str, ...] = ()
     memory: int = 0
     """Bytes."""
-    room: int = 0
+    disk_space: int = 0
     """Bytes that are yet to come. Its disks grow while it runs."""
 
 
-async def look(
-    region: Region, wanted: Wanted, selections: Iterable[Selection]
+async def check_host(
+    region: RegionClient, options: FailoverOptions, selections: Iterable[Selection]
 ) -> Mapping[str, Sequence[str]]:
     """What is missing, and for which machines. MachineError where the region can't be asked."""
-    slots = asyncio.Semaphore(AT_A_TIME)
+    slots = asyncio.Semaphore(MAX_CONCURRENT_CHECKS)
 
-    async def one(selection: Selection) -> tuple[str, Needs]:
+    async def check_vm(selection: Selection) -> tuple[str, Requirements]:
         async with slots:
-            return selection.machine.name, await _needs(region, wanted, selection)
+            return selection.vm.name, await _requirements(region, options, selection)
 
-    return together(dict(await asyncio.gather(*map(one, selections))), wanted.images)
+    return combine_requirements(dict(await asyncio.gather(*map(check_vm, selections))), options.images_dir)
 
 
-def together(needs: Mapping[str, Needs], folder: Path) -> Mapping[str, Sequence[str]]:
+def combine_requirements(
+    requirements: Mapping[str, Requirements], directory: Path
+) -> Mapping[str, Sequence[str]]:
     """One list for all. Their disks go to `folder`."""
-    found: dict[str, list[str]] = {}
-    for name, each in needs.items():
-        for lack in each.lacks:
-            found.setdefault(lack, []).append(name)
-    for what, needed, free in (
-        ("memory", sum(each.memory for each in needs.values()), _free_memory()),
+    missing: dict[str, list[str]] = {}
+    for name, each in requirements.items():
+        for item in each.missing:
+            missing.setdefault(item, []).append(name)
+    for resource, needed, free in (
+        ("memory", sum(each.memory for each in requirements.values()), _free_memory()),
         (
-            f"disk space in {folder}",
-            sum(each.room for each in needs.values()),
-            shutil.disk_usage(folder).free,
+            f"disk space in {directory}",
+            sum(each.disk_space for each in requirements.values()),
+            shutil.disk_usage(directory).free,
         ),
     ):
         if needed > free:
-            words = f"{what}: the VMs need {_size(needed)} in total, but only {_size(free)} is free"
-            found[words] = [name for name, each in needs.items() if each.memory or each.room]
-    return found
+            message = f"{resource}: the VMs need {_format_size(needed)} in total, but only {_format_size(free)} is free"
+            missing[message] = [name for name, each in requirements.items() if each.memory or each.disk_space]
+    return missing
 
 
-async def _needs(region: Region, wanted: Wanted, selection: Selection) -> Needs:
-    machine = selection.machine
-    if machine.point is None:
-        return Needs(lacks=(f"a complete recovery point: {machine.why}",))
-    home = Home(wanted.images, machine)
+async def _requirements(region: RegionClient, options: FailoverOptions, selection: Selection) -> Requirements:
+    vm = selection.vm
+    if vm.point is None:
+        return Requirements(missing=(f"a complete recovery point: {vm.why}",))
+    storage = VmStorage(options.images_dir, vm)
     try:
-        async with home.held() as lock:
-            found = await here(home, machine)
-            restored = already_restored(selection, wanted, found, home.read())
-            if found is not None and found.is_on:
-                return Needs()
-            record = await region.record(machine.name, machine.point)
-            memory = 0 if wanted.leaves_off(restored or selection) else hardware(record).mebibytes << 20
+        async with storage.locked() as lock:
+            domain = await find_restored_domain(storage, vm)
+            restored = already_restored(selection, options, domain, storage.read())
+            if domain is not None and domain.is_on:
+                return Requirements()
+            record = await region.record(vm.name, vm.point)
+            memory = (
+                0 if options.leaves_off(restored or selection) else source_hardware(record).memory_mib << 20
+            )
             if restored is not None:
-                return Needs(memory=memory)
-            folder = home.folder(machine.point)
-            size = await region.thin_size(machine.name, machine.point, record)
-            work = folder / ownership.work_directory(uuid_of(record) or machine.name)
+                return Requirements(memory=memory)
+            directory = storage.disk_dir(vm.point)
+            size = await region.qcow2_size(vm.name, vm.point, record)
+            work_dir = directory / ownership.work_directory(read_vm_uuid(record) or vm.name)
             files = [
                 each
                 for disk in record.disks
-                for each in (folder / thin_file(disk.name), work / f"{thin_file(disk.name)}.{tag(disk)}.part")
+                for each in (
+                    directory / thin_file(disk.name),
+                    work_dir / f"{thin_file(disk.name)}.{thin_disk_etag(disk)}.part",
+                )
             ]
-            came = sum(each.stat().st_size for each in files if each.exists())
-            lacks = await _lacks(region, wanted, machine.name, machine.point, folder, lock)
-            return Needs(lacks=lacks, memory=memory, room=max(0, size - came))
-    except (*HINDRANCES, DefinitionError) as error:
-        return Needs(lacks=(words(error),))
+            downloaded = sum(each.stat().st_size for each in files if each.exists())
+            missing = await _missing_prerequisites(region, options, vm.name, vm.point, directory, lock)
+            return Requirements(missing=missing, memory=memory, disk_space=max(0, size - downloaded))
+    except (*FAILOVER_ERRORS, DefinitionError) as error:
+        return Requirements(missing=(describe_error(error),))
 
 
-async def _lacks(
-    region: Region, wanted: Wanted, vm: str, point: str, folder: Path, lock: int
+async def _missing_prerequisites(
+    region: RegionClient, options: FailoverOptions, vm: str, point: str, directory: Path, lock: int
 ) -> tuple[str, ...]:
     """What the region's commands find, which then end. They leave nothing."""
-    was_here = folder.exists()
-    how = await region.how_to_start(vm, point, {**wanted.wishes, "folder": str(folder)})
+    existed = directory.exists()
+    script = await region.get_start_script(vm, point, {**options.overrides, "folder": str(directory)})
     try:
-        said = await script_runner.run(how.commands, lock=lock, until="looked")
+        result = await script_runner.run(script.commands, lock=lock, until="looked")
     finally:
-        if not was_here:
+        if not existed:
             with suppress(OSError):
                 # The scripts of older regions leave the domain XML behind.
-                (folder / f"{encoded(vm)}.xml").unlink(missing_ok=True)
-                folder.rmdir()
-    return () if said.done else said.lacks or (said.why,)
+                (directory / f"{encode_vm_name(vm)}.xml").unlink(missing_ok=True)
+                directory.rmdir()
+    return () if result.succeeded else result.missing or (result.message,)
 
 
 def _free_memory() -> int:
-    found = _AVAILABLE.search(Path("/proc/meminfo").read_text())
-    if found is None:
-        raise NotNowError("cannot determine the available memory from /proc/meminfo")
-    return int(found[1]) << 10
+    match = _AVAILABLE.search(Path("/proc/meminfo").read_text())
+    if match is None:
+        raise RetryableError("cannot determine the available memory from /proc/meminfo")
+    return int(match[1]) << 10
 
 
-def _size(count: int) -> str:
+def _format_size(count: int) -> str:
     return f"{count / (1 << 30):.1f} GiB"

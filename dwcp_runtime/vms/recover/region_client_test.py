@@ -7,13 +7,13 @@ import pytest
 
 from dwcp_runtime.api.vms import sha256_sums
 from dwcp_runtime.node_agent import recovery_point_routes
-from dwcp_runtime.vms.errors import NotNowError, NotStartedError, RefusedError
-from dwcp_runtime.vms.recover.region_client import Region
+from dwcp_runtime.vms.errors import RetryableError, StartFailedError, TokenRejectedError
+from dwcp_runtime.vms.recover.region_client import RegionClient
 from dwcp_runtime.vms.recovery_points.store_layout import blocks_file
 from tests.dwcp.proxy import proxied
 from tests.fakes.point_store import PointStore
 from tests.fakes.region_services import node_agent
-from tests.fakes.regional_api import ADMIN, READER, opened
+from tests.fakes.regional_api import ADMIN, READER, running_api
 
 DATA = os.urandom(16 << 20)
 DISKS = {"vda": DATA + bytes(20 << 20), "vdb": b"data"}
@@ -23,42 +23,42 @@ DISKS = {"vda": DATA + bytes(20 << 20), "vdb": b"data"}
 @asynccontextmanager
 async def region(tmp_path, monkeypatch):
     """The API of a region, and its store."""
-    folder = tmp_path / "store"
-    folder.mkdir()
-    monkeypatch.setattr(sha256_sums, "LOOK_SECONDS", 0.05)
-    async with node_agent(folder) as store, opened(store) as place:
-        yield place.base, PointStore(folder)
+    directory = tmp_path / "store"
+    directory.mkdir()
+    monkeypatch.setattr(sha256_sums, "POLL_INTERVAL_SECONDS", 0.05)
+    async with node_agent(directory) as store, running_api(store) as api:
+        yield api.base, PointStore(directory)
 
 
 @pytest.fixture
-def get(tmp_path):
+def download(tmp_path):
     """Gets the newest copy."""
 
     async def newest(url, *, token=ADMIN.token):
         (tmp_path / "here").mkdir(exist_ok=True)
-        async with Region(url, token, pause=0) as region:
-            point = (await region.history("web-1")).points[-1].point
+        async with RegionClient(url, token, retry_delay=0) as region:
+            point = (await region.list_points("web-1")).points[-1].point
             record = await region.record("web-1", point)
-            return await region.copy("web-1", point, record, tmp_path / "here", lambda count: None)
+            return await region.download("web-1", point, record, tmp_path / "here", lambda count: None)
 
     return newest
 
 
 @pytest.mark.slow
-async def test_the_newest_copy_comes_with_all_that_its_host_wrote_and_without_zeros(region, get):
+async def test_download_has_disks_and_firmware_state_and_omits_zeros(region, download):
     url, store = region
-    kept = {"nvram": bytes(540_672), "tpm": b"a key"}
-    store.seal(definition='["-m", "64"]', disks=DISKS, kept=kept)
-    found = await get(url)
-    assert (found.record.definition, found.kept) == ('["-m", "64"]', kept)
-    thin = {name: path.read_bytes() for name, path in found.disks.items()}
-    assert DATA in thin["vda"] and DISKS["vdb"] in thin["vdb"]
-    assert len(thin["vda"]) < len(DATA) + (1 << 20)
+    firmware = {"nvram": bytes(540_672), "tpm": b"a key"}
+    store.seal(definition='["-m", "64"]', disks=DISKS, firmware_state=firmware)
+    local_point = await download(url)
+    assert (local_point.record.definition, local_point.firmware_state) == ('["-m", "64"]', firmware)
+    qcow2 = {name: path.read_bytes() for name, path in local_point.disks.items()}
+    assert DATA in qcow2["vda"] and DISKS["vdb"] in qcow2["vdb"]
+    assert len(qcow2["vda"]) < len(DATA) + (1 << 20)
 
 
 @pytest.mark.parametrize("region_is_older", [True, False])
-async def test_where_no_disk_can_come_without_zeros_they_come_whole(
-    region, get, monkeypatch, region_is_older
+async def test_download_falls_back_to_raw_disks_when_qcow2_is_unavailable(
+    region, download, monkeypatch, region_is_older
 ):
     url, store = region
     point = store.seal(disks=DISKS)
@@ -66,62 +66,65 @@ async def test_where_no_disk_can_come_without_zeros_they_come_whole(
         monkeypatch.setattr(recovery_point_routes, "THIN_SUFFIX", ".unknown")
     else:
         (point / blocks_file("vdb")).unlink()
-    found = await get(url)
-    assert {name: path.read_bytes() for name, path in found.disks.items()} == DISKS
-    assert found.disks["vda"].stat().st_blocks * 512 < len(DATA) + (1 << 20)
+    local_point = await download(url)
+    assert {name: path.read_bytes() for name, path in local_point.disks.items()} == DISKS
+    assert local_point.disks["vda"].stat().st_blocks * 512 < len(DATA) + (1 << 20)
 
 
 @pytest.mark.slow
-async def test_a_disk_that_is_cut_goes_on_where_it_was(region, get):
+async def test_interrupted_download_resumes_at_its_offset(region, download):
     url, store = region
     store.seal(disks=DISKS)
     async with proxied(int(url.rpartition(":")[2])) as proxy:
-        cutting = asyncio.create_task(cut_once(proxy))
-        found = await get(f"http://127.0.0.1:{proxy.port}")
-        await cutting
-        assert DATA in found.disks["vda"].read_bytes()
-        assert sum(each.down for each in proxy.passages) < 1.9 * len(DATA)
+        interruption = asyncio.create_task(interrupt_once(proxy))
+        local_point = await download(f"http://127.0.0.1:{proxy.port}")
+        await interruption
+        assert DATA in local_point.disks["vda"].read_bytes()
+        assert sum(each.down for each in proxy.connections) < 1.9 * len(DATA)
 
 
-async def test_a_check_that_is_cut_is_asked_for_again(region, get, monkeypatch):
+async def test_interrupted_checksum_request_is_retried(region, download, monkeypatch):
     url, store = region
     store.seal()
-    read, asked = Region._read, []
+    read, requested = RegionClient._read, []
 
-    async def cut_twice(self, method, path, *more, **how):
-        asked.append(path.rpartition("/")[2])
-        if asked.count("SHA256SUMS-qcow2.txt") in (1, 2) and asked[-1] == "SHA256SUMS-qcow2.txt":
-            raise NotNowError("it was cut")
-        return await read(self, method, path, *more, **how)
+    async def fail_twice(self, method, path, *args, **kwargs):
+        requested.append(path.rpartition("/")[2])
+        if requested.count("SHA256SUMS-qcow2.txt") in (1, 2) and requested[-1] == "SHA256SUMS-qcow2.txt":
+            raise RetryableError("it was cut")
+        return await read(self, method, path, *args, **kwargs)
 
-    monkeypatch.setattr(Region, "_read", cut_twice)
-    assert set((await get(url)).disks) == {"vda", "vdb"}
+    monkeypatch.setattr(RegionClient, "_read", fail_twice)
+    assert set((await download(url)).disks) == {"vda", "vdb"}
 
 
-async def cut_once(proxy):
-    while not (long := [each for each in proxy.open() if each.down > 8 << 20]):
+async def interrupt_once(proxy):
+    while not (large := [each for each in proxy.open() if each.down > 8 << 20]):
         await asyncio.sleep(0)
-    long[0].cut()
+    large[0].reset()
 
 
-async def test_what_cannot_be_got_says_why(region, get):
+async def test_download_errors_name_missing_point_rejected_token_and_unreachable_api(region, download):
     url, store = region
-    with pytest.raises(NotNowError, match="VM 'web-1' has no recovery points"):
-        await get(url)
+    with pytest.raises(RetryableError, match="VM 'web-1' has no recovery points"):
+        await download(url)
     store.seal()
-    with pytest.raises(RefusedError, match="has the reader role, which cannot access VM data"):
-        await get(url, token=READER.token)
-    with socket.socket() as deaf, pytest.raises(NotNowError, match=r"cannot reach .*: connection refused"):
-        deaf.bind(("127.0.0.1", 0))
-        await get(f"http://127.0.0.1:{deaf.getsockname()[1]}")
+    with pytest.raises(TokenRejectedError, match="has the reader role, which cannot access VM data"):
+        await download(url, token=READER.token)
+    with (
+        socket.socket() as unused_socket,
+        pytest.raises(RetryableError, match=r"cannot reach .*: connection refused"),
+    ):
+        unused_socket.bind(("127.0.0.1", 0))
+        await download(f"http://127.0.0.1:{unused_socket.getsockname()[1]}")
 
 
-async def test_a_disk_that_is_not_what_the_host_had_sent_is_no_copy(region, get):
+async def test_silently_corrupted_disk_is_reported_as_damaged(region, download):
     url, store = region
     disk = store.seal() / "vda.raw"
     before = disk.stat()
     disk.write_bytes(b"x" * before.st_size)
     # As a disk does it that loses what it has.
     os.utime(disk, ns=(before.st_atime_ns, before.st_mtime_ns))
-    with pytest.raises(NotStartedError, match=r"recovery point .* is damaged: vda: "):
-        await get(url)
+    with pytest.raises(StartFailedError, match=r"recovery point .* is damaged: vda: "):
+        await download(url)

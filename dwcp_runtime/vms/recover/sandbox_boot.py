@@ -16,36 +16,36 @@ from itertools import chain
 from pathlib import Path
 from typing import Any, Final
 
-from charts_py.contract.program.terminal import line
-from dwcp_runtime.process.parent_death import tied_to
-from dwcp_runtime.vms.errors import NeverError, NotStartedError
-from dwcp_runtime.vms.hardware import VARIABLES, DefinitionError, Hardware, Wishes
+from charts_py.contract.program.terminal import escape_line
+from dwcp_runtime.process.parent_death import die_with_parent
+from dwcp_runtime.vms.errors import PermanentError, StartFailedError
+from dwcp_runtime.vms.hardware import NVRAM_FILE, DefinitionError, Hardware, StartOverrides
 from dwcp_runtime.vms.protect import guest_agent
-from dwcp_runtime.vms.qemu_options import joined
+from dwcp_runtime.vms.qemu_options import format_properties
 from dwcp_runtime.vms.recover.boot_files import is_boot_image
 from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
 from dwcp_runtime.vms.start import qemu_builder
-from dwcp_runtime.vms.start.firmware_state import TPM_FILE, TPM_SOCKET, tpm_words
-from dwcp_runtime.vms.start.libvirt import lasting
+from dwcp_runtime.vms.start.firmware_state import TPM_FILE, TPM_SOCKET, tpm_options
+from dwcp_runtime.vms.start.libvirt import unversioned_machine_type
 from dwcp_runtime.vms.start.targets import drill_hardware
 
-ANSWERED_BY: Final = {"console": "its console", "agent": "its guest agent"}
+RESPONDER_LABELS: Final = {"console": "its console", "agent": "its guest agent"}
 """For people, what `Answer.by` says."""
 
 _TPM_PROGRAM: Final = "swtpm"
-_TPM_SECONDS: Final = 10.0
+_TPM_START_TIMEOUT_SECONDS: Final = 10.0
 
-_KEPT_CHARACTERS: Final = 4096
+_CONSOLE_BUFFER_SIZE: Final = 4096
 
-_SHOWN_LINES: Final = 3
+_CONSOLE_TAIL_LINES: Final = 3
 
 
 @dataclass(frozen=True, kw_only=True)
-class LocalCopy:
+class LocalPoint:
     record: Record
     disks: Mapping[str, Path]
-    kept: Mapping[str, bytes] = field(default_factory=dict, repr=False)
+    firmware_state: Mapping[str, bytes] = field(default_factory=dict, repr=False)
     """What it has beside its disks, by the names of `state_files`."""
 
     def age(self) -> float:
@@ -54,10 +54,10 @@ class LocalCopy:
 
 
 def command_line(
-    copy: LocalCopy,
+    point: LocalPoint,
     *,
     agent: int,
-    variables: Path | None = None,
+    nvram_path: Path | None = None,
     has_tpm: bool = False,
     taps: Sequence[str] = (),
     machine_types: Collection[str] = (),
@@ -74,9 +74,9 @@ def command_line(
 
     def drive(disk: str, node: str) -> list[str]:
         # QEMU opens the file for reading, and writes to one of its own that has no name.
-        form = copy.disks[disk].suffix.removeprefix(".")
-        own = {"if": "none", "id": node, "format": form, "snapshot": "on"}
-        return ["-drive", joined({"file": str(copy.disks[disk])} | own)]
+        image_format = point.disks[disk].suffix.removeprefix(".")
+        options = {"if": "none", "id": node, "format": image_format, "snapshot": "on"}
+        return ["-drive", format_properties({"file": str(point.disks[disk])} | options)]
 
     def network(index: int) -> dict[str, str]:
         if index >= len(taps):
@@ -84,28 +84,33 @@ def command_line(
             return {"type": "user", "restrict": "on"}
         return {"type": "tap", "ifname": taps[index], "script": "no", "downscript": "no"}
 
-    found = _hardware(copy.record)
-    if found.chipset not in machine_types:
-        found = replace(found, chipset=lasting(found.chipset))
-    own = qemu_builder.variables_in(copy.record, str(variables)) if variables else None
-    machine = qemu_builder.machine_words(
-        copy.record.vm, found, Wishes(processor=found.processor), variables=own, drive=drive, network=network
+    vm_hardware = _hardware(point.record)
+    if vm_hardware.chipset not in machine_types:
+        vm_hardware = replace(vm_hardware, chipset=unversioned_machine_type(vm_hardware.chipset))
+    nvram = qemu_builder.find_uefi_variables(point.record, str(nvram_path)) if nvram_path else None
+    vm_arguments = qemu_builder.build_command(
+        point.record.vm,
+        vm_hardware,
+        StartOverrides(cpu_model=vm_hardware.cpu_model),
+        variables=nvram,
+        drive=drive,
+        network=network,
     )
     port = {"driver": "virtserialport", "chardev": "agent", "name": guest_agent.PORT}
     return [
-        *chain.from_iterable(machine),
-        *(chain.from_iterable(tpm_words(found.architecture)) if has_tpm else ()),
+        *chain.from_iterable(vm_arguments),
+        *(chain.from_iterable(tpm_options(vm_hardware.architecture)) if has_tpm else ()),
         *("-no-reboot", "-chardev", f"socket,id=agent,fd={agent}"),
-        *("-device", "virtio-serial", "-device", joined(port, "driver")),
+        *("-device", "virtio-serial", "-device", format_properties(port, "driver")),
     ]
 
 
 def needed_files(record: Record) -> list[str]:
     """NotStartedError."""
-    return qemu_builder.needed_files(_hardware(record), qemu_builder.variables_in(record, ""))
+    return qemu_builder.needed_files(_hardware(record), qemu_builder.find_uefi_variables(record, ""))
 
 
-def check(record: Record, *, with_tpm: bool = False) -> None:
+def check_prerequisites(record: Record, *, with_tpm: bool = False) -> None:
     """NeverError for all that the copy starts with and this machine lacks, NotStartedError. Most start also
     without their TPM."""
     # Reading a device can do something to this machine.
@@ -129,35 +134,35 @@ def check(record: Record, *, with_tpm: bool = False) -> None:
         if shutil.which(program) is None
     ]
     if missing:
-        raise NeverError("; ".join(missing))
+        raise PermanentError("; ".join(missing))
 
 
 def _hardware(record: Record) -> Hardware:
     try:
         return drill_hardware(record)
     except DefinitionError as error:
-        raise NotStartedError(str(error)) from None
+        raise StartFailedError(str(error)) from None
 
 
-async def _machine_types(found: Hardware) -> list[str]:
+async def _machine_types(vm_hardware: Hardware) -> list[str]:
     """Return the machine types of this host's QEMU if the VM needs a particular version of one."""
-    if lasting(found.chipset) == found.chipset:
+    if unversioned_machine_type(vm_hardware.chipset) == vm_hardware.chipset:
         return []
     process = await asyncio.create_subprocess_exec(
-        *(f"qemu-system-{found.architecture}", "-machine", "help"),
+        *(f"qemu-system-{vm_hardware.architecture}", "-machine", "help"),
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.DEVNULL,
-        preexec_fn=tied_to(os.getpid()),
+        preexec_fn=die_with_parent(os.getpid()),
     )
-    listed, _ = await process.communicate()
-    return [row.partition(" ")[0] for row in listed.decode(errors="replace").splitlines()]
+    output, _ = await process.communicate()
+    return [row.partition(" ")[0] for row in output.decode(errors="replace").splitlines()]
 
 
 @asynccontextmanager
-async def _tpm(folder: Path) -> AsyncIterator[bool]:
+async def _tpm_emulator(directory: Path) -> AsyncIterator[bool]:
     """Whether one listens in the machine's folder. Without swtpm it has none: most start so, too."""
-    if not (folder / TPM_FILE).exists() or not shutil.which(_TPM_PROGRAM):
+    if not (directory / TPM_FILE).exists() or not shutil.which(_TPM_PROGRAM):
         yield False
         return
     process = await asyncio.create_subprocess_exec(
@@ -166,14 +171,14 @@ async def _tpm(folder: Path) -> AsyncIterator[bool]:
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.DEVNULL,
         stderr=asyncio.subprocess.DEVNULL,
-        preexec_fn=tied_to(os.getpid()),
-        cwd=folder,
+        preexec_fn=die_with_parent(os.getpid()),
+        cwd=directory,
     )
     try:
-        deadline = time.monotonic() + _TPM_SECONDS
-        while process.returncode is None and not (folder / TPM_SOCKET).exists():
+        deadline = time.monotonic() + _TPM_START_TIMEOUT_SECONDS
+        while process.returncode is None and not (directory / TPM_SOCKET).exists():
             if time.monotonic() > deadline:
-                raise NotStartedError(
+                raise StartFailedError(
                     f"the TPM emulator did not start. Check that {_TPM_PROGRAM} works on this host"
                 )
             await asyncio.sleep(0.01)
@@ -185,8 +190,8 @@ async def _tpm(folder: Path) -> AsyncIterator[bool]:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Answer:
-    by: str
+class BootResult:
+    responder: str
     """What answered first: `console` or `agent`."""
     seconds: float
     """From its start."""
@@ -197,105 +202,109 @@ class Console:
         self._stream = stream
         self._text = ""
 
-    async def says(self, words: str) -> str | None:
+    async def wait_for_text(self, text: str) -> str | None:
         """Wait until it says these words: `console`. None: it ended before."""
-        while words not in self._text:
-            if not (more := await self._stream.read(_KEPT_CHARACTERS)):
+        while text not in self._text:
+            if not (chunk := await self._stream.read(_CONSOLE_BUFFER_SIZE)):
                 return None
-            self._text = (self._text + more.decode(errors="replace"))[-_KEPT_CHARACTERS - len(words) :]
+            self._text = (self._text + chunk.decode(errors="replace"))[-_CONSOLE_BUFFER_SIZE - len(text) :]
         return "console"
 
-    async def ends(self) -> None:
+    async def drain(self) -> None:
         """Wait until it says nothing more."""
-        while await self._stream.read(_KEPT_CHARACTERS):
+        while await self._stream.read(_CONSOLE_BUFFER_SIZE):
             pass
 
-    async def first_answer(
+    async def first_response(
         self,
-        *answers: Coroutine[Any, Any, str | None],
-        seconds: float,
-        silent: str = "the VM did not respond",
+        *probes: Coroutine[Any, Any, str | None],
+        timeout: float,
+        timeout_message: str = "the VM did not respond",
     ) -> str:
         """Who of these is first. One that says None knows that the machine has ended. NotStartedError, with
         `silent` where nobody answers."""
-        waiting = [asyncio.ensure_future(each) for each in answers]
+        waiting = [asyncio.ensure_future(task) for task in probes]
         try:
-            done, _ = await asyncio.wait(waiting, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
-            if who := next(filter(None, (each.result() for each in done)), None):
-                return who
-            why = "the VM stopped before it responded" if done else f"{silent} within {seconds:.0f} s"
-            raise NotStartedError(f"{why}; {self._last_words()}")
+            done, _ = await asyncio.wait(waiting, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+            if responder := next(filter(None, (task.result() for task in done)), None):
+                return responder
+            reason = (
+                "the VM stopped before it responded" if done else f"{timeout_message} within {timeout:.0f} s"
+            )
+            raise StartFailedError(f"{reason}; {self._describe_tail()}")
         finally:
-            for each in waiting:
-                each.cancel()
+            for task in waiting:
+                task.cancel()
             await asyncio.gather(*waiting, return_exceptions=True)
 
-    def _last_words(self) -> str:
-        found = [line(each.strip()) for each in self._text.splitlines() if each.strip()]
+    def _describe_tail(self) -> str:
+        lines = [escape_line(each.strip()) for each in self._text.splitlines() if each.strip()]
         return (
             "there was no console output"
-            if not found
-            else f"last console output: {' / '.join(found[-_SHOWN_LINES:])}"
+            if not lines
+            else f"last console output: {' / '.join(lines[-_CONSOLE_TAIL_LINES:])}"
         )
 
 
 @asynccontextmanager
-async def running(
-    copy: LocalCopy,
-    folder: Path,
+async def boot_in_sandbox(
+    point: LocalPoint,
+    directory: Path,
     *,
     expected: str,
-    seconds: float,
+    timeout: float,
     taps: Sequence[str] = (),
-    inside: Sequence[str] = (),
-) -> AsyncIterator[Answer]:
+    command_prefix: Sequence[str] = (),
+) -> AsyncIterator[BootResult]:
     """Start the copy in `folder`, and wait until its console says what is `expected` or its guest agent
     answers. It runs until the end of the block, and ends also when this is cancelled. `inside` goes before
     its command. NeverError, NotStartedError."""
-    check(copy.record)
+    check_prerequisites(point.record)
     # It has the rest where the commands of `start` put that for a plain QEMU.
-    variables = None
-    if NVRAM in copy.kept:
-        variables = folder / VARIABLES
-        variables.write_bytes(copy.kept[NVRAM])
-    if TPM in copy.kept:
-        (folder / TPM_FILE).parent.mkdir(mode=0o700)
-        (folder / TPM_FILE).write_bytes(copy.kept[TPM])
-    agent, other = socket.socketpair()
-    with agent, other:
-        async with _tpm(folder) as has_tpm:
-            words = command_line(
-                copy,
-                agent=other.fileno(),
-                variables=variables,
+    nvram_path = None
+    if NVRAM in point.firmware_state:
+        nvram_path = directory / NVRAM_FILE
+        nvram_path.write_bytes(point.firmware_state[NVRAM])
+    if TPM in point.firmware_state:
+        (directory / TPM_FILE).parent.mkdir(mode=0o700)
+        (directory / TPM_FILE).write_bytes(point.firmware_state[TPM])
+    agent, qemu_end = socket.socketpair()
+    with agent, qemu_end:
+        async with _tpm_emulator(directory) as has_tpm:
+            argv = command_line(
+                point,
+                agent=qemu_end.fileno(),
+                nvram_path=nvram_path,
                 has_tpm=has_tpm,
                 taps=taps,
-                machine_types=await _machine_types(_hardware(copy.record)),
+                machine_types=await _machine_types(_hardware(point.record)),
             )
-            begun = time.monotonic()
-            async with _started([*inside, *words], other.fileno(), folder) as console:
-                by = await console.first_answer(_answers(agent), console.says(expected), seconds=seconds)
+            started_at = time.monotonic()
+            async with _qemu_process([*command_prefix, *argv], qemu_end.fileno(), directory) as console:
+                responder = await console.first_response(
+                    _wait_for_agent(agent), console.wait_for_text(expected), timeout=timeout
+                )
                 # Whoever says more than is read waits.
-                reading = asyncio.ensure_future(console.ends())
+                reading = asyncio.ensure_future(console.drain())
                 try:
-                    yield Answer(by=by, seconds=time.monotonic() - begun)
+                    yield BootResult(responder=responder, seconds=time.monotonic() - started_at)
                 finally:
                     reading.cancel()
                     await asyncio.gather(reading, return_exceptions=True)
 
 
 @asynccontextmanager
-async def _started(words: Sequence[str], agent: int, folder: Path) -> AsyncIterator[Console]:
+async def _qemu_process(argv: Sequence[str], agent: int, directory: Path) -> AsyncIterator[Console]:
     process = await asyncio.create_subprocess_exec(
-        *words,
+        *argv,
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.STDOUT,
         pass_fds=[agent],
-        preexec_fn=tied_to(os.getpid()),
+        preexec_fn=die_with_parent(os.getpid()),
         start_new_session=True,
-        cwd=folder,
-        env={**os.environ, "TMPDIR": str(folder)},
+        cwd=directory,
+        env={**os.environ, "TMPDIR": str(directory)},
     )
     assert process.stdout is not None
     try:
@@ -307,10 +316,10 @@ async def _started(words: Sequence[str], agent: int, folder: Path) -> AsyncItera
         await process.wait()
 
 
-async def _answers(agent: socket.socket) -> str:
+async def _wait_for_agent(agent: socket.socket) -> str:
     # What is no agent may say anything. Then its console alone can tell.
     with suppress(Exception):
-        await guest_agent.answered(agent)
+        await guest_agent.wait_until_responsive(agent)
         return "agent"
     await asyncio.Event().wait()
     return ""

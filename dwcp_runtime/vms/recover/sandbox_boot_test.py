@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from dwcp_runtime.vms.recover.sandbox_boot import LocalCopy, command_line, needed_files
+from dwcp_runtime.vms.recover.sandbox_boot import LocalPoint, command_line, needed_files
 from tests.fakes.point_store import PointStore
 
 DEFINITION = (
@@ -15,39 +15,41 @@ DEFINITION = (
 
 
 @pytest.fixture
-def copy(tmp_path):
+def make_point(tmp_path):
     """One of this machine, whose disks lie below `folder`."""
 
-    def brought(*more, program="qemu-system-x86_64", folder="/copies", **fields):
-        words = [program, *DEFINITION.split()[1:], *more]
-        record, _ = PointStore(tmp_path).bring(definition=json.dumps(words), **fields)
-        return LocalCopy(record=record, disks={disk: Path(f"{folder}/{disk}.raw") for disk in ("vda", "vdb")})
+    def make(*extra_args, program="qemu-system-x86_64", directory="/copies", **fields):
+        argv = [program, *DEFINITION.split()[1:], *extra_args]
+        record, _ = PointStore(tmp_path).stage(definition=json.dumps(argv), **fields)
+        return LocalPoint(
+            record=record, disks={disk: Path(f"{directory}/{disk}.raw") for disk in ("vda", "vdb")}
+        )
 
-    return brought
+    return make
 
 
 @pytest.mark.parametrize("program", ["sh", "/bin/sh", "qemu-system-x/../../bin/sh", "/old/kvm"])
-def test_a_drill_starts_qemu_whatever_the_definition_calls_its_program(copy, program):
-    assert command_line(copy(program=program), agent=7)[0] == "qemu-system-x86_64"
+def test_drill_runs_qemu_whatever_program_the_definition_names(make_point, program):
+    assert command_line(make_point(program=program), agent=7)[0] == "qemu-system-x86_64"
 
 
-def test_a_drill_has_no_network_and_writes_to_no_disk_of_the_copy(copy):
-    words = command_line(copy(folder="/copies/a,b"), agent=7)
-    assert [value for option, value in pairwise(words) if option == "-netdev"] == ["user,restrict=on,id=net0"]
-    drives = [word for word in words if "/copies" in word]
+def test_drill_has_no_network_and_does_not_write_to_recovery_point_disks(make_point):
+    argv = command_line(make_point(directory="/copies/a,b"), agent=7)
+    assert [value for option, value in pairwise(argv) if option == "-netdev"] == ["user,restrict=on,id=net0"]
+    drives = [word for word in argv if "/copies" in word]
     assert [drive.split(",if=")[0] for drive in drives] == [
         f"file=/copies/a,,b/{disk}.raw" for disk in ("vda", "vdb")
     ]
     assert all("snapshot=on" in drive for drive in drives)
 
 
-def test_a_machine_with_uefi_starts_with_its_variables_and_the_firmware_that_reads_them(copy):
+def test_uefi_vm_boots_with_its_variables_and_matching_firmware(make_point):
     flash = ["-drive", "if=pflash,readonly=on,file=/old/CODE.fd", "-drive", "if=pflash,file=/old/VARS.fd"]
-    found = copy(*flash, kept={"nvram": bytes(540_672)})
-    words = command_line(found, agent=7, variables=Path("/scratch/nvram.fd"))
+    point = make_point(*flash, firmware_state={"nvram": bytes(540_672)})
+    argv = command_line(point, agent=7, nvram_path=Path("/scratch/nvram.fd"))
     code = "/usr/share/OVMF/OVMF_CODE_4M.fd"
-    assert [word for word in words if "pflash" in word] == [
+    assert [word for word in argv if "pflash" in word] == [
         f"if=pflash,format=raw,readonly=on,file={code}",
         "if=pflash,format=raw,file=/scratch/nvram.fd",
     ]
-    assert needed_files(found.record) == [code]
+    assert needed_files(point.record) == [code]

@@ -9,18 +9,18 @@ from datetime import datetime
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
-from dwcp_runtime.vms.errors import NotNowError
+from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.recover import point_in_time
 
 if TYPE_CHECKING:
     # `dwcp drill --from` uses this module and does not need to load an HTTP client.
     from dwcp_runtime.api.models.recovery import Machine
-    from dwcp_runtime.vms.recover.region_client import History, ListedPoint, Region
+    from dwcp_runtime.vms.recover.region_client import ListedPoint, PointListing, RegionClient
 
 
 @dataclass(frozen=True, kw_only=True)
 class Selection:
-    machine: Machine
+    vm: Machine
     """The VM, with `point` and `age` of the selected recovery point. If there is none, `why` explains it."""
     skipped: Mapping[str, str] = field(default_factory=dict)
     """The newer recovery points that are damaged, newest first, each with its damage."""
@@ -29,72 +29,73 @@ class Selection:
 
     def resumed_from(self, point: str, *, stopped: bool) -> Selection:
         """Return the selection for a VM that an earlier run has already restored from `point`."""
-        machine, age = self.machine, None
+        vm, age = self.vm, None
         with suppress(ValueError):
-            if machine.point is not None and machine.age is not None:
-                older_by = point_in_time.of_name(machine.point) - point_in_time.of_name(point)
-                age = round(machine.age + older_by.total_seconds(), 1)
+            if vm.point is not None and vm.age is not None:
+                older_by = point_in_time.from_point_name(vm.point) - point_in_time.from_point_name(point)
+                age = round(vm.age + older_by.total_seconds(), 1)
         skipped = {name: damage for name, damage in self.skipped.items() if name > point}
-        return Selection(machine=replace(machine, point=point, age=age), skipped=skipped, stopped=stopped)
+        return Selection(vm=replace(vm, point=point, age=age), skipped=skipped, stopped=stopped)
 
 
 def choose(
-    history: History, limit: datetime | None, rejected: Mapping[str, str] = MappingProxyType({})
+    listing: PointListing, limit: datetime | None, rejected: Mapping[str, str] = MappingProxyType({})
 ) -> tuple[ListedPoint | None, dict[str, str]]:
     """Return the newest good recovery point up to `limit`, and the damaged ones that it replaces. No I/O.
 
     `rejected` adds damage that the client has found and the region does not list.
     """
-    damaged = {**rejected, **history.damaged}
-    current = (each for each in history.points if not each.late)
+    damaged = {**rejected, **listing.damaged}
+    current = (each for each in listing.points if not each.late)
     candidates = point_in_time.at_or_before(current, limit, lambda each: each.as_of)
     chosen = next((each for each in candidates if each.point not in damaged), None)
     return chosen, {
         name: damaged[name]
         for name in sorted(damaged, reverse=True)
-        if (chosen is None or name > chosen.point) and (limit is None or point_in_time.of_name(name) <= limit)
+        if (chosen is None or name > chosen.point)
+        and (limit is None or point_in_time.from_point_name(name) <= limit)
     }
 
 
-def why_none(history: History, limit: datetime | None, skipped: Mapping[str, str]) -> str:
+def explain_no_point(listing: PointListing, limit: datetime | None, skipped: Mapping[str, str]) -> str:
     """Explain why `choose` found no recovery point. No I/O."""
     if skipped:
         which = "" if limit is None else f" from {point_in_time.display(limit)} or earlier"
         name, damage = next(iter(skipped.items()))
         return f"every recovery point{which} is damaged ({name}: {damage})"
-    oldest = next((each for each in history.points if not each.late), None)
+    oldest = next((each for each in listing.points if not each.late), None)
     if limit is not None and oldest is not None:
-        return point_in_time.none_that_old(limit, oldest.as_of)
-    return history.why or "none has arrived"
+        return point_in_time.none_that_old_message(limit, oldest.as_of)
+    return listing.why or "none has arrived"
 
 
 async def select(
-    region: Region,
-    machine: Machine,
+    region: RegionClient,
+    vm: Machine,
     limit: datetime | None,
     rejected: Mapping[str, str] = MappingProxyType({}),
 ) -> Selection:
     """Select a recovery point. A problem with this VM is returned in `why`. Raises RefusedError."""
-    if machine.point is None:
-        return Selection(machine=machine)
+    if vm.point is None:
+        return Selection(vm=vm)
     skipped: Mapping[str, str] = {}
     try:
         try:
-            history = await region.history(machine.name)
-        except NotNowError:
+            listing = await region.list_points(vm.name)
+        except RetryableError:
             if limit is not None or rejected:
                 raise
             # The latest recovery point is usable even if the region cannot list the others.
         else:
-            chosen, skipped = choose(history, limit, rejected)
+            chosen, skipped = choose(listing, limit, rejected)
             if chosen is None:
-                raise NotNowError(why_none(history, limit, skipped))
-            machine = replace(machine, point=chosen.point, age=chosen.age)
-        assert machine.point is not None
-        stopped = await region.is_stopped(machine.name, machine.point)
-    except NotNowError as error:
-        return Selection(machine=replace(machine, point=None, age=None, why=str(error)), skipped=skipped)
-    return Selection(machine=machine, skipped=skipped, stopped=stopped)
+                raise RetryableError(explain_no_point(listing, limit, skipped))
+            vm = replace(vm, point=chosen.point, age=chosen.age)
+        assert vm.point is not None
+        stopped = await region.is_stopped(vm.name, vm.point)
+    except RetryableError as error:
+        return Selection(vm=replace(vm, point=None, age=None, why=str(error)), skipped=skipped)
+    return Selection(vm=vm, skipped=skipped, stopped=stopped)
 
 
 def describe_skipped(skipped: Mapping[str, str]) -> str:

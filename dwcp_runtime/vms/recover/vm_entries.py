@@ -8,7 +8,7 @@ import msgspec
 
 from dwcp_runtime.api.models.recovery import Machine
 from dwcp_runtime.vms.recovery_points.record import PointsError
-from dwcp_runtime.vms.recovery_points.store_layout import encoded
+from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name
 
 
 def parse(entries: Sequence[object]) -> tuple[Machine, ...]:
@@ -23,11 +23,11 @@ def parse(entries: Sequence[object]) -> tuple[Machine, ...]:
 
 def _parse(entry: object) -> Machine | str:
     try:
-        machine = msgspec.convert(entry, Machine)
-        encoded(machine.name)
+        vm = msgspec.convert(entry, Machine)
+        encode_vm_name(vm.name)
     except (ValueError, PointsError) as error:
         return str(error)
-    return machine
+    return vm
 
 
 def _invalid(entry: object, number: int, problem: str, last_group: int) -> Machine:
@@ -48,6 +48,6 @@ def _invalid(entry: object, number: int, problem: str, last_group: int) -> Machi
 
 def _name(value: object) -> str | None:
     try:
-        return value if isinstance(value, str) and encoded(value) else None
+        return value if isinstance(value, str) and encode_vm_name(value) else None
     except PointsError:
         return None

@@ -4,9 +4,14 @@ from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms.config_limits import MAX_DEFINITION_BYTES
 from dwcp_runtime.vms.recovery_points import limits
-from dwcp_runtime.vms.recovery_points.arrival import PointKeeper
+from dwcp_runtime.vms.recovery_points.arrival import RecoveryPointHandler
 from dwcp_runtime.vms.recovery_points.identity import owner_of
-from dwcp_runtime.vms.recovery_points.store_layout import handles, name_to_send, newest, points
+from dwcp_runtime.vms.recovery_points.store_layout import (
+    find_newest_point,
+    list_handles,
+    list_points,
+    name_to_send,
+)
 from tests.fakes.record_sender import RecordSender
 
 HOSTS = ("kvm-1", "kvm-2", "kvm-3")
@@ -21,7 +26,7 @@ async def test_oversized_record_is_refused_before_its_content_is_sent(ends, tmp_
     result = await ends.send(path, name_to_send("web-1", None))
     assert (result.state, result.code, result.durable) == (State.FAILED, "limit", 0)
     assert str(limits.MAX_RECORD_BYTES) in result.error
-    assert (ends.ended, handles(ends.folder)) == ([], [])
+    assert (ends.ended, list_handles(ends.directory)) == ([], [])
 
 
 @pytest.mark.parametrize(
@@ -40,22 +45,22 @@ async def test_record_beyond_a_limit_is_refused_with_the_reason(fields, message,
     result = await RecordSender(ends, tmp_path / "host").send("web-1", **fields)
     assert result.state is State.FAILED
     assert message in result.error
-    assert not points(ends.folder, "web-1")
+    assert not list_points(ends.directory, "web-1")
 
 
 async def test_long_texts_interval_and_retention_are_clamped_and_not_refused(ends, tmp_path):
     fields = {"every_seconds": 10**12, "keep": 10**9, "host": "h" * 999, "not_frozen_why": "x" * 99_999}
     assert (await RecordSender(ends, tmp_path / "host").send("web-1", **fields)).state is State.DONE
-    record = newest(ends.folder, "web-1").record
+    record = find_newest_point(ends.directory, "web-1").record
     assert (record.every_seconds, record.keep) == (366 * 86_400, 25_000)
     assert (record.host, len(record.not_frozen_why)) == ("h" * 252 + "...", 1000)
 
 
 @pytest.mark.parametrize(
-    ("keep", "disks", "kept"), [(12_000, 16, 12_000), (12_000, 100, 2000), (24, 256, 24), (24, 10**6, 1)]
+    ("keep", "disks", "retained"), [(12_000, 16, 12_000), (12_000, 100, 2000), (24, 256, 24), (24, 10**6, 1)]
 )
-def test_retention_is_limited_by_the_number_of_disk_images(keep, disks, kept):
-    assert limits.clamp_keep(keep, disks=disks) == kept
+def test_retention_is_limited_by_the_number_of_disk_images(keep, disks, retained):
+    assert limits.clamp_keep(keep, disks=disks) == retained
 
 
 async def test_record_is_accepted_when_the_store_knows_the_vm_by_another_name(ends, tmp_path):
@@ -64,13 +69,13 @@ async def test_record_is_accepted_when_the_store_knows_the_vm_by_another_name(en
     for host, name in (("kvm-1", "db"), ("kvm-2", "db"), ("kvm-2", "db-old")):
         ends.owner = owner_of(host, HOSTS, ())
         assert (await sender.send(name, uuid=UUID)).state is State.DONE
-    assert [each.record.vm for each in points(ends.folder, "db@kvm-2")] == ["db", "db-old"]
+    assert [each.record.vm for each in list_points(ends.directory, "db@kvm-2")] == ["db", "db-old"]
 
 
 def test_host_at_its_vm_quota_keeps_its_vms_and_does_not_block_other_hosts(tmp_path):
     def send(host, vm):
-        keeper = PointKeeper(owner_of(host, HOSTS, [HOSTS[1:]]), max_vms=2)
-        return keeper.name(tmp_path, name_to_send(vm, "vda"))
+        handler = RecoveryPointHandler(owner_of(host, HOSTS, [HOSTS[1:]]), max_vms=2)
+        return handler.name(tmp_path, name_to_send(vm, "vda"))
 
     send("kvm-1", "a"), send("kvm-1", "b")
     with pytest.raises(DwcpError, match="at most 2 VMs per host"):
@@ -81,4 +86,4 @@ def test_host_at_its_vm_quota_keeps_its_vms_and_does_not_block_other_hosts(tmp_p
         send("kvm-2", vm)
     with pytest.raises(DwcpError, match="kvm-3 cannot add a VM"):
         send("kvm-3", "g")
-    assert handles(tmp_path) == list("abcdef")
+    assert list_handles(tmp_path) == list("abcdef")

@@ -10,27 +10,27 @@ from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.encoding.file_blocks import file_digests
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive.staging import Staging
-from dwcp_runtime.transport.send.file_source import Source
+from dwcp_runtime.transport.send.file_source import FileSource
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import ErrorCode
 from dwcp_runtime.transport.wire.frames import Open
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.recovery_points import record, reflink
-from dwcp_runtime.vms.recovery_points.arrival import PointKeeper
+from dwcp_runtime.vms.recovery_points.arrival import RecoveryPointHandler
 from dwcp_runtime.vms.recovery_points.identity import owner_of
-from dwcp_runtime.vms.recovery_points.store_layout import name_to_send, newest, points
+from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points, name_to_send
 from tests.fakes.transfer_ends import image, random_bytes, receiving, until
 
 BLOCKS = 20
 NOON = datetime(2026, 12, 22, 12, tzinfo=UTC)
 
 
-class ChangedDisk(Source):
+class ChangedDisk(FileSource):
     """Tells the digests of an earlier copy, but those of the blocks that were written to since."""
 
     def __init__(self, path, known, changed):
         super().__init__(path)
-        self.known, self.changed, self.were_read = known.copy(), changed, set()
+        self.known, self.changed, self.blocks_read = known.copy(), changed, set()
 
     def known_digests(self, block_size):
         for index in self.changed:
@@ -38,16 +38,16 @@ class ChangedDisk(Source):
         return self.known
 
     def read(self, offset, into):
-        self.were_read.add(offset // MIN_BLOCK)
+        self.blocks_read.add(offset // MIN_BLOCK)
         super().read(offset, into)
 
 
-class Machine:
+class FakeVm:
     """A machine with one disk whose points go to `ends`."""
 
-    def __init__(self, ends, folder):
-        self.ends, self.digests, self.points = ends, None, 0
-        self.path, self.text = folder / "vda", folder / "record"
+    def __init__(self, ends, directory):
+        self.ends, self.digests, self.point_count = ends, None, 0
+        self.path, self.record_path = directory / "vda", directory / "record"
         image(self.path, BLOCKS * MIN_BLOCK + 5)
 
     def write(self, block, seed=7, size=MIN_BLOCK):
@@ -58,45 +58,52 @@ class Machine:
     async def send_disk(self, changed=(), level=0, **request):
         self.disk = None
 
-        def opened():
-            self.disk = ChangedDisk(self.path, self.digests, changed) if self.digests else Source(self.path)
+        def open_source():
+            self.disk = (
+                ChangedDisk(self.path, self.digests, changed) if self.digests else FileSource(self.path)
+            )
             return self.disk
 
         sender = self.ends.sender(
-            None, name_to_send("web-1", "vda"), source=opened, needs=Capability.POINTS, level=level, **request
+            None,
+            name_to_send("web-1", "vda"),
+            source=open_source,
+            needs=Capability.POINTS,
+            level=level,
+            **request,
         )
-        done = await sender.run()
+        result = await sender.run()
         self.digests = sender.digests
-        return done
+        return result
 
     async def send_record(self, *, digests=None):
-        self.points += 1
+        self.point_count += 1
         size = self.path.stat().st_size
-        whole = (digests or self.digests).root(size, MIN_BLOCK).hex()
-        found = record.Record(
+        root_digest = (digests or self.digests).root(size, MIN_BLOCK).hex()
+        point_record = record.Record(
             vm="web-1",
-            instant=NOON + timedelta(minutes=self.points),
+            instant=NOON + timedelta(minutes=self.point_count),
             host="kvm-1",
             hypervisor="qemu",
             definition="[]",
             frozen=False,
             keep=24,
-            disks=(record.Disk(name="vda", size=size, block_size=MIN_BLOCK, root=whole),),
+            disks=(record.Disk(name="vda", size=size, block_size=MIN_BLOCK, root=root_digest),),
         )
-        self.text.write_bytes(record.write(found))
-        return await self.ends.send(self.text, name_to_send("web-1", None))
+        self.record_path.write_bytes(record.write(point_record))
+        return await self.ends.send(self.record_path, name_to_send("web-1", None))
 
     @property
-    def arrived(self):
-        return newest(self.ends.folder, "web-1").disk("vda")
+    def stored_disk(self):
+        return find_newest_point(self.ends.directory, "web-1").disk("vda")
 
-    async def copy(self, **how):
+    async def sync(self, **options):
         """A whole point, which has what the disk has. How the disk was sent."""
-        done = await self.send_disk(**how)
-        assert done.state is State.DONE
+        result = await self.send_disk(**options)
+        assert result.state is State.DONE
         assert (await self.send_record()).state is State.DONE
-        assert self.arrived.read_bytes() == self.path.read_bytes()
-        return done
+        assert self.stored_disk.read_bytes() == self.path.read_bytes()
+        return result
 
 
 @pytest.fixture(params=["shared", "copied"])
@@ -107,127 +114,127 @@ def cloning(request, monkeypatch, tmp_path):
         monkeypatch.setattr(reflink, "_FICLONE", 0)
 
 
-async def test_a_further_point_brings_only_the_blocks_that_changed(ends, tmp_path, cloning):
-    vm = Machine(ends, tmp_path)
+async def test_incremental_sync_sends_only_changed_blocks(ends, tmp_path, cloning):
+    vm = FakeVm(ends, tmp_path)
     await vm.send_disk()
-    assert newest(ends.folder, "web-1") is None
+    assert find_newest_point(ends.directory, "web-1") is None
     await vm.send_record()
-    first = vm.arrived
+    first = vm.stored_disk
     before = first.read_bytes()
     vm.write(3)
-    done = await vm.copy(changed={3, 4})
-    assert done.durable - done.resumed == MIN_BLOCK
-    assert vm.disk.were_read == {3, 4}
-    assert first.read_bytes() == before != vm.arrived.read_bytes()
+    result = await vm.sync(changed={3, 4})
+    assert result.durable - result.resumed == MIN_BLOCK
+    assert vm.disk.blocks_read == {3, 4}
+    assert first.read_bytes() == before != vm.stored_disk.read_bytes()
 
 
-async def test_a_disk_that_was_sent_for_a_point_that_never_was_is_where_the_next_one_begins(ends, tmp_path):
-    vm = Machine(ends, tmp_path)
+async def test_next_sync_reuses_disk_of_an_incomplete_recovery_point(ends, tmp_path):
+    vm = FakeVm(ends, tmp_path)
     await vm.send_disk()
     vm.write(0)
-    done = await vm.copy(changed={0})
-    assert done.durable - done.resumed == MIN_BLOCK
+    result = await vm.sync(changed={0})
+    assert result.durable - result.resumed == MIN_BLOCK
 
 
-async def test_a_disk_that_grew_keeps_what_it_had(ends, tmp_path, cloning):
-    vm = Machine(ends, tmp_path)
-    await vm.copy()
+async def test_grown_disk_reuses_its_existing_blocks(ends, tmp_path, cloning):
+    vm = FakeVm(ends, tmp_path)
+    await vm.sync()
     with vm.path.open("ab") as file:
         file.write(random_bytes(3 * MIN_BLOCK, seed=3))
     vm.digests = None
-    done = await vm.copy()
+    result = await vm.sync()
     # The block that was the last and short one is another now.
-    assert done.durable - done.resumed == 3 * MIN_BLOCK + 5
+    assert result.durable - result.resumed == 3 * MIN_BLOCK + 5
 
 
 async def test_modified_block_of_the_base_is_sent_again(ends, tmp_path):
-    vm = Machine(ends, tmp_path)
-    await vm.copy()
-    with vm.arrived.open("r+b") as file:
+    vm = FakeVm(ends, tmp_path)
+    await vm.sync()
+    with vm.stored_disk.open("r+b") as file:
         file.write(b"a person started the machine from it")
-    assert (await vm.copy()).resumed == (BLOCKS - 1) * MIN_BLOCK + 5
+    assert (await vm.sync()).resumed == (BLOCKS - 1) * MIN_BLOCK + 5
 
 
-async def test_a_record_of_other_disks_makes_no_point(ends, tmp_path):
-    vm = Machine(ends, tmp_path)
+async def test_record_that_does_not_match_the_disks_creates_no_recovery_point(ends, tmp_path):
+    vm = FakeVm(ends, tmp_path)
     await vm.send_disk()
-    done = await vm.send_record(digests=DigestTable(vm.digests.count))
-    assert (done.code, "vda" in done.error) == (ErrorCode.ROOT_MISMATCH.label, True)
-    assert newest(ends.folder, "web-1") is None
+    result = await vm.send_record(digests=DigestTable(vm.digests.count))
+    assert (result.code, "vda" in result.error) == (ErrorCode.ROOT_MISMATCH.label, True)
+    assert find_newest_point(ends.directory, "web-1") is None
 
 
-async def test_a_record_that_comes_again_finds_its_point(ends, tmp_path):
+async def test_resent_record_succeeds_and_leaves_the_recovery_point_intact(ends, tmp_path):
     """As after a connection that was lost before the sender had heard of the end."""
-    vm = Machine(ends, tmp_path)
-    await vm.copy()
-    os.utime(vm.text)
-    assert (await ends.send(vm.text, name_to_send("web-1", None))).state is State.DONE
-    assert vm.arrived.read_bytes() == vm.path.read_bytes()
+    vm = FakeVm(ends, tmp_path)
+    await vm.sync()
+    os.utime(vm.record_path)
+    assert (await ends.send(vm.record_path, name_to_send("web-1", None))).state is State.DONE
+    assert vm.stored_disk.read_bytes() == vm.path.read_bytes()
 
 
 @pytest.mark.slow
-async def test_two_hosts_that_send_a_machine_at_once_mix_no_copies(ends, tmp_path, monkeypatch):
+async def test_concurrent_syncs_of_one_vm_from_two_hosts_never_mix_disks(ends, tmp_path, monkeypatch):
     monkeypatch.setattr(os, "fsync", lambda file: None)
 
     async def send_many(number):
-        folder = tmp_path / f"{number}"
-        folder.mkdir()
-        vm = Machine(ends, folder)
-        vm.points = 100 * number
+        directory = tmp_path / f"{number}"
+        directory.mkdir()
+        vm = FakeVm(ends, directory)
+        vm.point_count = 100 * number
         for block in range(8):
-            vm.write(block, seed=vm.points)
+            vm.write(block, seed=vm.point_count)
             await vm.send_disk()
             await vm.send_record()
 
     await asyncio.gather(send_many(0), send_many(1))
-    assert points(ends.folder, "web-1")
-    for point in points(ends.folder, "web-1"):
+    assert list_points(ends.directory, "web-1")
+    for point in list_points(ends.directory, "web-1"):
         (disk,) = point.record.disks
-        assert disk.consists_of(file_digests(point.disk("vda"), MIN_BLOCK))
+        assert disk.matches_digests(file_digests(point.disk("vda"), MIN_BLOCK))
 
 
-async def test_a_host_that_takes_hours_holds_up_no_other_one_with_the_same_machine(ends, tmp_path):
+async def test_slow_host_does_not_block_another_host_that_sends_the_same_vm(ends, tmp_path):
     """As an old one that came back, and has much to send by a slow line."""
     hosts = ("old", "new")
     vms = []
     for host in hosts:
         (tmp_path / host).mkdir()
-        vms.append(Machine(ends, tmp_path / host))
+        vms.append(FakeVm(ends, tmp_path / host))
     old, new = vms
     ends.owner = owner_of("old", hosts, [hosts])
     slow = asyncio.create_task(old.send_disk(rate_limit=MIN_BLOCK))
     await until(lambda: ends.receiver.progress())
     ends.owner = owner_of("new", hosts, [hosts])
     new.write(0)
-    await new.copy()
+    await new.sync()
     assert not slow.done()
     slow.cancel()
 
 
 @pytest.mark.parametrize("name", ["recovery-points/mine", "recovery-points/web-1/next/notes.txt"])
-async def test_nothing_else_is_stored_among_the_points(ends, tmp_path, name):
-    done = await ends.send(image(tmp_path / "disk.img", 5), name)
-    assert done.code == ErrorCode.BAD_NAME.label
+async def test_other_files_are_refused_in_the_recovery_points_directory(ends, tmp_path, name):
+    result = await ends.send(image(tmp_path / "disk.img", 5), name)
+    assert result.code == ErrorCode.BAD_NAME.label
     assert not ends.published()
 
 
-async def test_who_may_bring_points_only_stores_no_file_and_no_folder(tmp_path):
+async def test_sender_limited_to_recovery_points_cannot_store_files_or_directories(tmp_path):
     async with receiving(tmp_path / "there", only_points=True) as ends:
-        vm = Machine(ends, tmp_path)
-        await vm.copy()
+        vm = FakeVm(ends, tmp_path)
+        await vm.sync()
         for is_bundle in (False, True):
-            done = await ends.send(image(tmp_path / "disk.img", 5), "disk.img", is_bundle=is_bundle)
-            assert done.code == ErrorCode.UNAUTHORISED.label
-        assert {name.split("/")[0] for name in ends.published()} == {"recovery-points"}
+            result = await ends.send(image(tmp_path / "disk.img", 5), "disk.img", is_bundle=is_bundle)
+            assert result.code == ErrorCode.UNAUTHORISED.label
+        assert {name.split("/")[0] for name in ends.received_files()} == {"recovery-points"}
 
 
-def test_a_part_that_a_released_version_has_begun_goes_on(tmp_path):
+def test_transfer_staged_by_an_earlier_release_resumes(tmp_path):
     """It had one stage for all who bring the same machine."""
     name, block = name_to_send("web-1", "vda"), random_bytes(MIN_BLOCK)
-    wanted = Open(transfer=b"t" * 16, name=name, size=3 * MIN_BLOCK, block_size=MIN_BLOCK, mode=0o600)
-    with closing(Staging.open(tmp_path, wanted, keeper=PointKeeper(None))) as before:
+    request = Open(transfer=b"t" * 16, name=name, size=3 * MIN_BLOCK, block_size=MIN_BLOCK, mode=0o600)
+    with closing(Staging.open(tmp_path, request, point_handler=RecoveryPointHandler(None))) as before:
         before.store(0, memoryview(block), digest(block))
         before.sync()
-    keeper = PointKeeper(owner_of("kvm-1", ["kvm-1"], ()))
-    with closing(Staging.open(tmp_path, wanted, keeper=keeper)) as after:
+    handler = RecoveryPointHandler(owner_of("kvm-1", ["kvm-1"], ()))
+    with closing(Staging.open(tmp_path, request, point_handler=handler)) as after:
         assert after.block_map.durable_blocks == 1

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest, zero_digest
-from dwcp_runtime.encoding.file_blocks import next_block, next_stored, read_into
+from dwcp_runtime.encoding.file_blocks import next_data_block, next_data_offset, read_into
 from dwcp_runtime.encoding.page_buffer import ThreadBuffer
 from dwcp_runtime.vms.recovery_points.extents import storage_key
 from dwcp_runtime.vms.recovery_points.record import Disk
-from dwcp_runtime.vms.recovery_points.store_layout import Point, blocks_file, stored_digests
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, blocks_file, stored_digests
 
 WINDOW_BYTES: Final = 16 << 20
 """Data per window. The scrub switches between VMs after each window."""
@@ -50,7 +50,7 @@ class Window:
         """Return the next window. It extends over the hole that follows in all checked recovery points."""
         return Window(self.end, min(self._next_ends, default=self.end + WINDOW_BYTES), self._on_read)
 
-    def bad_blocks(self, point: Point, disk: Disk) -> list[int]:
+    def bad_blocks(self, point: StoredPoint, disk: Disk) -> list[int]:
         """Return the indexes of the blocks that are unreadable or do not match their digests.
 
         Holes are not read, but a hole where the digest requires data is a bad block.
@@ -65,7 +65,7 @@ class Window:
         offset, length = index * disk.block_size, (end - index) * disk.block_size
         with _uncached(point.disk(disk.name), offset, length) as file:
             while index < end:
-                stored = min(end, next_block(file, index, disk.size, disk.block_size))
+                stored = min(end, next_data_block(file, index, disk.size, disk.block_size))
                 if stored > index:
                     actual = _zero_digests(disk, index, stored)
                 else:
@@ -73,11 +73,11 @@ class Window:
                 at = (index - first) * DIGEST_BYTES
                 bad += [index + each for each in _differences(actual, expected[at : at + len(actual)])]
                 index += len(actual) // DIGEST_BYTES
-            data = max(self.end, next_stored(file, self.end, disk.size))
+            data = max(self.end, next_data_offset(file, self.end, disk.size))
         self._next_ends.append(min(data + WINDOW_BYTES, self.end + _MAX_WINDOW_BLOCKS * disk.block_size))
         return bad
 
-    def _expected_digests(self, point: Point, disk: Disk, first: int, end: int) -> bytes:
+    def _expected_digests(self, point: StoredPoint, disk: Disk, first: int, end: int) -> bytes:
         """Consecutive recovery points often share them. Unreadable digests match no block."""
         offset, length = first * DIGEST_BYTES, (end - first) * DIGEST_BYTES
         with _uncached(point.path / blocks_file(disk.name), offset, length) as file:
@@ -98,7 +98,7 @@ class Window:
         return self._digests[key]
 
 
-def all_bad_blocks(point: Point, disk: Disk, on_read: Callable[[int], None]) -> Iterator[list[int]]:
+def all_bad_blocks(point: StoredPoint, disk: Disk, on_read: Callable[[int], None]) -> Iterator[list[int]]:
     """Check a whole disk, and yield the bad blocks of each window. Raises OSError like `bad_blocks`."""
     window = Window(0, WINDOW_BYTES, on_read)
     while window.start < disk.size:
@@ -106,7 +106,7 @@ def all_bad_blocks(point: Point, disk: Disk, on_read: Callable[[int], None]) -> 
         window = window.following()
 
 
-def has_valid_digests(point: Point, disk: Disk) -> bool:
+def has_valid_digests(point: StoredPoint, disk: Disk) -> bool:
     """Return whether the stored block digests are those that the record's root digest covers."""
     try:
         drop_cache(point.path / blocks_file(disk.name))
@@ -115,7 +115,7 @@ def has_valid_digests(point: Point, disk: Disk) -> bool:
     return stored_digests(point.path, disk) is not None
 
 
-def mismatch(disk: Disk, index: int) -> str:
+def describe_mismatch(disk: Disk, index: int) -> str:
     """Describe a bad block."""
     return (
         f"{block_length(disk, index)} bytes at offset {index * disk.block_size} do not match their checksum"

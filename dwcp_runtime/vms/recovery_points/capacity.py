@@ -12,8 +12,8 @@ from pathlib import Path
 
 import msgspec
 
-from dwcp_runtime.vms.recovery_points.retention import has_reflinks, told
-from dwcp_runtime.vms.recovery_points.store_layout import Point, blocks_file, newest_of
+from dwcp_runtime.vms.recovery_points.retention import effective_policy, has_reflinks
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, blocks_file, select_newest
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -93,23 +93,23 @@ def require_space(file: int, needed: int) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
 
-def retention_cost(folder: Path, points: Sequence[Point]) -> RetentionCost | None:
+def retention_cost(store_dir: Path, points: Sequence[StoredPoint]) -> RetentionCost | None:
     """The cost for the VM with these `points`. None if the file system has reflinks, where the cost depends
     on the rate of change, or if the VM has no good recovery point."""
     with suppress(OSError):
-        if not has_reflinks(folder) and (latest := newest_of(points)) is not None:
-            policy = told(folder)
+        if not has_reflinks(store_dir) and (latest := select_newest(points)) is not None:
+            policy = effective_policy(store_dir)
             return RetentionCost(
                 point_bytes=_allocated_bytes([latest]),
                 keep=latest.record.keep,
                 history=policy.keep_hourly + (policy.keep_daily or 0) + policy.keep_weekly,
-                available_bytes=volume_usage(folder).free
-                + _allocated_bytes(point for point in points if not point.late),
+                available_bytes=volume_usage(store_dir).free
+                + _allocated_bytes(point for point in points if not point.diverged),
             )
     return None
 
 
-def _allocated_bytes(points: Iterable[Point]) -> int:
+def _allocated_bytes(points: Iterable[StoredPoint]) -> int:
     """Space that the disks and their digests take. A file with several hard links counts once."""
     by_inode = {}
     for point in points:

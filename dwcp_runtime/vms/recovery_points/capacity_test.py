@@ -6,13 +6,13 @@ from charts_py.contract.settings.dwcp import History
 from dwcp_runtime.transport.wire.limits import MAX_DETAIL
 from dwcp_runtime.vms.recovery_points import retention
 from dwcp_runtime.vms.recovery_points.capacity import RetentionCost, retention_cost
-from dwcp_runtime.vms.recovery_points.store_layout import points
+from dwcp_runtime.vms.recovery_points.store_layout import list_points
 
 
 @pytest.mark.parametrize(
     ("available", "fits", "max_keep"), [(3200, True, 24), (3199, False, 23), (900, False, 1), (899, False, 0)]
 )
-def test_cost_counts_the_history_and_the_point_in_progress(available, fits, max_keep):
+def test_retention_cost_counts_the_stores_policy_and_the_point_in_progress(available, fits, max_keep):
     cost = RetentionCost(point_bytes=100, keep=24, history=7, available_bytes=available)
     assert (cost.required_bytes, cost.fits, cost.max_keep) == (3200, fits, max_keep)
     assert ("does not fit" in cost.describe(str)) is not fits
@@ -28,10 +28,10 @@ def test_cost_fits_into_a_frame_and_tolerates_later_versions():
 
 @pytest.mark.parametrize("reflinks", [False, True])
 def test_cost_is_estimated_only_without_reflinks(store, monkeypatch, reflinks):
-    monkeypatch.setattr(retention, "can_share", lambda directory: reflinks)
-    retention.tell(store.folder, History(keep_hourly=2, keep_daily=3, keep_weekly=4))
+    monkeypatch.setattr(retention, "supports_reflinks", lambda directory: reflinks)
+    retention.set_policy(store.directory, History(keep_hourly=2, keep_daily=3, keep_weekly=4))
     store.seal(disks={"vda": os.urandom(1 << 20)}, keep=5)
-    cost = retention_cost(store.folder, points(store.folder, "web-1"))
+    cost = retention_cost(store.directory, list_points(store.directory, "web-1"))
     if reflinks:
         assert cost is None
     else:

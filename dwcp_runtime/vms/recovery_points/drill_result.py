@@ -12,16 +12,16 @@ import msgspec
 
 from charts_py.contract.settings.dwcp import Recovery
 from dwcp_runtime.process.synced_file import write_synced
-from dwcp_runtime.vms.recovery_points.store_layout import POINTS
+from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 
 _FILE: Final = ".drill.json"
 
-_CLOCKS: Final = timedelta(minutes=1)
+_CLOCK_TOLERANCE: Final = timedelta(minutes=1)
 """How far a store's clock may have been set back since."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Drill:
+class DrillRecord:
     """Of all machines that had a copy."""
 
     format: Literal[1] = 1
@@ -37,35 +37,38 @@ class Drill:
     """When the last one ended in which all machines answered."""
 
 
-def due(last: Drill | None, wanted: Recovery, now: datetime) -> datetime | None:
+def next_due(last: DrillRecord | None, settings: Recovery, now: datetime) -> datetime | None:
     """By when the next one should have held; None: nobody wants any. Pure."""
-    if last is not None and last.at > now + _CLOCKS:
+    if last is not None and last.at > now + _CLOCK_TOLERANCE:
         # The store's clock was wrong then, so nobody knows when it was.
         last = None
     if last is not None and last.answered < last.machines:
         return last.at
-    if wanted.drill_days is None:
+    if settings.drill_days is None:
         return None
-    return datetime.fromtimestamp(0, UTC) if last is None else last.at + timedelta(days=wanted.drill_days)
+    return datetime.fromtimestamp(0, UTC) if last is None else last.at + timedelta(days=settings.drill_days)
 
 
-def read(folder: Path) -> Drill | None:
+def read(store_dir: Path) -> DrillRecord | None:
     """None also where it can't be read: then it is time for the next one."""
     try:
-        return msgspec.json.decode((folder / POINTS / _FILE).read_bytes(), type=Drill)
+        return msgspec.json.decode((store_dir / POINTS_DIR / _FILE).read_bytes(), type=DrillRecord)
     except (OSError, ValueError):
         return None
 
 
-def note(folder: Path, *, at: datetime, by: str, machines: int, answered: int, seconds: float) -> Drill:
+def save(
+    store_dir: Path, *, at: datetime, by: str, machines: int, answered: int, seconds: float
+) -> DrillRecord:
     """OSError."""
-    before = read(folder)
-    held = None if before is None else before.held
+    previous = read(store_dir)
+    passed_at = None if previous is None else previous.held
     if machines and answered == machines:
-        held = at
-    found = Drill(at=at, by=by, machines=machines, answered=answered, seconds=seconds, held=held)
-    (folder / POINTS).mkdir(exist_ok=True)
+        passed_at = at
+    result = DrillRecord(at=at, by=by, machines=machines, answered=answered, seconds=seconds, held=passed_at)
+    (store_dir / POINTS_DIR).mkdir(exist_ok=True)
     write_synced(
-        folder / POINTS / _FILE, json.dumps(asdict(found), default=datetime.isoformat, indent=2).encode()
+        store_dir / POINTS_DIR / _FILE,
+        json.dumps(asdict(result), default=datetime.isoformat, indent=2).encode(),
     )
-    return found
+    return result

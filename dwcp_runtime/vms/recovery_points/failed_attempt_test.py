@@ -4,9 +4,9 @@ import pytest
 
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.vms.recovery_points import failed_attempt
-from dwcp_runtime.vms.recovery_points.lag_reason import why
-from dwcp_runtime.vms.recovery_points.store_layout import machine, name_to_send
-from dwcp_runtime.vms.recovery_points.stored_vms import find
+from dwcp_runtime.vms.recovery_points.lag_reason import explain_lag
+from dwcp_runtime.vms.recovery_points.store_layout import name_to_send, vm_directory
+from dwcp_runtime.vms.recovery_points.stored_vms import find_vm
 
 
 def fail(store, disk, code):
@@ -14,11 +14,11 @@ def fail(store, disk, code):
     transfer = Progress(
         transfer="1", name=name, peer="kvm-1", direction="in", state=State.FAILED, error=code, code=code
     )
-    failed_attempt.record(store.folder, transfer)
+    failed_attempt.record(store.directory, transfer)
 
 
 def reason(store, vm="web-1"):
-    return why(find(store.folder, vm), None, datetime.now(UTC))
+    return explain_lag(find_vm(store.directory, vm), None, datetime.now(UTC))
 
 
 @pytest.mark.parametrize("is_writable", [True, False])
@@ -26,7 +26,7 @@ def test_failure_is_shown_until_the_next_point_arrives(store, is_writable):
     for vm in ("web-1", "web-2"):
         store.seal(0, vm)
     if not is_writable:
-        (machine(store.folder, "web-1") / f".{failed_attempt.FILE}.new").mkdir()
+        (vm_directory(store.directory, "web-1") / f".{failed_attempt.FILE}.new").mkdir()
     fail(store, "vda", "no-space")
     assert (reason(store), reason(store, "web-2")) == ("the last sync failed: no-space", None)
     store.seal(1)

@@ -19,55 +19,61 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from dwcp_runtime.process.synced_file import sync_folder, write_synced
-from dwcp_runtime.vms.recovery_points.store_layout import STARTS, TAKEOVER
-from dwcp_runtime.vms.recovery_points.vm_config import Starts, joined
+from dwcp_runtime.process.synced_file import sync_directory, write_synced
+from dwcp_runtime.vms.recovery_points.store_layout import FAILOVER_FILE, LINEAGE_FILE
+from dwcp_runtime.vms.recovery_points.vm_config import FailoverIds, merge_failover_ids
 
-FIRST: Final = ""
+ORIGINAL_SIDE: Final = ""
 """In the place of a mark: the machine as it was before anybody started a copy."""
 
-UNREADABLE: Final = "?"
+UNREADABLE_ID: Final = "?"
 """In the place of a mark that can't be read: no copy has it."""
 
-_MOST_KNOWN: Final = 256
+_MAX_KNOWN_IDS: Final = 256
 
 
 @dataclass(frozen=True, kw_only=True)
-class Sides:
+class FailoverLineage:
     """What a store knows of the starts of a machine."""
 
     format: Literal[1] = 1
-    goes_on: str | None = FIRST
+    goes_on: str | None = ORIGINAL_SIDE
     """The start whose copies are the newest; None: that of the next copy, whichever that is."""
-    known: Starts = ()
+    known: FailoverIds = ()
     """All that went on once, in order."""
     apart: bool = False
     """Whether there is another side, so that each replaces only copies of its own."""
 
-    def started(self, start: str) -> Sides:
+    def after_failover(self, failover_id: str) -> FailoverLineage:
         """Somebody starts a copy, and says so."""
-        return Sides(goes_on=start, known=joined(self.known, [start])[-_MOST_KNOWN:], apart=True)
+        return FailoverLineage(
+            goes_on=failover_id,
+            known=merge_failover_ids(self.known, [failover_id])[-_MAX_KNOWN_IDS:],
+            apart=True,
+        )
 
-    def is_past(self, start: str) -> bool:
+    def is_superseded(self, failover_id: str) -> bool:
         """Whether the machine has gone on from another start since this one."""
-        return start in self.known and self.goes_on not in (None, start)
+        return failover_id in self.known and self.goes_on not in (None, failover_id)
 
-    def given_back(self) -> Sides:
+    def after_undo(self) -> FailoverLineage:
         return replace(self, goes_on=None, apart=False)
 
-    def with_copy(self, starts: Starts) -> tuple[Sides, bool]:
+    def after_point(self, failover_ids: FailoverIds) -> tuple[FailoverLineage, bool]:
         """What is known when a copy of a machine with these starts has come, and whether that is late: of
         another side than the one that goes on."""
-        own = starts[-1] if starts else FIRST
-        is_newer = own not in self.known and self.goes_on in (FIRST, *starts)
-        if self.goes_on not in (None, own) and not is_newer:
+        latest_id = failover_ids[-1] if failover_ids else ORIGINAL_SIDE
+        is_newer = latest_id not in self.known and self.goes_on in (ORIGINAL_SIDE, *failover_ids)
+        if self.goes_on not in (None, latest_id) and not is_newer:
             return replace(self, apart=True), True
-        known = joined(self.known, starts)[-_MOST_KNOWN:]
-        return Sides(goes_on=own, known=known, apart=self.apart or self.goes_on not in (None, own)), False
+        known = merge_failover_ids(self.known, failover_ids)[-_MAX_KNOWN_IDS:]
+        return FailoverLineage(
+            goes_on=latest_id, known=known, apart=self.apart or self.goes_on not in (None, latest_id)
+        ), False
 
 
 @dataclass(frozen=True, kw_only=True)
-class Takeover:
+class FailoverRecord:
     at: datetime
     by: str
     point: str
@@ -77,67 +83,67 @@ class Takeover:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Noted:
+class FailoverState:
     """Both notes of a machine."""
 
-    takeover: Takeover | None
+    failover: FailoverRecord | None
     """None also where the machine has gone on from another start since."""
-    sides: Sides
+    lineage: FailoverLineage
 
-    def with_copy(self, starts: Starts) -> tuple[Sides, bool]:
+    def after_point(self, failover_ids: FailoverIds) -> tuple[FailoverLineage, bool]:
         """As `Sides.with_copy`."""
-        if self.takeover is not None and self.takeover.start is None:
-            return self.sides, True
-        return self.sides.with_copy(starts)
+        if self.failover is not None and self.failover.start is None:
+            return self.lineage, True
+        return self.lineage.after_point(failover_ids)
 
 
-def read(home: Path) -> Noted:
+def read(vm_dir: Path) -> FailoverState:
     """Those in the folder of a machine."""
-    takeover, sides = _takeover(home), _sides(home)
-    if takeover is not None and takeover.start not in (None, sides.goes_on):
-        takeover = None
-    return Noted(takeover=takeover, sides=sides)
+    failover, lineage = _read_failover(vm_dir), _read_lineage(vm_dir)
+    if failover is not None and failover.start not in (None, lineage.goes_on):
+        failover = None
+    return FailoverState(failover=failover, lineage=lineage)
 
 
-def _takeover(home: Path) -> Takeover | None:
+def _read_failover(vm_dir: Path) -> FailoverRecord | None:
     try:
-        return msgspec.json.decode((home / TAKEOVER).read_bytes(), type=Takeover)
+        return msgspec.json.decode((vm_dir / FAILOVER_FILE).read_bytes(), type=FailoverRecord)
     except FileNotFoundError:
         return None
     except (OSError, ValueError):
         # Whatever it says, that it is there holds.
-        return Takeover(at=datetime.fromtimestamp(0, UTC), by="?", point="?")
+        return FailoverRecord(at=datetime.fromtimestamp(0, UTC), by="?", point="?")
 
 
-def _sides(home: Path) -> Sides:
+def _read_lineage(vm_dir: Path) -> FailoverLineage:
     try:
-        return msgspec.json.decode((home / STARTS).read_bytes(), type=Sides)
+        return msgspec.json.decode((vm_dir / LINEAGE_FILE).read_bytes(), type=FailoverLineage)
     except FileNotFoundError:
-        return Sides()
+        return FailoverLineage()
     except (OSError, ValueError):
-        return Sides(goes_on=UNREADABLE)
+        return FailoverLineage(goes_on=UNREADABLE_ID)
 
 
-def note_sides(home: Path, sides: Sides) -> None:
+def save_lineage(vm_dir: Path, lineage: FailoverLineage) -> None:
     """OSError."""
-    if sides != _sides(home):
-        _write(home / STARTS, sides)
+    if lineage != _read_lineage(vm_dir):
+        _write(vm_dir / LINEAGE_FILE, lineage)
 
 
-def note(home: Path, takeover: Takeover) -> None:
+def save_failover(vm_dir: Path, failover: FailoverRecord) -> None:
     """OSError."""
-    if takeover.start is not None:
+    if failover.start is not None:
         # First: a takeover whose start doesn't go on counts as one that is past.
-        note_sides(home, _sides(home).started(takeover.start))
-    _write(home / TAKEOVER, takeover)
+        save_lineage(vm_dir, _read_lineage(vm_dir).after_failover(failover.start))
+    _write(vm_dir / FAILOVER_FILE, failover)
 
 
-def end(home: Path) -> None:
+def clear_failover(vm_dir: Path) -> None:
     """The next copy is the newest, whichever side sends it. OSError."""
-    note_sides(home, _sides(home).given_back())
-    (home / TAKEOVER).unlink(missing_ok=True)
-    sync_folder(home)
+    save_lineage(vm_dir, _read_lineage(vm_dir).after_undo())
+    (vm_dir / FAILOVER_FILE).unlink(missing_ok=True)
+    sync_directory(vm_dir)
 
 
-def _write(path: Path, noted: Any) -> None:
-    write_synced(path, json.dumps(asdict(noted), default=datetime.isoformat, indent=2).encode())
+def _write(path: Path, value: Any) -> None:
+    write_synced(path, json.dumps(asdict(value), default=datetime.isoformat, indent=2).encode())

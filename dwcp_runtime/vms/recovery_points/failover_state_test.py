@@ -2,41 +2,46 @@
 
 import pytest
 
-from dwcp_runtime.vms.recovery_points.failover_state import FIRST, Sides
+from dwcp_runtime.vms.recovery_points.failover_state import ORIGINAL_SIDE, FailoverLineage
 
-A = Sides()
-STARTED = A.started("1")
+INITIAL = FailoverLineage()
+FAILED_OVER = INITIAL.after_failover("1")
 
 
 @pytest.mark.parametrize(
-    ("what", "known", "starts", "late", "goes_on"),
+    ("case", "lineage", "failover_ids", "diverged", "current_id"),
     [
-        ("a machine that nobody started from a copy", A, (), False, FIRST),
-        ("the old machine after a takeover", STARTED, (), True, "1"),
-        ("the one that was started", STARTED, ("1",), False, "1"),
-        ("one that another store started from that one's copy", STARTED, ("1", "2"), False, "2"),
-        ("one with a mark that a host invented", STARTED, ("x",), True, "1"),
-        ("one with the mark of an earlier start", STARTED.started("2"), ("1",), True, "2"),
-        ("an earlier start with an invented one", STARTED.started("2"), ("1", "x"), True, "2"),
-        ("marks in another order", STARTED.started("2"), ("2", "1"), True, "2"),
-        ("one that was started elsewhere, at a store that has heard of nothing", A, ("1",), False, "1"),
-        ("whichever comes first when it was given back", STARTED.given_back(), (), False, FIRST),
+        ("a machine that nobody started from a copy", INITIAL, (), False, ORIGINAL_SIDE),
+        ("the old machine after a takeover", FAILED_OVER, (), True, "1"),
+        ("the one that was started", FAILED_OVER, ("1",), False, "1"),
+        ("one that another store started from that one's copy", FAILED_OVER, ("1", "2"), False, "2"),
+        ("one with a mark that a host invented", FAILED_OVER, ("x",), True, "1"),
+        ("one with the mark of an earlier start", FAILED_OVER.after_failover("2"), ("1",), True, "2"),
+        ("an earlier start with an invented one", FAILED_OVER.after_failover("2"), ("1", "x"), True, "2"),
+        ("marks in another order", FAILED_OVER.after_failover("2"), ("2", "1"), True, "2"),
+        ("one that was started elsewhere, at a store that has heard of nothing", INITIAL, ("1",), False, "1"),
+        ("whichever comes first when it was given back", FAILED_OVER.after_undo(), (), False, ORIGINAL_SIDE),
     ],
 )
-def test_these_copies_are_late(what, known, starts, late, goes_on):
-    after, is_late = known.with_copy(starts)
-    assert (is_late, after.goes_on) == (late, goes_on), what
+def test_failover_ids_determine_whether_a_point_is_diverged(
+    case, lineage, failover_ids, diverged, current_id
+):
+    after, is_diverged = lineage.after_point(failover_ids)
+    assert (is_diverged, after.goes_on) == (diverged, current_id), case
 
 
-def test_a_machine_that_was_given_back_does_not_go_on_from_the_start_that_is_over():
-    back, _ = STARTED.given_back().with_copy(())
-    assert back.with_copy(("1",)) == (Sides(goes_on=FIRST, known=("1",), apart=True), True)
+def test_side_of_an_undone_failover_is_diverged_once_the_original_resumes():
+    restored, _ = FAILED_OVER.after_undo().after_point(())
+    assert restored.after_point(("1",)) == (
+        FailoverLineage(goes_on=ORIGINAL_SIDE, known=("1",), apart=True),
+        True,
+    )
     # Another store starts a copy of it, and knows of both.
-    assert back.with_copy(("1", "2"))[0].goes_on == "2"
+    assert restored.after_point(("1", "2"))[0].goes_on == "2"
 
 
-def test_a_start_is_past_when_the_machine_went_on_from_another_one():
-    assert not A.is_past("1")
-    assert not STARTED.is_past("1")
-    assert STARTED.started("2").is_past("1")
-    assert not STARTED.given_back().is_past("1")
+def test_failover_is_superseded_only_by_a_later_one():
+    assert not INITIAL.is_superseded("1")
+    assert not FAILED_OVER.is_superseded("1")
+    assert FAILED_OVER.after_failover("2").is_superseded("1")
+    assert not FAILED_OVER.after_undo().is_superseded("1")

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from itertools import chain, count
 from typing import Final
 
-_SHORT_UUID: Final = 8
+_SHORT_UUID_LENGTH: Final = 8
 
-_SHORT_NAME: Final = 20
+_SHORT_NAME_LENGTH: Final = 20
 """Signs of a name that are left where the whole one leaves no room for what tells two apart."""
 
 
@@ -29,15 +29,15 @@ class Owner:
     """Everybody else who may bring machines."""
 
 
-def owner_of(name: str, allowed: Iterable[str], together: Iterable[Collection[str]]) -> Owner:
+def owner_of(name: str, allowed: Iterable[str], groups: Iterable[Collection[str]]) -> Owner:
     """The owner whose certificate has `name`. `allowed` are the names of all who may bring machines,
     `together` those between which machines move."""
-    own = frozenset(chain([name], *(each for each in together if name in each)))
-    return Owner(names=own, name=name, others=frozenset(allowed) - own)
+    group_names = frozenset(chain([name], *(each for each in groups if name in each)))
+    return Owner(names=group_names, name=name, others=frozenset(allowed) - group_names)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Mark:
+class VmMetadata:
     """What a store knows of a machine since its first part arrived."""
 
     name: str
@@ -49,7 +49,7 @@ class Mark:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Brought:
+class IncomingVm:
     """A machine of which a part arrives."""
 
     name: str
@@ -57,15 +57,15 @@ class Brought:
     owner: Owner | None
     """None: nobody has to prove here who he is, so all count as one."""
 
-    def mark(self, before: Mark | None) -> Mark:
+    def updated_metadata(self, previous: VmMetadata | None) -> VmMetadata:
         """The machine's from now on. What was known stays so where less is known now."""
-        known = before or Mark(name=self.name, uuid=None, owner=None)
+        known = previous or VmMetadata(name=self.name, uuid=None, owner=None)
         owner = known.owner if self.owner is None else self.owner.name
-        return Mark(name=self.name, uuid=self.uuid or known.uuid, owner=owner)
+        return VmMetadata(name=self.name, uuid=self.uuid or known.uuid, owner=owner)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Traces:
+class RecordEvidence:
     """What the copies of a machine say of it."""
 
     hosts: frozenset[str]
@@ -73,74 +73,85 @@ class Traces:
     """None is among them where a copy tells none."""
 
 
-Marks = Mapping[str, Mark | None]
+MetadataByHandle = Mapping[str, VmMetadata | None]
 """By handle; None: a released version has stored it, and marked nothing."""
 
 
-def is_known(brought: Brought, mark: Mark | None) -> bool:
+def is_exact_match(incoming: IncomingVm, metadata: VmMetadata | None) -> bool:
     """Whether it is this machine beyond doubt."""
-    if mark is None or not _is_owned(brought, mark):
+    if metadata is None or not _is_owned(incoming, metadata):
         return False
-    return mark.uuid == brought.uuid and (brought.uuid is not None or mark.name == brought.name)
+    return metadata.uuid == incoming.uuid and (incoming.uuid is not None or metadata.name == incoming.name)
 
 
-def find(brought: Brought, marks: Marks, traces: Callable[[str], Traces]) -> str | None:
+def match_handle(
+    incoming: IncomingVm, all_metadata: MetadataByHandle, load_evidence: Callable[[str], RecordEvidence]
+) -> str | None:
     """The handle of the machine that it is; None where it is a new one, or could be each of two."""
-    known = [handle for handle, mark in marks.items() if is_known(brought, mark)]
-    if known:
-        return chosen(known, brought.name)
-    fitting = [handle for handle, mark in marks.items() if _fits(brought, handle, mark, traces)]
-    return fitting[0] if len(fitting) == 1 else None
+    exact = [handle for handle, metadata in all_metadata.items() if is_exact_match(incoming, metadata)]
+    if exact:
+        return preferred_handle(exact, incoming.name)
+    compatible = [
+        handle
+        for handle, metadata in all_metadata.items()
+        if _is_compatible(incoming, handle, metadata, load_evidence)
+    ]
+    return compatible[0] if len(compatible) == 1 else None
 
 
-def chosen(known: Iterable[str], name: str) -> str:
+def preferred_handle(handles: Iterable[str], name: str) -> str:
     """Where the copies of a machine go that has several handles: its hosts were named together after each had
     brought it."""
-    return min(known, key=lambda handle: (handle != name, handle))
+    return min(handles, key=lambda handle: (handle != name, handle))
 
 
-def _is_owned(brought: Brought, mark: Mark) -> bool:
-    return brought.owner is None or mark.owner in brought.owner.names
+def _is_owned(incoming: IncomingVm, metadata: VmMetadata) -> bool:
+    return incoming.owner is None or metadata.owner in incoming.owner.names
 
 
-def _fits(brought: Brought, handle: str, mark: Mark | None, traces: Callable[[str], Traces]) -> bool:
+def _is_compatible(
+    incoming: IncomingVm,
+    handle: str,
+    metadata: VmMetadata | None,
+    load_evidence: Callable[[str], RecordEvidence],
+) -> bool:
     """Whether less is known of one of both, and nothing speaks against it."""
-    before = mark or Mark(name=handle, uuid=None, owner=None)
-    if before.name != brought.name or (before.uuid and brought.uuid and before.uuid != brought.uuid):
+    stored = metadata or VmMetadata(name=handle, uuid=None, owner=None)
+    if stored.name != incoming.name or (stored.uuid and incoming.uuid and stored.uuid != incoming.uuid):
         return False
-    is_owned = _is_owned(brought, before)
-    if not is_owned and before.owner is not None:
+    is_owned = _is_owned(incoming, stored)
+    if not is_owned and stored.owner is not None:
         return False
-    found = traces(handle)
-    if not is_owned and not _is_from(brought.owner, found.hosts):
+    evidence = load_evidence(handle)
+    if not is_owned and not _hosts_belong_to(incoming.owner, evidence.hosts):
         return False
-    if brought.uuid is not None:
-        return found.uuids <= {brought.uuid}
-    return mark is not None or len(found.uuids) <= 1
+    if incoming.uuid is not None:
+        return evidence.uuids <= {incoming.uuid}
+    return metadata is not None or len(evidence.uuids) <= 1
 
 
-def _is_from(owner: Owner | None, hosts: Collection[str]) -> bool:
+def _hosts_belong_to(owner: Owner | None, hosts: Collection[str]) -> bool:
     """Whether hosts that called themselves so are the owner's, and can be nobody else's."""
     return owner is None or all(
-        any(is_called(host, name) for name in owner.names)
-        and not any(is_called(host, name) for name in owner.others)
+        any(host_matches_name(host, name) for name in owner.names)
+        and not any(host_matches_name(host, name) for name in owner.others)
         for host in hosts
     )
 
 
-def is_called(host: str, name: str) -> bool:
+def host_matches_name(host: str, name: str) -> bool:
     """A host may know its name without its domain."""
     short, long = sorted((host.lower(), name.lower()), key=len)
     return bool(short) and f"{long}.".startswith(f"{short}.")
 
 
-def possible_handles(brought: Brought) -> Iterator[str]:
+def possible_handles(incoming: IncomingVm) -> Iterator[str]:
     """What a new machine may be called at the store, the best first. It never ends."""
-    yield brought.name
-    if brought.owner is not None:
-        yield f"{brought.name}@{brought.owner.name}"
-    if brought.uuid is not None:
-        yield f"{brought.name}@{brought.uuid[:_SHORT_UUID]}"
+    yield incoming.name
+    if incoming.owner is not None:
+        yield f"{incoming.name}@{incoming.owner.name}"
+    if incoming.uuid is not None:
+        yield f"{incoming.name}@{incoming.uuid[:_SHORT_UUID_LENGTH]}"
     for number in count(2):
-        yield f"{brought.name}@{number}"
-        yield f"{brought.name[:_SHORT_NAME]}@{number}"
+        yield f"{incoming.name}@{number}"
+        yield f"{incoming.name[:_SHORT_NAME_LENGTH]}@{number}"

@@ -10,19 +10,19 @@ from pathlib import Path
 
 from dwcp_runtime.encoding.block_digest import digest, zero_digest
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
-from dwcp_runtime.encoding.file_blocks import next_stored, read_into
+from dwcp_runtime.encoding.file_blocks import next_data_offset, read_into
 from dwcp_runtime.encoding.page_buffer import page_buffer
 from dwcp_runtime.process import logs
 from dwcp_runtime.transport.receive.file_system import (
     punch_hole,
     write_all,
-    write_around_zeros,
     write_changed_pages,
+    write_sparse,
 )
 from dwcp_runtime.transport.wire.runs import Run
 from dwcp_runtime.vms.recovery_points.block_check import MEDIA_ERRORS
 from dwcp_runtime.vms.recovery_points.capacity import require_space
-from dwcp_runtime.vms.recovery_points.reflink import share, unshare_by_block
+from dwcp_runtime.vms.recovery_points.reflink import clone_file, unshare_by_block
 from dwcp_runtime.vms.recovery_points.store_layout import PreviousDisk
 
 _log = logs.logger("points")
@@ -51,7 +51,7 @@ def inherit(
         OSError: `file` cannot be written.
     """
     zero_runs = previous.digests.runs_with(zero_digest(previous.block_size))
-    is_clone = share(source, file)
+    is_clone = clone_file(source, file)
     if is_clone:
         unshare_by_block(file)
         _deallocate(file, zero_runs, previous)
@@ -69,7 +69,7 @@ def inherit(
             index
         )
         if is_intact and not is_clone:
-            write_around_zeros(file, content, offset)
+            write_sparse(file, content, offset)
         elif not is_intact:
             digests.fill(index, 1, UNKNOWN)
             damaged += 1
@@ -91,7 +91,7 @@ def _deallocate(file: int, zero_runs: Sequence[Run], previous: PreviousDisk) -> 
     """Free the zeros that earlier releases wrote for trimmed blocks, which every clone would keep."""
     for start, count in zero_runs:
         offset, length = start * previous.block_size, count * previous.block_size
-        if next_stored(file, offset, previous.size) < offset + length:
+        if next_data_offset(file, offset, previous.size) < offset + length:
             punch_hole(file, offset, length)
 
 
@@ -123,7 +123,7 @@ def write_digests(path: Path, digests: DigestTable, *, similar: Path | None) -> 
         if similar is not None:
             # Retention may have removed it.
             with suppress(FileNotFoundError), similar.open("rb") as source:
-                is_clone = share(source.fileno(), file)
+                is_clone = clone_file(source.fileno(), file)
         if is_clone:
             unshare_by_block(file)
         for part in digests.parts():

@@ -1,6 +1,6 @@
 import pytest
 
-from dwcp_runtime.vms.recovery_points.proxmox_config import disks, identity, is_machine, may_freeze, options
+from dwcp_runtime.vms.recovery_points.proxmox_config import disks, identity, identity_tag, may_freeze, options
 
 UUID, OTHER = "5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11", "b5a53543-3869-482c-8bcf-142c55aac196"
 GENERATION = "c773c261-d800-4348-9f5d-167fadd53cf8"
@@ -24,25 +24,25 @@ scsi1: local-lvm:vm-101-disk-1
 """
 
 
-def test_changes_that_wait_and_snapshots_are_no_part_of_a_machine():
+def test_pending_changes_and_snapshots_are_ignored():
     assert options(CONFIGURATION)["memory"] == "4096"
     assert disks(options(CONFIGURATION)) == ("scsi0", "virtio1")
 
 
-def test_neither_the_next_machine_with_a_number_nor_one_restored_beside_the_old_one_is_taken_for_it():
-    own = identity("101", CONFIGURATION)
-    assert own == identity("101", CONFIGURATION.replace("4096", "2048"))
-    assert own != identity("101", CONFIGURATION.replace(UUID, OTHER))
-    assert own not in (identity("102", CONFIGURATION), OTHER)
+def test_identity_differs_for_a_reused_vm_id_and_for_a_restored_duplicate():
+    original = identity("101", CONFIGURATION)
+    assert original == identity("101", CONFIGURATION.replace("4096", "2048"))
+    assert original != identity("101", CONFIGURATION.replace(UUID, OTHER))
+    assert original not in (identity("102", CONFIGURATION), OTHER)
 
 
-def test_a_copy_that_was_started_under_another_number_is_the_same_machine_until_it_is_cloned():
-    started = f"#{is_machine(OTHER).replace(':', '%3A')}205\n{CONFIGURATION}"
+def test_identity_survives_failover_to_another_vm_id_but_not_cloning():
+    started = f"#{identity_tag(OTHER).replace(':', '%3A')}205\n{CONFIGURATION}"
     assert identity("205", started) == OTHER
     assert identity("206", started) not in (OTHER, identity("205", CONFIGURATION))
 
 
-def test_a_machine_without_a_uuid_is_known_by_its_generation_else_by_nothing():
+def test_identity_falls_back_to_the_generation_id_or_none():
     without = CONFIGURATION.replace("smbios1", "tags")
     assert identity("101", without) is None
     assert identity("101", f"vmgenid: {GENERATION}\n{without}") is not None
@@ -59,7 +59,7 @@ def test_a_machine_without_a_uuid_is_known_by_its_generation_else_by_nothing():
         *((f"1,freeze-fs-on-backup={value}", False) for value in ("off", "no", "false", "OFF")),
     ],
 )
-def test_a_guest_is_frozen_unless_its_agent_must_not(agent, may):
+def test_guest_is_quiesced_unless_the_agent_option_forbids_it(agent, may):
     assert may_freeze({"agent": agent}) == may
 
 

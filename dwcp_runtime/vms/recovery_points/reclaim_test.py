@@ -5,27 +5,27 @@ import pytest
 
 from charts_py.contract.settings.dwcp import History
 from dwcp_runtime.vms.recovery_points import arrival
-from dwcp_runtime.vms.recovery_points.arrival_test import Machine
+from dwcp_runtime.vms.recovery_points.arrival_test import FakeVm
 from dwcp_runtime.vms.recovery_points.reclaim import apply_retention, recover_from_full_volume
-from dwcp_runtime.vms.recovery_points.retention import tell
+from dwcp_runtime.vms.recovery_points.retention import set_policy
 from dwcp_runtime.vms.recovery_points.retention_request import RetentionRequest, split_request
-from dwcp_runtime.vms.recovery_points.seal import seal, use
-from dwcp_runtime.vms.recovery_points.store_layout import NEXT, machine, name_to_send, points
-from dwcp_runtime.vms.recovery_points.stored_vms import delete_point, take_over
-from dwcp_runtime.vms.recovery_points.vm_config import into_words
+from dwcp_runtime.vms.recovery_points.seal import mark_in_use, seal
+from dwcp_runtime.vms.recovery_points.store_layout import NEXT_DIR, list_points, name_to_send, vm_directory
+from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover, delete_point
+from dwcp_runtime.vms.recovery_points.vm_config import tag_qemu_options
 
 NOW = datetime(2026, 12, 22, 7, tzinfo=UTC)
 FAILOVER_ID = "a" * 32
-KEEP_ONE = RetentionRequest.of(1, ())
+KEEP_ONE = RetentionRequest.for_vm(1, ())
 
 
 def stored(store, vm="web-1"):
-    return [point.path for point in points(store.folder, vm)]
+    return [point.path for point in list_points(store.directory, vm)]
 
 
 def seal_daily(store, days, vm="web-1"):
     return [
-        seal(store.folder, vm, *store.bring(day, vm, keep=24), now=NOW + timedelta(days=day))
+        seal(store.directory, vm, *store.stage(day, vm, keep=24), now=NOW + timedelta(days=day))
         for day in range(days)
     ]
 
@@ -34,7 +34,7 @@ def seal_daily(store, days, vm="web-1"):
 @pytest.mark.parametrize("keep", [1, 24, 10**30])
 def test_request_round_trips_through_a_name_without_revealing_the_failover_id(vm, keep):
     name = name_to_send(vm, "vda", uuid="5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11")
-    request = RetentionRequest.of(keep, (FAILOVER_ID,))
+    request = RetentionRequest.for_vm(keep, (FAILOVER_ID,))
     assert split_request(request.add_to(name)) == (name, request)
     assert split_request(name) == (name, None)
     assert FAILOVER_ID not in request.add_to(name)
@@ -42,67 +42,67 @@ def test_request_round_trips_through_a_name_without_revealing_the_failover_id(vm
 
 def test_request_prunes_only_the_senders_vm(store):
     own, neighbor = seal_daily(store, 3), seal_daily(store, 3, "web-2")
-    apply_retention(store.folder, "web-1", KEEP_ONE)
+    apply_retention(store.directory, "web-1", KEEP_ONE)
     assert (stored(store), stored(store, "web-2")) == (own[-1:], neighbor)
 
 
 def test_request_cannot_shorten_the_stores_retention_policy(store):
-    tell(store.folder, History(keep_daily=3))
+    set_policy(store.directory, History(keep_daily=3))
     sealed = seal_daily(store, 5)
-    apply_retention(store.folder, "web-1", KEEP_ONE)
+    apply_retention(store.directory, "web-1", KEEP_ONE)
     assert stored(store) == sealed[-3:]
 
 
 def test_request_keeps_the_last_good_point_and_points_in_use(store):
     downloading, _, good, damaged = seal_daily(store, 4)
-    use(downloading)
+    mark_in_use(downloading)
     (damaged / "vda.raw").unlink()
-    apply_retention(store.folder, "web-1", KEEP_ONE)
+    apply_retention(store.directory, "web-1", KEEP_ONE)
     assert stored(store) == [downloading, good, damaged]
 
 
 def test_request_after_a_failover_prunes_only_the_senders_own_side(store):
     before = seal_daily(store, 3)
-    take_over(store.folder, "web-1", by="ann", point=None, now=NOW, start=FAILOVER_ID)
+    commit_failover(store.directory, "web-1", by="ann", point=None, now=NOW, start=FAILOVER_ID)
     diverged = [store.seal(minute, keep=24) for minute in (10, 11)]
-    apply_retention(store.folder, "web-1", RetentionRequest.of(1, ("b" * 32,)))
+    apply_retention(store.directory, "web-1", RetentionRequest.for_vm(1, ("b" * 32,)))
     assert stored(store) == [*before, *diverged]
-    apply_retention(store.folder, "web-1", KEEP_ONE)
+    apply_retention(store.directory, "web-1", KEEP_ONE)
     assert stored(store) == [*before, diverged[-1]]
-    arguments = [word for group in into_words([["qemu"]], (FAILOVER_ID,)) for word in group]
+    arguments = [word for group in tag_qemu_options([["qemu"]], (FAILOVER_ID,)) for word in group]
     current = store.seal(12, keep=24, definition=json.dumps(arguments))
-    apply_retention(store.folder, "web-1", RetentionRequest.of(1, (FAILOVER_ID,)))
+    apply_retention(store.directory, "web-1", RetentionRequest.for_vm(1, (FAILOVER_ID,)))
     assert stored(store) == [diverged[-1], current]
 
 
 def test_full_volume_applies_a_shortened_policy_to_other_vms_and_keeps_their_partial_data(store):
-    tell(store.folder, History(keep_daily=7))
+    set_policy(store.directory, History(keep_daily=7))
     idle = [
-        seal(store.folder, "idle", *store.bring(day, "idle", keep=1), now=NOW + timedelta(days=day))
+        seal(store.directory, "idle", *store.stage(day, "idle", keep=1), now=NOW + timedelta(days=day))
         for day in range(3)
     ]
     store.seal(0)
     for vm in ("idle", "web-1"):
-        store.bring(9, vm)
-    tell(store.folder, History(keep_daily=0))
-    recover_from_full_volume(store.folder, "web-1")
+        store.stage(9, vm)
+    set_policy(store.directory, History(keep_daily=0))
+    recover_from_full_volume(store.directory, "web-1")
     assert stored(store, "idle") == idle[-1:]
-    assert not (machine(store.folder, "web-1") / NEXT).exists()
-    assert (machine(store.folder, "idle") / NEXT / "vda.raw").exists()
+    assert not (vm_directory(store.directory, "web-1") / NEXT_DIR).exists()
+    assert (vm_directory(store.directory, "idle") / NEXT_DIR / "vda.raw").exists()
 
 
 async def test_sync_completes_when_its_base_point_is_deleted_during_the_copy(ends, tmp_path, monkeypatch):
-    vm = Machine(ends, tmp_path)
-    await vm.copy()
+    vm = FakeVm(ends, tmp_path)
+    await vm.sync()
     vm.write(0)
-    await vm.copy(changed={0})
-    base, inherit = vm.arrived.parent, arrival.inherit
+    await vm.sync(changed={0})
+    base, inherit = vm.stored_disk.parent, arrival.inherit
 
     def delete_base_then_inherit(*arguments, **options):
-        delete_point(ends.folder, "web-1", base.name)
+        delete_point(ends.directory, "web-1", base.name)
         return inherit(*arguments, **options)
 
     monkeypatch.setattr(arrival, "inherit", delete_base_then_inherit)
     vm.write(1)
-    await vm.copy(changed={1})
+    await vm.sync(changed={1})
     assert not base.exists()

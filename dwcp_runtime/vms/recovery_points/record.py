@@ -22,12 +22,12 @@ from dwcp_runtime.vms.recovery_points import limits
 FORMAT: Final = 1
 """Of the record and of the folder around it."""
 
-_DISK: Final = r"^[A-Za-z0-9][A-Za-z0-9_-]{0,62}\Z"
+_DISK_NAME: Final = r"^[A-Za-z0-9][A-Za-z0-9_-]{0,62}\Z"
 
-_INSTANTS: Final = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 1, 1, tzinfo=UTC)
+_TIMESTAMP_RANGE: Final = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 1, 1, tzinfo=UTC)
 """Others have no place in the order of time, or none at all."""
 
-MOST_STATE_BYTES: Final = 64 << 20
+MAX_STATE_BYTES: Final = 64 << 20
 """The flash chips of Arm's machines have as many."""
 
 _Count: TypeAlias = Annotated[int, Meta(gt=0)]
@@ -45,7 +45,7 @@ class RecordError(ValueError):
 
 @dataclass(frozen=True, kw_only=True)
 class Disk:
-    name: Annotated[str, Meta(pattern=_DISK)]
+    name: Annotated[str, Meta(pattern=_DISK_NAME)]
     """As the hypervisor calls it, such as `vda`. The file is called so, too."""
     size: _Count
     block_size: _Count
@@ -55,7 +55,7 @@ class Disk:
     encrypted: bool = False
     """Whether it was so at its host. A copy has what the guest sees."""
 
-    def consists_of(self, digests: Bytes) -> bool:
+    def matches_digests(self, digests: Bytes) -> bool:
         """Whether its blocks have these."""
         try:
             return root(self.size, self.block_size, digests).hex() == self.root
@@ -67,8 +67,8 @@ class Disk:
 class StateFile:
     """What the machine keeps beside its disks: see `state_files`, which has their contents."""
 
-    name: Annotated[str, Meta(pattern=_DISK)]
-    size: Annotated[int, Meta(gt=0, le=MOST_STATE_BYTES)]
+    name: Annotated[str, Meta(pattern=_DISK_NAME)]
+    size: Annotated[int, Meta(gt=0, le=MAX_STATE_BYTES)]
     sha256: _Hash
 
 
@@ -101,20 +101,20 @@ class Record:
     """Whether libvirt starts the VM when its host boots. None: unknown, or not a libvirt VM."""
 
     @property
-    def place(self) -> str:
+    def point_name(self) -> str:
         """The name of the point's folder, and of the point for people. In the order of time."""
         return self.instant.strftime("%Y%m%dT%H%M%S.") + f"{self.instant.microsecond // 1000:03d}Z"
 
 
-class _Head(msgspec.Struct):
+class _FormatHeader(msgspec.Struct):
     format: int
 
 
 def write(record: Record, *, contents: Mapping[str, str] | None = None) -> bytes:
     """`contents` are those of its state, which `read` leaves out."""
-    written = asdict(record) | {"instant": record.instant.isoformat(timespec="milliseconds")}
-    behind = {"contents": dict(contents)} if contents else {}
-    return json.dumps({"format": FORMAT} | written | behind, indent=2).encode()
+    fields = asdict(record) | {"instant": record.instant.isoformat(timespec="milliseconds")}
+    contents_field = {"contents": dict(contents)} if contents else {}
+    return json.dumps({"format": FORMAT} | fields | contents_field, indent=2).encode()
 
 
 def read(text: bytes) -> Record:
@@ -123,8 +123,8 @@ def read(text: bytes) -> Record:
     Texts, the interval and the retention are clamped to `limits`.
     """
     try:
-        later = msgspec.json.decode(text, type=_Head).format != FORMAT
-        record = None if later else msgspec.json.decode(text, type=Record)
+        is_newer_format = msgspec.json.decode(text, type=_FormatHeader).format != FORMAT
+        record = None if is_newer_format else msgspec.json.decode(text, type=Record)
     except (ValueError, RecursionError) as error:
         cause = limits.truncate(str(error), limits.MAX_NAME_LENGTH)
         raise RecordError(f"invalid recovery point record: {cause}") from error
@@ -133,7 +133,7 @@ def read(text: bytes) -> Record:
     record = _clamped(record)
     if len({each.name for each in record.disks}) != len(record.disks):
         raise RecordError("the disks of a recovery point must have unique names")
-    if not _INSTANTS[0] <= record.instant < _INSTANTS[1]:
+    if not _TIMESTAMP_RANGE[0] <= record.instant < _TIMESTAMP_RANGE[1]:
         raise RecordError(
             f"the timestamp {record.instant.isoformat()} is implausible; synchronize the clock of "
             f"{record.host} with NTP"
@@ -155,7 +155,7 @@ def _clamped(record: Record) -> Record:
 
 
 def is_disk_name(name: str) -> bool:
-    return re.match(_DISK, name) is not None
+    return re.match(_DISK_NAME, name) is not None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -185,7 +185,7 @@ class DiskSeal(FileState):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Sealed:
+class PointSeal:
     format: Literal[1] = 1
     at: datetime
     """By the store's clock, and later than that of each point before. UTC."""
@@ -202,17 +202,17 @@ class Sealed:
         return json.dumps(asdict(self), default=datetime.isoformat, indent=2).encode()
 
     @classmethod
-    def read(cls, text: bytes) -> Sealed:
+    def read(cls, text: bytes) -> PointSeal:
         """ValueError for what is none, or of a later version."""
         return msgspec.json.decode(text, type=cls)
 
 
-def state_of(path: Path | str) -> FileState | None:
+def read_file_state(path: Path | str) -> FileState | None:
     """How a file is now; None if there is no plain one."""
     try:
-        found = os.lstat(path)
+        status = os.lstat(path)
     except OSError:
         return None
-    if not stat.S_ISREG(found.st_mode):
+    if not stat.S_ISREG(status.st_mode):
         return None
-    return FileState(size=found.st_size, modified=found.st_mtime_ns)
+    return FileState(size=status.st_size, modified=status.st_mtime_ns)

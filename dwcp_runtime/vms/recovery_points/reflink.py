@@ -22,16 +22,16 @@ ioctl_xfs_fsgetxattr(2)."""
 
 _XFLAG_COWEXTSIZE: Final = 0x10000
 
-_CANNOT: Final = (errno.EOPNOTSUPP, errno.EINVAL, errno.EXDEV, errno.ENOTTY)
+_UNSUPPORTED_ERRNOS: Final = (errno.EOPNOTSUPP, errno.EINVAL, errno.EXDEV, errno.ENOTTY)
 """What ioctl_ficlone(2) says of file systems that can't share blocks."""
 
 
-def share(source: int, file: int) -> bool:
+def clone_file(source: int, file: int) -> bool:
     """Let the open `file` have the content of `source`. False where the file system can't. OSError."""
     try:
         fcntl.ioctl(file, _FICLONE, source)
     except OSError as error:
-        if error.errno not in _CANNOT:
+        if error.errno not in _UNSUPPORTED_ERRNOS:
             raise
         return False
     return True
@@ -48,7 +48,7 @@ def unshare_by_block(file: int) -> None:
         fcntl.ioctl(file, _FSSETXATTR, hinted)
 
 
-def can_share(folder: Path) -> bool:
+def supports_reflinks(directory: Path) -> bool:
     """Whether files in `folder` can. OSError."""
-    with tempfile.TemporaryFile(dir=folder) as source, tempfile.TemporaryFile(dir=folder) as file:
-        return share(source.fileno(), file.fileno())
+    with tempfile.TemporaryFile(dir=directory) as source, tempfile.TemporaryFile(dir=directory) as file:
+        return clone_file(source.fileno(), file.fileno())

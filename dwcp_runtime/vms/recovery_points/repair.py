@@ -12,29 +12,31 @@ from pathlib import Path
 
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.vms.recovery_points.record import Record
-from dwcp_runtime.vms.recovery_points.store_layout import NEXT, blocks_file, machine, points
+from dwcp_runtime.vms.recovery_points.store_layout import NEXT_DIR, blocks_file, list_points, vm_directory
 from dwcp_runtime.vms.recovery_points.verification import SAMPLE_BLOCKS, mark_bad_blocks
 
 
-def base_is_suspect(folder: Path, vm: str, disk: str) -> bool:
+def base_is_suspect(store_dir: Path, vm: str, disk: str) -> bool:
     """Return whether the disk that arrived last is damaged, or has changed since it was last verified."""
-    return any(disk in last.damage() or last.needs_verification(disk) for last in points(folder, vm)[-1:])
+    return any(
+        disk in last.damage() or last.needs_verification(disk) for last in list_points(store_dir, vm)[-1:]
+    )
 
 
-def report_uninherited(folder: Path, vm: str, disk: str, digests: DigestTable, block_size: int) -> None:
+def report_uninherited(store_dir: Path, vm: str, disk: str, digests: DigestTable, block_size: int) -> None:
     """Mark the stored recovery points that have the bad blocks which `inheritance.inherit` left out."""
     blocks = (index for start, count in digests.runs_with(UNKNOWN) for index in range(start, start + count))
     if sample := list(islice(blocks, SAMPLE_BLOCKS)):
         # The repair matters more than the marks, which the next scrub sets as well.
         with suppress(OSError):
-            mark_bad_blocks(folder, vm, disk, sample, block_size)
+            mark_bad_blocks(store_dir, vm, disk, sample, block_size)
 
 
-def distrust_inherited_disks(folder: Path, vm: str, record: Record) -> None:
+def distrust_inherited_disks(store_dir: Path, vm: str, record: Record) -> None:
     """Make `seal` read each arriving disk whose base is damaged, by deleting the disk's digest file.
 
     The damage may have been found after the transfer began. Hold `held_next`. Raises OSError.
     """
-    for last in points(folder, vm)[-1:]:
+    for last in list_points(store_dir, vm)[-1:]:
         for disk in last.damage().keys() & {each.name for each in record.disks}:
-            (machine(folder, vm) / NEXT / blocks_file(disk)).unlink(missing_ok=True)
+            (vm_directory(store_dir, vm) / NEXT_DIR / blocks_file(disk)).unlink(missing_ok=True)

@@ -18,79 +18,81 @@ from typing import Final
 
 from charts_py.contract.settings.dwcp import History
 from dwcp_runtime.process import logs
-from dwcp_runtime.vms.recovery_points.reflink import can_share
-from dwcp_runtime.vms.recovery_points.store_layout import POINTS
+from dwcp_runtime.vms.recovery_points.reflink import supports_reflinks
+from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 
-DAYS: Final = 7
+DEFAULT_KEEP_DAILY: Final = 7
 """Daily copies where nobody said how many, and each takes the room of what changed."""
 
 _log = logs.logger("points")
 
-_told: Final[dict[Path, History]] = {}
-_unsaid: Final[dict[Path, int]] = {}
+_policies: Final[dict[Path, History]] = {}
+_default_keep_daily_by_store: Final[dict[Path, int]] = {}
 """Daily copies of the stores for which nobody said how many."""
 _reflinks: Final[dict[Path, bool]] = {}
 
 
 @dataclass(frozen=True, kw_only=True)
-class Arrived:
+class RetentionCandidate:
     """A complete copy, as far as it counts here."""
 
-    place: str
+    name: str
     """Its name among those of its machine."""
     at: datetime
     """What the store's clock said. It may have been wrong, also for a while."""
-    good: bool = True
+    intact: bool = True
     """Whether its disks are known to be as they arrived."""
-    used: bool = False
+    in_use: bool = False
     """Whether somebody gets its disks now."""
 
 
-def superfluous(copies: Sequence[Arrived], *, keep: int, history: History) -> list[Arrived]:
+def select_expired(
+    candidates: Sequence[RetentionCandidate], *, keep: int, policy: History
+) -> list[RetentionCandidate]:
     """Those of a machine's `copies` that go. They are given in the order in which they arrived. `keep` is
     what the host asks for."""
-    held = {
-        each.place
-        for some in (
-            _last(copies, keep),
-            _first_of_each(_hour, copies, history.keep_hourly),
-            _first_of_each(_day, copies, history.keep_daily or 0),
-            _first_of_each(_week, copies, history.keep_weekly),
+    retained = {
+        each.name
+        for selected in (
+            _latest(candidates, keep),
+            _first_of_each(_hour, candidates, policy.keep_hourly),
+            _first_of_each(_day, candidates, policy.keep_daily or 0),
+            _first_of_each(_week, candidates, policy.keep_weekly),
         )
-        for each in some
+        for each in selected
     }
-    return [each for each in copies if each.place not in held and not each.used]
+    return [each for each in candidates if each.name not in retained and not each.in_use]
 
 
-def _last(copies: Sequence[Arrived], keep: int) -> Iterator[Arrived]:
+def _latest(candidates: Sequence[RetentionCandidate], keep: int) -> Iterator[RetentionCandidate]:
     """The newest good one always. Damaged ones among them take no good one's place."""
-    good = 0
-    for each in reversed(copies):
-        if good >= max(1, keep):
+    intact_count = 0
+    for candidate in reversed(candidates):
+        if intact_count >= max(1, keep):
             return
-        good += each.good
-        yield each
+        intact_count += candidate.intact
+        yield candidate
 
 
 def _first_of_each(
-    period: Callable[[datetime], Hashable], copies: Sequence[Arrived], count: int
-) -> Iterator[Arrived]:
+    period: Callable[[datetime], Hashable], candidates: Sequence[RetentionCandidate], count: int
+) -> Iterator[RetentionCandidate]:
     """Of the last `count` periods that have a good copy the first good one, and the damaged ones before it:
     after a restore of the volume all count as damaged until they were read.
 
     The last periods are those that began last, by the order in which copies arrived. So a clock that is wrong
     for a while makes one period more, wherever it points, and the next ones go on from there.
     """
-    periods: dict[Hashable, list[Arrived]] = {}
-    for each in copies:
-        found = periods.setdefault(period(each.at.astimezone(UTC)), [])
-        if not any(other.good for other in found):
-            found.append(each)
-    for found in reversed(periods.values()):
+    periods: dict[Hashable, list[RetentionCandidate]] = {}
+    for candidate in candidates:
+        members = periods.setdefault(period(candidate.at.astimezone(UTC)), [])
+        if not any(other.intact for other in members):
+            members.append(candidate)
+    for members in reversed(periods.values()):
         if count <= 0:
             return
-        count -= any(each.good for each in found)
-        yield from found
+        count -= any(candidate.intact for candidate in members)
+        yield from members
 
 
 def _hour(at: datetime) -> Hashable:
@@ -106,44 +108,48 @@ def _week(at: datetime) -> Hashable:
     return at.isocalendar()[:2]
 
 
-def tell(folder: Path, history: History) -> None:
+def set_policy(store_dir: Path, policy: History) -> None:
     """What the store in `folder` keeps from now on, beside what hosts ask for."""
-    _told[folder.resolve()] = history
+    _policies[store_dir.resolve()] = policy
 
 
-def told(folder: Path) -> History:
+def effective_policy(store_dir: Path) -> History:
     """What it keeps now. OSError."""
-    folder = folder.resolve()
-    history = _told.get(folder, History())
-    return history if history.keep_daily is not None else replace(history, keep_daily=_days(folder, history))
+    store_dir = store_dir.resolve()
+    policy = _policies.get(store_dir, History())
+    return (
+        policy
+        if policy.keep_daily is not None
+        else replace(policy, keep_daily=_default_keep_daily(store_dir, policy))
+    )
 
 
-def has_reflinks(folder: Path) -> bool:
+def has_reflinks(store_dir: Path) -> bool:
     """Whether files in the replica store in `folder` can share blocks. Raises OSError."""
-    if folder not in _reflinks:
-        _reflinks[folder] = can_share(folder / POINTS)
-    return _reflinks[folder]
+    if store_dir not in _reflinks:
+        _reflinks[store_dir] = supports_reflinks(store_dir / POINTS_DIR)
+    return _reflinks[store_dir]
 
 
-def _days(folder: Path, history: History) -> int:
+def _default_keep_daily(store_dir: Path, policy: History) -> int:
     """A store that was sized for what its hosts ask for must not run full by an update."""
-    if folder not in _unsaid:
+    if store_dir not in _default_keep_daily_by_store:
         try:
-            _unsaid[folder] = DAYS if has_reflinks(folder) else 0
+            _default_keep_daily_by_store[store_dir] = DEFAULT_KEEP_DAILY if has_reflinks(store_dir) else 0
         except OSError as error:
             if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                 raise
             # The volume is too full even for the probe. Pruning must still work, so assume the longer policy.
-            return DAYS
-        if not _unsaid[folder] and history == History():
+            return DEFAULT_KEEP_DAILY
+        if not _default_keep_daily_by_store[store_dir] and policy == History():
             logs.event(
                 _log,
                 "no-history",
                 level=logging.WARNING,
-                folder=str(folder),
+                folder=str(store_dir),
                 consequence="retention is controlled only by the sending hosts, so a compromised host can "
                 "erase its recovery points. To prevent that, set `store.history.keepDaily` in "
                 "the fleet file or use `dwcp receive --keep-daily`. Check the capacity first: "
                 "on this file system, each recovery point takes its full size",
             )
-    return _unsaid[folder]
+    return _default_keep_daily_by_store[store_dir]

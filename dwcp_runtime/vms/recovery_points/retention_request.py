@@ -14,8 +14,8 @@ from typing import Final
 
 from blake3 import blake3
 
-from dwcp_runtime.vms.recovery_points.failover_state import FIRST, Noted
-from dwcp_runtime.vms.recovery_points.vm_config import Starts
+from dwcp_runtime.vms.recovery_points.failover_state import ORIGINAL_SIDE, FailoverState
+from dwcp_runtime.vms.recovery_points.vm_config import FailoverIds
 
 _MAX_KEEP: Final = 999_999_999
 _IN_NAME: Final = re.compile(r"([^/]+/[^/]+/[^/+]+)\+keep=([1-9][0-9]{0,8})\+start=([0-9a-f]{32})(/[^/]+)")
@@ -28,21 +28,21 @@ class RetentionRequest:
     """Digest of the VM's latest failover ID. The ID itself is a secret, and file names appear in logs."""
 
     @classmethod
-    def of(cls, keep: int, starts: Starts) -> RetentionRequest:
+    def for_vm(cls, keep: int, failover_ids: FailoverIds) -> RetentionRequest:
         """The request of a VM whose definition contains the failover IDs `starts`."""
-        return cls(keep=min(keep, _MAX_KEEP), start_digest=_digest(starts))
+        return cls(keep=min(keep, _MAX_KEEP), start_digest=_digest(failover_ids))
 
     def add_to(self, name: str) -> str:
         """Add the request to the name of a disk or record."""
         directory, _, file = name.rpartition("/")
         return f"{directory}+keep={self.keep}+start={self.start_digest}/{file}"
 
-    def is_diverged(self, failovers: Noted) -> bool | None:
+    def is_diverged(self, failovers: FailoverState) -> bool | None:
         """Whether the sender's recovery point will be stored as diverged. None if its failover ID is unknown
         here, so that only the record can decide."""
-        for starts in ((), *((start,) for start in failovers.sides.known)):
-            if _digest(starts) == self.start_digest:
-                return failovers.with_copy(starts)[1]
+        for failover_ids in ((), *((failover_id,) for failover_id in failovers.lineage.known)):
+            if _digest(failover_ids) == self.start_digest:
+                return failovers.after_point(failover_ids)[1]
         return None
 
 
@@ -54,5 +54,5 @@ def split_request(name: str) -> tuple[str, RetentionRequest | None]:
     return match[1] + match[4], RetentionRequest(keep=int(match[2]), start_digest=match[3])
 
 
-def _digest(starts: Starts) -> str:
-    return blake3((starts[-1] if starts else FIRST).encode()).hexdigest(16)
+def _digest(failover_ids: FailoverIds) -> str:
+    return blake3((failover_ids[-1] if failover_ids else ORIGINAL_SIDE).encode()).hexdigest(16)

@@ -5,33 +5,33 @@ from random import Random
 import pytest
 
 from charts_py.contract.settings.dwcp import History
-from dwcp_runtime.vms.recovery_points.retention import Arrived, superfluous
+from dwcp_runtime.vms.recovery_points.retention import RetentionCandidate, select_expired
 
 MONDAY = datetime(2026, 12, 21, tzinfo=UTC)
-NONE = History(keep_daily=0)
+NO_POLICY = History(keep_daily=0)
 
 
-def copies(words):
+def parse_candidates(notation):
     """`0/10 0/11! 1/9` are of Monday at 10 and 11 o'clock, the second one damaged, and of Tuesday at 9. One
     with `?` is in use."""
-    for word in words.split():
-        day, hour = map(float, word.rstrip("!?").split("/"))
-        yield Arrived(
-            place=word,
+    for entry in notation.split():
+        day, hour = map(float, entry.rstrip("!?").split("/"))
+        yield RetentionCandidate(
+            name=entry,
             at=MONDAY + timedelta(days=day, hours=hour),
-            good="!" not in word,
-            used="?" in word,
+            intact="!" not in entry,
+            in_use="?" in entry,
         )
 
 
-def kept(words, *, keep=1, history=NONE):
-    found = list(copies(words))
-    gone = superfluous(found, keep=keep, history=history)
-    return " ".join(each.place for each in found if each not in gone)
+def retained(notation, *, keep=1, policy=NO_POLICY):
+    candidates = list(parse_candidates(notation))
+    expired = select_expired(candidates, keep=keep, policy=policy)
+    return " ".join(each.name for each in candidates if each not in expired)
 
 
 @pytest.mark.parametrize(
-    ("what", "arrived", "how", "stay"),
+    ("case", "arrived", "options", "expected"),
     [
         ("the last ones", "0/1 0/2 0/3", {"keep": 2}, "0/2 0/3"),
         ("the newest, whatever is asked for", "0/1 0/2", {"keep": 0}, "0/2"),
@@ -84,61 +84,59 @@ def kept(words, *, keep=1, history=NONE):
         ),
     ],
 )
-def test_these_stay(what, arrived, how, stay):
-    assert kept(arrived, **how) == stay, what
+def test_retention_policy_retains_the_expected_recovery_points(case, arrived, options, expected):
+    assert retained(arrived, **options) == expected, case
 
 
 @pytest.mark.parametrize("wrong", ["9000/1 9000/1.1", "-9000/1 -9000/1.1"])
-def test_a_clock_that_is_wrong_for_a_while_costs_one_day_and_no_more(wrong):
-    history = History(keep_daily=3)
-    assert kept(f"0/1 1/1 2/1 {wrong} 2/2", history=history) == f"1/1 2/1 {wrong.split()[0]} 2/2"
+def test_temporarily_wrong_clock_costs_only_one_day_of_retention(wrong):
+    policy = History(keep_daily=3)
+    assert retained(f"0/1 1/1 2/1 {wrong} 2/2", policy=policy) == f"1/1 2/1 {wrong.split()[0]} 2/2"
     # It goes on as if nothing had been.
-    assert kept(f"1/1 2/1 {wrong} 3/1 3/2 4/1 5/1", history=history) == "3/1 4/1 5/1"
+    assert retained(f"1/1 2/1 {wrong} 3/1 3/2 4/1 5/1", policy=policy) == "3/1 4/1 5/1"
 
 
-class Store:
+class SimulatedStore:
     """Copies come and go for weeks, by a schedule that a seed gives."""
 
     def __init__(self, seed):
         self.random = Random(seed)
-        self.history = History(
+        self.policy = History(
             keep_hourly=self.random.randrange(5),
             keep_daily=self.random.randrange(1, 9),
             keep_weekly=self.random.randrange(4),
         )
         self.now = MONDAY
-        self.there = []
-        self.ever = []
+        self.stored = []
+        self.arrivals = []
         """The true time of each copy that came."""
         self.damaged = set()
 
     def arrive(self, *, ahead=timedelta(0)):
-        place = str(len(self.ever))
-        self.ever.append((self.now, place))
-        self.there.append(Arrived(place=place, at=self.now + ahead))
+        name = str(len(self.arrivals))
+        self.arrivals.append((self.now, name))
+        self.stored.append(RetentionCandidate(name=name, at=self.now + ahead))
         keep = self.random.choice([1, 1, 2, 24])
-        gone = superfluous(self.there, keep=keep, history=self.history)
-        self.there = [each for each in self.there if each not in gone]
+        expired = select_expired(self.stored, keep=keep, policy=self.policy)
+        self.stored = [each for each in self.stored if each not in expired]
         return keep
 
     def damage(self):
-        number = self.random.randrange(len(self.there))
-        self.there[number] = replace(self.there[number], good=False)
-        self.damaged.add(self.there[number].place)
+        number = self.random.randrange(len(self.stored))
+        self.stored[number] = replace(self.stored[number], intact=False)
+        self.damaged.add(self.stored[number].name)
 
     def promised(self, period, count):
         """The first copy of each of the last periods, but for those that were damaged since."""
         first = {}
-        for at, place in self.ever:
-            first.setdefault(period(at), place)
+        for at, name in self.arrivals:
+            first.setdefault(period(at), name)
         return (
-            {place for place in list(first.values())[-count:] if place not in self.damaged}
-            if count
-            else set()
+            {name for name in list(first.values())[-count:] if name not in self.damaged} if count else set()
         )
 
 
-KINDS = {
+PERIODS = {
     "keep_hourly": lambda at: (at.date(), at.hour),
     "keep_daily": lambda at: at.date(),
     "keep_weekly": lambda at: at.isocalendar()[:2],
@@ -147,27 +145,27 @@ KINDS = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(30))
-def test_whatever_a_host_sends_and_asks_for_what_the_history_promises_is_there(seed):
-    store = Store(seed)
+def test_retention_policy_holds_whatever_a_host_sends_or_requests(seed):
+    store = SimulatedStore(seed)
     for _ in range(150):
         store.now += timedelta(minutes=store.random.choice([1, 20, 60, 600, 3000]))
         for _ in range(store.random.choice([1, 1, 1, 30])):
             store.now += timedelta(seconds=1)
             keep = store.arrive()
-        there = {each.place for each in store.there}
-        for name, period in KINDS.items():
-            assert store.promised(period, getattr(store.history, name)) <= there
+        stored_names = {each.name for each in store.stored}
+        for name, period in PERIODS.items():
+            assert store.promised(period, getattr(store.policy, name)) <= stored_names
         # And little else, so that a store doesn't run full.
-        most = store.history.keep_hourly + store.history.keep_daily + store.history.keep_weekly + keep
-        assert len(there - store.damaged) <= most
+        limit = store.policy.keep_hourly + store.policy.keep_daily + store.policy.keep_weekly + keep
+        assert len(stored_names - store.damaged) <= limit
         if store.random.random() < 0.1:
             store.damage()
 
 
 @pytest.mark.parametrize("seed", range(30))
-def test_while_the_store_s_clock_is_wrong_no_more_than_two_days_of_the_history_go(seed):
-    store = Store(seed)
-    store.history = History(keep_daily=7)
+def test_wrong_store_clock_costs_at_most_two_days_of_retention(seed):
+    store = SimulatedStore(seed)
+    store.policy = History(keep_daily=7)
     wrong_at = store.random.randrange(20, 40)
     for number in range(60):
         store.now += timedelta(hours=store.random.randrange(1, 30))
@@ -178,5 +176,5 @@ def test_while_the_store_s_clock_is_wrong_no_more_than_two_days_of_the_history_g
                 # Its hour may end meanwhile, and its day with that.
                 store.now += timedelta(minutes=1)
                 store.arrive(ahead=ahead)
-        there = {each.place for each in store.there}
-        assert len(store.promised(KINDS["keep_daily"], 7) - there) <= 2
+        stored_names = {each.name for each in store.stored}
+        assert len(store.promised(PERIODS["keep_daily"], 7) - stored_names) <= 2

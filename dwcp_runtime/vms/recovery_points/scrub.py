@@ -22,19 +22,19 @@ from dwcp_runtime.vms.recovery_points.block_check import (
     WINDOW_BYTES,
     Window,
     all_bad_blocks,
+    describe_mismatch,
     has_valid_digests,
-    mismatch,
 )
 from dwcp_runtime.vms.recovery_points.extents import file_key
-from dwcp_runtime.vms.recovery_points.record import Disk, PointsError, state_of
+from dwcp_runtime.vms.recovery_points.record import Disk, PointsError, read_file_state
 from dwcp_runtime.vms.recovery_points.scrub_state import Position, ScrubState
 from dwcp_runtime.vms.recovery_points.store_layout import (
-    Point,
+    StoredPoint,
     blocks_file,
-    forget_gone,
-    handles,
-    machine,
-    points,
+    evict_deleted_vms,
+    list_handles,
+    list_points,
+    vm_directory,
 )
 from dwcp_runtime.vms.recovery_points.verification import (
     file_damage,
@@ -72,14 +72,14 @@ class ScrubPolicy:
     """From the start of a VM's pass to the start of its next one."""
 
     @classmethod
-    def of(cls, settings: Scrub | None) -> ScrubPolicy:
+    def from_settings(cls, settings: Scrub | None) -> ScrubPolicy:
         settings = settings or Scrub()
         return cls(
             bytes_per_second=settings.mib_per_second << 20, interval=timedelta(days=settings.interval_days)
         )
 
 
-class _Kind(StrEnum):
+class _JobKind(StrEnum):
     LATEST = "latest"
     """Verify the latest recovery point after its files changed. A failover needs it, so it has no budget."""
     HISTORY = "history"
@@ -108,14 +108,14 @@ class Scrubber:
     """
 
     def __init__(
-        self, folder: Path, policy: ScrubPolicy, *, now: Callable[[], datetime] = lambda: datetime.now(UTC)
+        self, store_dir: Path, policy: ScrubPolicy, *, now: Callable[[], datetime] = lambda: datetime.now(UTC)
     ) -> None:
         self.policy = policy
         self.bytes_read = 0
-        self._folder = folder
+        self._store_dir = store_dir
         self._now = now
-        self._jobs: dict[tuple[str, _Kind], _Job] = {}
-        self._retry_at: dict[tuple[str, _Kind], float] = {}
+        self._jobs: dict[tuple[str, _JobKind], _Job] = {}
+        self._retry_at: dict[tuple[str, _JobKind], float] = {}
         self._unsaved: dict[str, ScrubState] = {}
         """States that are newer than their files, for example because the volume is full."""
         self._throttled = True
@@ -136,44 +136,46 @@ class Scrubber:
                 self.plan()
             except OSError as error:
                 logs.event(_log, "scrub-failed", level=logging.WARNING, error=str(error))
-            pause = min(POLL_SECONDS, self.policy.interval.total_seconds())
-            until = began + max(pause, _POLL_FACTOR * (time.monotonic() - began))
+            poll_seconds = min(POLL_SECONDS, self.policy.interval.total_seconds())
+            until = began + max(poll_seconds, _POLL_FACTOR * (time.monotonic() - began))
             while time.monotonic() < until and self.step():
                 pass
             self._closed.wait(until - time.monotonic())
 
     def plan(self) -> None:
         """Add a job for all work that is due. Raises OSError if the VMs cannot be listed."""
-        vms = handles(self._folder)
-        forget_gone(self._folder, vms)
+        vms = list_handles(self._store_dir)
+        evict_deleted_vms(self._store_dir, vms)
         self._unsaved = {vm: state for vm, state in self._unsaved.items() if vm in vms}
         self._retry_at = {key: at for key, at in self._retry_at.items() if at > time.monotonic()}
-        least = min((job.bytes_read for job in self._jobs.values()), default=0)
+        min_bytes_read = min((job.bytes_read for job in self._jobs.values()), default=0)
         for vm in vms:
             try:
                 for kind, steps in self._due(vm):
                     if (vm, kind) not in self._retry_at:
-                        self._jobs.setdefault((vm, kind), _Job(steps=steps, bytes_read=least))
+                        self._jobs.setdefault((vm, kind), _Job(steps=steps, bytes_read=min_bytes_read))
             except Exception as error:
-                self._failed((vm, _Kind.PASS), error)
+                self._failed((vm, _JobKind.PASS), error)
 
-    def _due(self, vm: str) -> Iterator[tuple[_Kind, Iterator[None]]]:
-        stored = points(self._folder, vm)
-        latest = next((point for point in reversed(stored) if not point.late and not point.is_damaged), None)
+    def _due(self, vm: str) -> Iterator[tuple[_JobKind, Iterator[None]]]:
+        stored = list_points(self._store_dir, vm)
+        latest = next(
+            (point for point in reversed(stored) if not point.diverged and not point.is_damaged), None
+        )
         if latest is not None and _changed_disks([latest]):
-            yield _Kind.LATEST, self._verify_latest(vm)
+            yield _JobKind.LATEST, self._verify_latest(vm)
         if _changed_disks(stored):
-            yield _Kind.HISTORY, self._verify_history(vm)
+            yield _JobKind.HISTORY, self._verify_history(vm)
         if stored and self._state(vm).pass_is_due(stored, self.policy.interval, self._now()):
-            yield _Kind.PASS, self._pass(vm)
+            yield _JobKind.PASS, self._pass(vm)
 
     def step(self) -> bool:
         """Check one window for the job whose turn it is. Return False if there is nothing to do."""
         if not self._jobs or self._closed.is_set():
             return False
-        key = min(self._jobs, key=lambda each: (each[1] is not _Kind.LATEST, self._jobs[each].bytes_read))
+        key = min(self._jobs, key=lambda each: (each[1] is not _JobKind.LATEST, self._jobs[each].bytes_read))
         job, before = self._jobs[key], self.bytes_read
-        self._throttled = key[1] is not _Kind.LATEST
+        self._throttled = key[1] is not _JobKind.LATEST
         try:
             next(job.steps)
         except (StopIteration, _ClosedError):
@@ -184,7 +186,7 @@ class Scrubber:
         job.bytes_read += self.bytes_read - before
         return True
 
-    def _failed(self, key: tuple[str, _Kind], error: Exception) -> None:
+    def _failed(self, key: tuple[str, _JobKind], error: Exception) -> None:
         if key not in self._retry_at:
             self._retry_at[key] = time.monotonic() + RETRY_SECONDS
             logs.event(_log, "disk-not-read", level=logging.WARNING, vm=key[0], error=str(error))
@@ -201,31 +203,35 @@ class Scrubber:
 
     def _verify_latest(self, vm: str) -> Iterator[None]:
         """Verify recovery points from the latest one backwards until one is intact."""
-        for point in reversed(points(self._folder, vm)):
-            if not point.late and not point.is_damaged:
+        for point in reversed(list_points(self._store_dir, vm)):
+            if not point.diverged and not point.is_damaged:
                 yield from self._verify_disks(_changed_disks([point]))
-                if any(each.path == point.path and not each.damage() for each in points(self._folder, vm)):
+                if any(
+                    each.path == point.path and not each.damage() for each in list_points(self._store_dir, vm)
+                ):
                     return
 
     def _verify_history(self, vm: str) -> Iterator[None]:
         """The disks are listed at the first step, when the latest recovery point has been verified."""
-        yield from self._verify_disks(_changed_disks(points(self._folder, vm)))
+        yield from self._verify_disks(_changed_disks(list_points(self._store_dir, vm)))
 
-    def _verify_disks(self, disks: Sequence[tuple[Point, Disk]]) -> Iterator[None]:
+    def _verify_disks(self, disks: Sequence[tuple[StoredPoint, Disk]]) -> Iterator[None]:
         """Verify whole disks. Hard links to a disk that was found intact are not read again."""
         intact: set[tuple[Disk, Hashable]] = set()
         for point, disk in disks:
             # Retention may delete a recovery point at any time.
             with suppress(FileNotFoundError, PointsError):
                 path, bad = point.disk(disk.name), list[int]()
-                state, key = state_of(path), (disk, path.stat().st_ino)
+                state, key = read_file_state(path), (disk, path.stat().st_ino)
                 damage = file_damage(point, disk, state)
                 if damage is None and key not in intact:
                     for bad in all_bad_blocks(point, disk, self._spend):
                         if bad:
                             break
                         yield
-                if not record_verification(self._folder, point, disk, state, damage=damage, bad_blocks=bad):
+                if not record_verification(
+                    self._store_dir, point, disk, state, damage=damage, bad_blocks=bad
+                ):
                     intact.add(key)
                     logs.event(_log, "disk-read", vm=point.vm, point=point.path.name, disk=disk.name)
             yield
@@ -238,8 +244,8 @@ class Scrubber:
             self._save(vm, replace(state, position=position))
             # A read error may have been temporary, so damage is checked again once per interval.
             long_ago = position.started_at - self.policy.interval
-            yield from self._verify_disks(_marked_before(points(self._folder, vm), long_ago))
-        names = {disk.name for point in points(self._folder, vm) for disk in point.record.disks}
+            yield from self._verify_disks(_marked_before(list_points(self._store_dir, vm), long_ago))
+        names = {disk.name for point in list_points(self._store_dir, vm) for disk in point.record.disks}
         for name in sorted(each for each in names if each >= position.disk):
             for offset in self._scrub_disk(vm, name, position.offset if name == position.disk else 0):
                 self._unsaved[vm] = replace(state, position=replace(position, disk=name, offset=offset))
@@ -260,7 +266,7 @@ class Scrubber:
             window = window.following() if complete else Window(window.start, window.end, self._spend)
             yield window.start
 
-    def _check_digests(self, disks: Sequence[tuple[Point, Disk]]) -> Iterator[int]:
+    def _check_digests(self, disks: Sequence[tuple[StoredPoint, Disk]]) -> Iterator[int]:
         """Check the block digests against the record. The windows then check the blocks against them."""
         valid: set[tuple[Disk, Hashable]] = set()
         for point, disk in disks:
@@ -272,10 +278,10 @@ class Scrubber:
                 valid.add(key)
             else:
                 with suppress(PointsError):
-                    mark_damaged(self._folder, point, disk, BAD_DIGESTS)
+                    mark_damaged(self._store_dir, point, disk, BAD_DIGESTS)
             yield 0
 
-    def _check(self, window: Window, disks: Sequence[tuple[Point, Disk]]) -> bool:
+    def _check(self, window: Window, disks: Sequence[tuple[StoredPoint, Disk]]) -> bool:
         """Check a window in these recovery points, the latest first, and mark the damaged ones.
 
         Return False if the latest was deleted before it was checked: its successors have unchecked data.
@@ -288,41 +294,41 @@ class Scrubber:
                 bad = window.bad_blocks(point, disk)
             except FileNotFoundError:
                 bad, complete = [], complete and point is not disks[0][0]
-                damage = file_damage(point, disk, state_of(point.disk(disk.name)))
+                damage = file_damage(point, disk, read_file_state(point.disk(disk.name)))
             else:
-                damage = mismatch(disk, bad[0]) if bad else None
+                damage = describe_mismatch(disk, bad[0]) if bad else None
                 checked.add(point.path)
             if bad:
                 bad_blocks.setdefault(disk.block_size, set()).update(bad)
             if damage is not None:
                 with suppress(PointsError):
-                    mark_damaged(self._folder, point, disk, damage)
+                    mark_damaged(self._store_dir, point, disk, damage)
         vm, name = disks[0][0].vm, disks[0][1].name
         for block_size, blocks in bad_blocks.items():
             # Recovery points that arrived meanwhile may have inherited the damage.
-            mark_bad_blocks(self._folder, vm, name, sorted(blocks), block_size, checked=checked)
+            mark_bad_blocks(self._store_dir, vm, name, sorted(blocks), block_size, checked=checked)
         return complete
 
-    def _trusted(self, vm: str, name: str) -> list[tuple[Point, Disk]]:
+    def _trusted(self, vm: str, name: str) -> list[tuple[StoredPoint, Disk]]:
         """Return a disk in each recovery point in which it counts as intact, the latest first."""
         return [
             (point, disk)
-            for point in reversed(points(self._folder, vm))
+            for point in reversed(list_points(self._store_dir, vm))
             for disk in point.record.disks
             if disk.name == name and name not in point.damage() and not point.needs_verification(name)
         ]
 
     def _state(self, vm: str) -> ScrubState:
-        return self._unsaved.get(vm) or scrub_state.read(machine(self._folder, vm))
+        return self._unsaved.get(vm) or scrub_state.read(vm_directory(self._store_dir, vm))
 
     def _save(self, vm: str, state: ScrubState) -> None:
         self._unsaved[vm] = state
         with suppress(OSError):
-            scrub_state.write(machine(self._folder, vm), state)
+            scrub_state.write(vm_directory(self._store_dir, vm), state)
             del self._unsaved[vm]
 
 
-def _changed_disks(stored: Sequence[Point]) -> list[tuple[Point, Disk]]:
+def _changed_disks(stored: Sequence[StoredPoint]) -> list[tuple[StoredPoint, Disk]]:
     return [
         (point, disk)
         for point in reversed(stored)
@@ -331,7 +337,7 @@ def _changed_disks(stored: Sequence[Point]) -> list[tuple[Point, Disk]]:
     ]
 
 
-def _marked_before(stored: Sequence[Point], limit: datetime) -> list[tuple[Point, Disk]]:
+def _marked_before(stored: Sequence[StoredPoint], limit: datetime) -> list[tuple[StoredPoint, Disk]]:
     return [
         (point, disk)
         for point in reversed(stored)

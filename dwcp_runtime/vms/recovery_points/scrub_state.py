@@ -17,7 +17,7 @@ import msgspec
 from msgspec import Meta
 
 from dwcp_runtime.process.synced_file import write_synced
-from dwcp_runtime.vms.recovery_points.store_layout import Point
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
 
 FILE: Final = "scrub.json"
 
@@ -46,7 +46,7 @@ class ScrubState:
     position: Position | None = None
     """The pass in progress."""
 
-    def pass_is_due(self, points: Iterable[Point], interval: timedelta, now: datetime) -> bool:
+    def pass_is_due(self, points: Iterable[StoredPoint], interval: timedelta, now: datetime) -> bool:
         """Return whether to scrub now. Damage that was found outside a pass starts one, to find the rest."""
         if self.position is not None or self.verified_at is None or self.finished_at is None:
             return True
@@ -57,25 +57,25 @@ class ScrubState:
         )
 
 
-def read(home: Path) -> ScrubState:
+def read(vm_dir: Path) -> ScrubState:
     """Read the state in a VM's directory. If it is missing or invalid, the VM counts as never scrubbed."""
     try:
-        return msgspec.json.decode((home / FILE).read_bytes(), type=ScrubState)
+        return msgspec.json.decode((vm_dir / FILE).read_bytes(), type=ScrubState)
     except (OSError, ValueError):
         return ScrubState()
 
 
-def write(home: Path, state: ScrubState) -> None:
+def write(vm_dir: Path, state: ScrubState) -> None:
     """Raises OSError."""
-    write_synced(home / FILE, msgspec.json.encode(state))
+    write_synced(vm_dir / FILE, msgspec.json.encode(state))
 
 
-def verified_at(point: Point, now: datetime) -> datetime | None:
+def verified_at(point: StoredPoint, now: datetime) -> datetime | None:
     """Return the time since which all data of a recovery point has been verified, or None if it has not."""
-    return oldest_verification([point], read(point.path.parents[point.late]), now)
+    return oldest_verification([point], read(point.path.parents[point.diverged]), now)
 
 
-def oldest_verification(points: Iterable[Point], state: ScrubState, now: datetime) -> datetime | None:
+def oldest_verification(points: Iterable[StoredPoint], state: ScrubState, now: datetime) -> datetime | None:
     """Return the time since which all data of these recovery points of one VM has been verified."""
     times = []
     for point in points:

@@ -8,8 +8,8 @@ import pytest
 
 from dwcp_runtime.vms.recovery_points import block_check, scrub_state
 from dwcp_runtime.vms.recovery_points import scrub as scrub_module
-from dwcp_runtime.vms.recovery_points.store_layout import newest, points
-from dwcp_runtime.vms.recovery_points.stored_vms import find
+from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points
+from dwcp_runtime.vms.recovery_points.stored_vms import find_vm
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import BLOCK
 from tests.fakes.scrubbing import WEEK, scrub, scrubber
@@ -26,11 +26,11 @@ def one_block_per_window(monkeypatch):
 
 
 def damaged(store, vm="web-1"):
-    return [point.is_damaged for point in points(store.folder, vm)]
+    return [point.is_damaged for point in list_points(store.directory, vm)]
 
 
 def verified(store, vm="web-1", later=timedelta()):
-    return find(store.folder, vm).verified_at(datetime.now(UTC) + later)
+    return find_vm(store.directory, vm).verified_at(datetime.now(UTC) + later)
 
 
 def keeping_mtime(path, change):
@@ -43,7 +43,7 @@ def test_scrub_runs_every_interval_while_points_keep_arriving(store):
     days = []
     for day in range(16):
         store.seal(day, disks=DISKS)
-        if scrub(store.folder, later=day * DAY):
+        if scrub(store.directory, later=day * DAY):
             days.append(day)
     assert days == [0, 7, 14]
 
@@ -51,19 +51,23 @@ def test_scrub_runs_every_interval_while_points_keep_arriving(store):
 def test_new_point_inherits_the_time_of_the_last_pass(store):
     store.seal(0, disks=DISKS, keep=1)
     assert verified(store) is None
-    scrub(store.folder)
+    scrub(store.directory)
     first = verified(store)
     store.seal(1, disks=DISKS, keep=1)
-    assert scrub_state.verified_at(newest(store.folder, "web-1"), datetime.now(UTC)) == first is not None
+    assert (
+        scrub_state.verified_at(find_newest_point(store.directory, "web-1"), datetime.now(UTC))
+        == first
+        is not None
+    )
 
 
 def test_pass_completes_and_finds_damage_when_retention_replaces_every_point(store):
     store.seal(0, disks=DISKS, keep=1)
-    running, minute = scrubber(store.folder), 0
+    running, minute = scrubber(store.directory), 0
     while running.step() and not any(damaged(store)):
         minute += 1
         flip_bit(store.seal(minute, disks=DISKS, keep=1) / "vda.raw", len(DATA) - 1)
-    assert newest(store.folder, "web-1") is None
+    assert find_newest_point(store.directory, "web-1") is None
     assert 8 <= minute <= 10
 
 
@@ -71,13 +75,13 @@ def test_pass_completes_and_finds_damage_when_retention_replaces_every_point(sto
 def test_damage_marks_exactly_the_points_that_have_it(store, bad):
     store.seal(0, "neighbor", DISKS)
     for minute in range(3):
-        place = store.seal(minute, disks=DISKS)
+        point_dir = store.seal(minute, disks=DISKS)
         if minute in bad:
-            flip_bit(place / "vda.raw", (minute + 3) * BLOCK)
-    scrub(store.folder)
+            flip_bit(point_dir / "vda.raw", (minute + 3) * BLOCK)
+    scrub(store.directory)
     assert damaged(store) == [minute in bad for minute in range(3)]
     assert damaged(store, "neighbor") == [False]
-    assert scrub(store.folder) == 0
+    assert scrub(store.directory) == 0
 
 
 def lose_data(path):
@@ -91,7 +95,7 @@ def lose_data(path):
 def test_hole_in_place_of_data_and_bad_digests_are_damage(store, file, change):
     path = store.seal(disks=DISKS) / file
     keeping_mtime(path, change) if change else path.unlink()
-    scrub(store.folder)
+    scrub(store.directory)
     assert damaged(store) == [True]
 
 
@@ -105,30 +109,30 @@ def test_read_error_is_damage_until_a_later_pass_reads_the_disk(store, monkeypat
     read_into = block_check.read_into
     with monkeypatch.context() as patch:
         patch.setattr(block_check, "read_into", bad_sector)
-        scrub(store.folder)
+        scrub(store.directory)
     assert damaged(store) == [True]
-    scrub(store.folder, later=WEEK + DAY)
+    scrub(store.directory, later=WEEK + DAY)
     assert damaged(store) == [False]
 
 
 def test_holes_are_not_read(store):
     path = store.seal(disks={"vda": DATA + bytes(500 * BLOCK)}) / "vda.raw"
     keeping_mtime(path, lambda _: (os.truncate(path, len(DATA)), os.truncate(path, len(DATA) + 500 * BLOCK)))
-    assert scrub(store.folder) < 3 * len(DATA)
+    assert scrub(store.directory) < 3 * len(DATA)
     assert (damaged(store), verified(store) is not None) == ([False], True)
 
 
 def test_reads_stay_within_the_budget(store):
     store.seal(disks=DISKS)
     began = time.monotonic()
-    count = scrub(store.folder, bytes_per_second=200_000)
+    count = scrub(store.directory, bytes_per_second=200_000)
     assert time.monotonic() - began >= count / 200_000 - 0.1 > 0.2
 
 
 def test_small_vm_does_not_wait_for_a_large_one(store):
     store.seal(0, "large", {"vda": DATA * 10})
     store.seal(0, "small", DISKS)
-    running = scrubber(store.folder)
+    running = scrubber(store.directory)
     while verified(store, "small") is None:
         assert running.step()
     assert running.bytes_read < 6 * len(DATA)
@@ -137,11 +141,11 @@ def test_small_vm_does_not_wait_for_a_large_one(store):
 def test_pass_resumes_after_a_restart(store, monkeypatch):
     monkeypatch.setattr(scrub_module, "SAVE_SECONDS", 0)
     store.seal(disks=DISKS)
-    interrupted = scrubber(store.folder)
+    interrupted = scrubber(store.directory)
     for _ in range(7):
         interrupted.step()
     restarted = datetime.now(UTC)
-    assert 0 < scrub(store.folder) < len(DATA)
+    assert 0 < scrub(store.directory) < len(DATA)
     assert verified(store) < restarted
 
 
@@ -150,7 +154,7 @@ def test_vm_that_cannot_be_read_does_not_stop_the_others(store):
     blocks.unlink()
     blocks.symlink_to(blocks)
     store.seal(0, "fine", DISKS)
-    running = scrubber(store.folder)
+    running = scrubber(store.directory)
     while running.step():
         pass
     assert (verified(store, "broken"), verified(store, "fine") is not None) == (None, True)
@@ -160,7 +164,7 @@ def test_vm_that_cannot_be_read_does_not_stop_the_others(store):
 
 def test_pass_is_not_repeated_when_its_state_cannot_be_written(store):
     (store.seal(disks=DISKS).parent / f".{scrub_state.FILE}.new").mkdir()
-    running = scrubber(store.folder)
+    running = scrubber(store.directory)
     while running.step():
         pass
     running.plan()
@@ -170,21 +174,21 @@ def test_pass_is_not_repeated_when_its_state_cannot_be_written(store):
 
 def test_pass_under_a_wrong_clock_does_not_postpone_the_next_one(store):
     store.seal(disks=DISKS)
-    scrub(store.folder, later=500 * DAY)
+    scrub(store.directory, later=500 * DAY)
     assert verified(store) is None
-    assert scrub(store.folder) > 0
+    assert scrub(store.directory) > 0
     assert verified(store) is not None
 
 
 def test_points_restored_by_tar_are_usable_at_once_and_verified_again(store, tmp_path):
     for minute in range(2):
         store.seal(minute, disks=DISKS)
-    scrub(store.folder)
-    flip_bit(points(store.folder, "web-1")[0].disk("vda"))
+    scrub(store.directory)
+    flip_bit(list_points(store.directory, "web-1")[0].disk("vda"))
     subprocess.run("tar cf a.tar recovery-points && tar xf a.tar", shell=True, cwd=tmp_path, check=True)
-    assert [point.damage() for point in points(store.folder, "web-1")] == [{}, {}]
+    assert [point.damage() for point in list_points(store.directory, "web-1")] == [{}, {}]
     assert verified(store) is None
-    scrub(store.folder)
+    scrub(store.directory)
     assert (damaged(store), verified(store) is not None) == ([True, False], True)
 
 
@@ -192,11 +196,11 @@ def test_latest_intact_point_of_every_vm_is_verified_first_and_without_a_budget(
     for vm in ("a", "b"):
         for minute in range(3):
             os.utime(store.seal(minute, vm, DISKS) / "vda.raw", ns=(0, 0))
-    flip_bit(points(store.folder, "b")[-1].disk("vda"))
+    flip_bit(list_points(store.directory, "b")[-1].disk("vda"))
     # At this budget, a single throttled read would take an hour.
-    running = scrubber(store.folder, bytes_per_second=1)
-    while not (newest(store.folder, "a") and newest(store.folder, "b")):
+    running = scrubber(store.directory, bytes_per_second=1)
+    while not (find_newest_point(store.directory, "a") and find_newest_point(store.directory, "b")):
         assert running.step()
-    usable = {vm: [not point.damage() for point in points(store.folder, vm)] for vm in ("a", "b")}
+    usable = {vm: [not point.damage() for point in list_points(store.directory, vm)] for vm in ("a", "b")}
     assert usable == {"a": [False, False, True], "b": [False, True, False]}
     assert (damaged(store, "a"), damaged(store, "b")) == ([False] * 3, [False, False, True])

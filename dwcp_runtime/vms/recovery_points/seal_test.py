@@ -9,175 +9,180 @@ from dwcp_runtime.vms.recovery_points import record, retention
 from dwcp_runtime.vms.recovery_points import seal as sealing
 from dwcp_runtime.vms.recovery_points.record import PointsError
 from dwcp_runtime.vms.recovery_points.seal import seal
-from dwcp_runtime.vms.recovery_points.store_layout import NEXT, machine, newest, points
+from dwcp_runtime.vms.recovery_points.store_layout import (
+    NEXT_DIR,
+    find_newest_point,
+    list_points,
+    vm_directory,
+)
 from tests.fakes.point_store import FIRST
 
 
 def names(store, vm="web-1"):
-    return sorted(path.name for path in machine(store.folder, vm).iterdir())
+    return sorted(path.name for path in vm_directory(store.directory, vm).iterdir())
 
 
-def kept(store):
-    return [point.record.instant.minute - 25 for point in points(store.folder, "web-1")]
+def retained_minutes(store):
+    return [point.record.instant.minute - 25 for point in list_points(store.directory, "web-1")]
 
 
-def test_a_point_that_is_whole_lies_under_its_instant_with_all_that_belongs_to_it(store):
-    place = store.seal()
+def test_sealed_point_is_named_by_its_timestamp_and_has_all_its_files(store):
+    point_dir = store.seal()
     assert names(store) == ["20261222T062537.123Z"]
     files = ["point.json", "sealed.json", "vda.blocks", "vda.raw", "vdb.blocks", "vdb.raw"]
-    assert sorted(path.name for path in place.iterdir()) == files
-    assert newest(store.folder, "web-1").path == place
+    assert sorted(path.name for path in point_dir.iterdir()) == files
+    assert find_newest_point(store.directory, "web-1").path == point_dir
 
 
-def test_a_disk_whose_digests_nobody_has_any_more_is_read(store):
-    found, digests = store.bring()
-    place = seal(store.folder, "web-1", found, {"vda": digests["vda"]})
-    assert (place / "vdb.blocks").read_bytes() == digests["vdb"]
+def test_missing_digests_are_computed_from_the_disk(store):
+    point_record, digests = store.stage()
+    point_dir = seal(store.directory, "web-1", point_record, {"vda": digests["vda"]})
+    assert (point_dir / "vdb.blocks").read_bytes() == digests["vdb"]
 
 
 @pytest.mark.parametrize(
-    ("harm", "words"),
+    ("corrupt", "message"),
     [
         (lambda disk: disk.write_bytes(b"atad"), "does not match"),
         (lambda disk: os.truncate(disk, 3), "3 bytes, but the recovery point record specifies 4"),
         (Path.unlink, "vdb has not arrived"),
     ],
 )
-def test_disks_that_are_not_those_of_the_record_make_no_point(store, harm, words):
-    found, _ = store.bring()
-    harm(machine(store.folder, "web-1") / NEXT / "vdb.raw")
-    with pytest.raises(PointsError, match=words):
-        seal(store.folder, "web-1", found, {})
-    assert points(store.folder, "web-1") == []
+def test_disk_that_does_not_match_the_record_creates_no_point(store, corrupt, message):
+    point_record, _ = store.stage()
+    corrupt(vm_directory(store.directory, "web-1") / NEXT_DIR / "vdb.raw")
+    with pytest.raises(PointsError, match=message):
+        seal(store.directory, "web-1", point_record, {})
+    assert list_points(store.directory, "web-1") == []
 
 
-def test_digests_of_another_disk_make_no_point(store):
-    found, digests = store.bring()
+def test_digests_of_another_disk_create_no_point(store):
+    point_record, digests = store.stage()
     with pytest.raises(PointsError, match="vda does not match"):
-        seal(store.folder, "web-1", found, {**digests, "vda": digests["vdb"]})
+        seal(store.directory, "web-1", point_record, {**digests, "vda": digests["vdb"]})
 
 
-def test_what_an_earlier_try_left_is_no_part_of_the_point(store):
-    store.bring(disks={"gone": b"a disk that the machine has no longer"})
+def test_leftovers_of_an_earlier_attempt_are_removed(store):
+    store.stage(disks={"gone": b"a disk that the machine has no longer"})
     assert not list(store.seal().glob("gone*"))
 
 
-def test_a_record_stays_as_it_arrived(store):
-    found, digests = store.bring()
-    text = record.write(found).replace(b"{", b'{"of_a_later_version": 1,', 1)
-    (machine(store.folder, "web-1") / NEXT / "point.json").write_bytes(text)
-    assert (seal(store.folder, "web-1", found, digests) / "point.json").read_bytes() == text
+def test_record_is_stored_unchanged_with_unknown_fields(store):
+    point_record, digests = store.stage()
+    text = record.write(point_record).replace(b"{", b'{"of_a_later_version": 1,', 1)
+    (vm_directory(store.directory, "web-1") / NEXT_DIR / "point.json").write_bytes(text)
+    assert (seal(store.directory, "web-1", point_record, digests) / "point.json").read_bytes() == text
 
 
-def test_another_point_of_the_same_instant_replaces_nothing(store):
-    place = store.seal()
+def test_different_point_with_the_same_timestamp_is_refused(store):
+    point_dir = store.seal()
     with pytest.raises(PointsError, match="clock of host-1 was set back, or two VMs"):
         store.seal(disks={"vda": b"of another machine"})
-    assert (place / "vdb.raw").read_bytes() == b"data"
+    assert (point_dir / "vdb.raw").read_bytes() == b"data"
 
 
-def test_a_clock_that_was_set_back_costs_no_newer_point(store):
+def test_retention_uses_arrival_order_when_the_host_clock_is_set_back(store):
     for minute in (30, 31, 32, 1):
         store.seal(minute)
-    assert kept(store) == [31, 32, 1]
-    assert newest(store.folder, "web-1").record.instant.minute == 26
+    assert retained_minutes(store) == [31, 32, 1]
+    assert find_newest_point(store.directory, "web-1").record.instant.minute == 26
 
 
-def test_damaged_points_take_no_good_one_s_place(store):
+def test_damaged_points_do_not_count_towards_retention(store):
     for minute in range(3):
         store.seal(minute)
-    for point in points(store.folder, "web-1")[1:]:
+    for point in list_points(store.directory, "web-1")[1:]:
         point.disk("vda").write_bytes(b"written to")
     store.seal(3, keep=2)
-    assert kept(store) == [0, 1, 2, 3]
+    assert retained_minutes(store) == [0, 1, 2, 3]
     store.seal(4, keep=2)
-    assert kept(store) == [3, 4]
+    assert retained_minutes(store) == [3, 4]
 
 
-def test_a_point_whose_disks_somebody_gets_stays_until_they_are_whole(store, monkeypatch):
-    sealing.use(store.seal(0))
+def test_point_in_use_is_pruned_only_after_its_protection_expires(store, monkeypatch):
+    sealing.mark_in_use(store.seal(0))
     for minute in range(1, 5):
         store.seal(minute, keep=1)
-    assert kept(store) == [0, 4]
-    monkeypatch.setattr(sealing, "USED_SECONDS", 0.0)
+    assert retained_minutes(store) == [0, 4]
+    monkeypatch.setattr(sealing, "IN_USE_SECONDS", 0.0)
     store.seal(5, keep=1)
-    assert kept(store) == [5]
+    assert retained_minutes(store) == [5]
 
 
-def test_what_comes_after_a_takeover_lies_beside_and_replaces_nothing(store):
+def test_points_after_a_failover_are_diverged_and_prune_no_current_point(store):
     before = [store.seal(minute) for minute in range(3)]
-    (machine(store.folder, "web-1") / "takeover.json").write_text("{}")
+    (vm_directory(store.directory, "web-1") / "takeover.json").write_text("{}")
     for minute in range(3, 9):
         assert store.seal(minute, keep=1).parent.name == "late"
-    assert all(place.is_dir() for place in before)
-    assert kept(store) == [0, 1, 2, 8]
-    assert newest(store.folder, "web-1").path == before[-1]
+    assert all(point_dir.is_dir() for point_dir in before)
+    assert retained_minutes(store) == [0, 1, 2, 8]
+    assert find_newest_point(store.directory, "web-1").path == before[-1]
 
 
 def seal_at(store, minute, now, **fields):
-    return seal(store.folder, "web-1", *store.bring(minute, **fields), now=now)
+    return seal(store.directory, "web-1", *store.stage(minute, **fields), now=now)
 
 
-def test_what_the_store_s_history_holds_stays_whatever_a_host_says_of_its_copies(store):
-    retention.tell(store.folder, History(keep_daily=2))
+def test_retention_policy_ignores_timestamps_forged_by_the_host(store):
+    retention.set_policy(store.directory, History(keep_daily=2))
     for number in range(9):
         # By the host's clock each is of another year.
         forged = FIRST.replace(year=2000 + number * 37 % 100)
         seal_at(store, number, FIRST + timedelta(hours=8 * number), keep=1, instant=forged)
-    found = points(store.folder, "web-1")
-    assert [(point.sealed.at - FIRST) / timedelta(hours=1) for point in found] == [24, 48, 64]
+    stored = list_points(store.directory, "web-1")
+    assert [(point.sealed.at - FIRST) / timedelta(hours=1) for point in stored] == [24, 48, 64]
 
 
-def test_after_the_store_s_clock_was_ahead_the_history_goes_on_by_the_right_time(store):
-    retention.tell(store.folder, History(keep_daily=3))
+def test_retention_follows_the_corrected_time_after_the_store_clock_was_ahead(store):
+    retention.set_policy(store.directory, History(keep_daily=3))
     ahead = FIRST + timedelta(days=5000)
     for minute, now in enumerate([FIRST, ahead, *(FIRST + timedelta(days=day) for day in (1, 1, 2, 2))]):
         seal_at(store, minute, now, keep=1)
-    assert kept(store) == [1, 2, 4, 5]
+    assert retained_minutes(store) == [1, 2, 4, 5]
 
 
-@pytest.mark.parametrize(("shares", "days"), [(True, 7), (False, 0)])
-def test_unsaid_daily_copies_are_kept_where_each_takes_the_room_of_what_changed(
-    store, monkeypatch, caplog, shares, days
+@pytest.mark.parametrize(("has_reflinks", "days"), [(True, 7), (False, 0)])
+def test_default_retention_keeps_daily_points_only_with_reflinks(
+    store, monkeypatch, caplog, has_reflinks, days
 ):
-    monkeypatch.setattr(retention, "can_share", lambda folder: shares)
-    retention.tell(store.folder, History())
+    monkeypatch.setattr(retention, "supports_reflinks", lambda directory: has_reflinks)
+    retention.set_policy(store.directory, History())
     for day in range(9):
         for number in range(2):
             seal_at(store, 2 * day + number, FIRST + timedelta(days=day), keep=1)
-    assert len(points(store.folder, "web-1")) == days + 1
+    assert len(list_points(store.directory, "web-1")) == days + 1
     # Once, however many copies come.
-    assert [record.message for record in caplog.records] == ["no-history"] * (not shares)
+    assert [record.message for record in caplog.records] == ["no-history"] * (not has_reflinks)
 
 
-def test_who_wants_no_history_is_told_nothing(store, caplog):
+def test_explicitly_disabled_retention_policy_logs_no_warning(store, caplog):
     for minute in range(2):
         store.seal(minute, keep=1)
-    assert kept(store) == [1]
+    assert retained_minutes(store) == [1]
     assert not caplog.records
 
 
 @pytest.mark.parametrize("year", [1, 999, 9999])
-def test_an_instant_by_which_a_copy_would_never_be_found_again_is_refused(store, year):
-    found, _ = store.bring(instant=FIRST.replace(year=year))
+def test_implausible_timestamp_is_refused(store, year):
+    point_record, _ = store.stage(instant=FIRST.replace(year=year))
     with pytest.raises(record.RecordError, match="synchronize the clock of host-1"):
-        record.read(record.write(found))
+        record.read(record.write(point_record))
 
 
-class PowerCut(BaseException):
+class PowerFailure(BaseException):
     """Nothing after it is done."""
 
 
-@pytest.mark.parametrize("taken_over", [False, True])
-def test_a_power_cut_at_any_step_leaves_all_of_a_point_or_nothing(store, monkeypatch, taken_over):
+@pytest.mark.parametrize("failed_over", [False, True])
+def test_seal_is_atomic_when_power_fails_at_any_step(store, monkeypatch, failed_over):
     steps = 0
 
-    def cut_at(step, work):
+    def fail_at(step, work):
         def worker(*arguments, **options):
             nonlocal steps
             steps += 1
             if steps == step:
-                raise PowerCut
+                raise PowerFailure
             return work(*arguments, **options)
 
         return worker
@@ -185,26 +190,26 @@ def test_a_power_cut_at_any_step_leaves_all_of_a_point_or_nothing(store, monkeyp
     for step in range(1, 100):
         vm = f"web-{step}"
         store.seal(0, vm, keep=1)
-        if taken_over:
-            (machine(store.folder, vm) / "takeover.json").write_text("{}")
-        found, digests = store.bring(1, vm, keep=1)
+        if failed_over:
+            (vm_directory(store.directory, vm) / "takeover.json").write_text("{}")
+        point_record, digests = store.stage(1, vm, keep=1)
         steps = 0
         with monkeypatch.context() as patched:
             for name in ("write_synced", "sync_folder", "remove"):
-                patched.setattr(sealing, name, cut_at(step, getattr(sealing, name)))
-            patched.setattr("pathlib.Path.rename", cut_at(step, Path.rename))
-            patched.setattr("shutil.rmtree", cut_at(step, sealing.shutil.rmtree))
+                patched.setattr(sealing, name, fail_at(step, getattr(sealing, name)))
+            patched.setattr("pathlib.Path.rename", fail_at(step, Path.rename))
+            patched.setattr("shutil.rmtree", fail_at(step, sealing.shutil.rmtree))
             try:
-                seal(store.folder, vm, found, digests)
+                seal(store.directory, vm, point_record, digests)
                 break
-            except PowerCut:
-                there = points(store.folder, vm)
-                assert there
-                assert not any(point.damage() for point in there)
+            except PowerFailure:
+                stored = list_points(store.directory, vm)
+                assert stored
+                assert not any(point.damage() for point in stored)
         # The sender comes back.
-        seal(store.folder, vm, found, digests)
-        assert [point.record.instant.minute for point in points(store.folder, vm)] == [25, 26][
-            not taken_over :
+        seal(store.directory, vm, point_record, digests)
+        assert [point.record.instant.minute for point in list_points(store.directory, vm)] == [25, 26][
+            not failed_over :
         ]
-        assert not list(machine(store.folder, vm).rglob(".removed*"))
+        assert not list(vm_directory(store.directory, vm).rglob(".removed*"))
     assert step > 7

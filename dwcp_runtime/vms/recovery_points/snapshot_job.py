@@ -9,12 +9,12 @@ from typing import Final
 
 import msgspec
 
-STATE: Final = "persistent-state-for-this-vm"
+STATE_VOLUME: Final = "persistent-state-for-this-vm"
 """KubeVirt's name for the volume with what a machine keeps beside its disks."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Served:
+class BackupExport:
     """Disks that KubeVirt serves over HTTPS for a while, as of one instant."""
 
     disks: Mapping[str, tuple[str, str]]
@@ -32,7 +32,7 @@ class Served:
 
 
 @dataclass(frozen=True, kw_only=True)
-class SnapshotCopy:
+class SnapshotJob:
     vm: str
     uuid: str
     host: str
@@ -45,21 +45,21 @@ class SnapshotCopy:
     disks: Mapping[str, str]
     """Those that lie there as snapshots: where the pod finds each, by its name."""
     state: str | None = None
-    """The folder of `STATE`; None: it has none."""
+    """The folder of `STATE_VOLUME`; None: it has none."""
     noted: tuple[str, ...] = ()
     """Disks that KubeVirt serves, since it notes what is written to them."""
-    served: Served | None = None
+    served: BackupExport | None = None
     """How, as soon as it does."""
 
     @property
     def volumes(self) -> tuple[str, ...]:
         """All that there are snapshots of, in their order."""
-        return (*self.disks, *([STATE] if self.state is not None else []))
+        return (*self.disks, *([STATE_VOLUME] if self.state is not None else []))
 
-    def written(self) -> str:
+    def to_json(self) -> str:
         return msgspec.json.encode(self).decode()
 
 
-def read(text: str) -> SnapshotCopy:
+def read(text: str) -> SnapshotJob:
     """ValueError."""
-    return msgspec.json.decode(text, type=SnapshotCopy)
+    return msgspec.json.decode(text, type=SnapshotJob)

@@ -15,7 +15,7 @@ from typing import Final
 
 import msgspec
 
-from dwcp_runtime.vms.recovery_points.record import MOST_STATE_BYTES, Record, RecordError, StateFile, write
+from dwcp_runtime.vms.recovery_points.record import MAX_STATE_BYTES, Record, RecordError, StateFile, write
 
 NVRAM: Final = "nvram"
 """The flash chip with the variables of UEFI, as its bytes are."""
@@ -35,28 +35,28 @@ def state_file(name: str) -> str:
     return f"{name}{SUFFIX}"
 
 
-def described(contents: Mapping[str, bytes]) -> tuple[StateFile, ...]:
+def describe_state_files(contents: Mapping[str, bytes]) -> tuple[StateFile, ...]:
     """As a record has them. What is too large for one is left out."""
     return tuple(
         StateFile(name=name, size=len(content), sha256=hashlib.sha256(content).hexdigest())
         for name, content in contents.items()
-        if 0 < len(content) <= MOST_STATE_BYTES
+        if 0 < len(content) <= MAX_STATE_BYTES
     )
 
 
-def written(record: Record, contents: Mapping[str, bytes]) -> bytes:
+def encode_record(record: Record, contents: Mapping[str, bytes]) -> bytes:
     """The text of the record, with the contents of its state."""
     packed = {each.name: b64encode(zlib.compress(contents[each.name])).decode() for each in record.state}
     return write(record, contents=packed)
 
 
-def content(text: bytes, file: StateFile) -> bytes:
+def extract_state_file(text: bytes, file: StateFile) -> bytes:
     """That of one of its files, from the text of a record. RecordError where it isn't the one."""
     try:
         packed = b64decode(msgspec.json.decode(text, type=_Contents).contents[file.name])
-        found = zlib.decompressobj().decompress(packed, file.size + 1)
+        data = zlib.decompressobj().decompress(packed, file.size + 1)
     except (KeyError, ValueError, zlib.error):
-        found = b""
-    if hashlib.sha256(found).hexdigest() != file.sha256:
+        data = b""
+    if hashlib.sha256(data).hexdigest() != file.sha256:
         raise RecordError(f"the VM's {file.name} file does not match its checksum")
-    return found
+    return data

@@ -6,30 +6,34 @@ from dataclasses import replace
 import pytest
 
 from dwcp_runtime.vms.recovery_points import record
-from dwcp_runtime.vms.recovery_points.record import MOST_STATE_BYTES, RecordError
-from dwcp_runtime.vms.recovery_points.state_files import content, described, written
-from dwcp_runtime.vms.recovery_points.store_layout import RECORD, newest
+from dwcp_runtime.vms.recovery_points.record import MAX_STATE_BYTES, RecordError
+from dwcp_runtime.vms.recovery_points.state_files import (
+    describe_state_files,
+    encode_record,
+    extract_state_file,
+)
+from dwcp_runtime.vms.recovery_points.store_layout import RECORD_FILE, find_newest_point
 
-KEPT = {"nvram": b"\xff" * 540_672, "tpm": b"a secret key"}
+STATE_FILES = {"nvram": b"\xff" * 540_672, "tpm": b"a secret key"}
 
 
-def test_a_record_is_read_without_what_the_machine_keeps_which_is_asked_for_by_name(store):
-    text = (store.seal(kept=KEPT) / RECORD).read_bytes()
-    found = newest(store.folder, "web-1").record
-    assert found == record.read(text)
-    assert {each.name: content(text, each) for each in found.state} == KEPT
+def test_parsed_record_omits_state_file_contents_which_are_extracted_by_name(store):
+    text = (store.seal(firmware_state=STATE_FILES) / RECORD_FILE).read_bytes()
+    point_record = find_newest_point(store.directory, "web-1").record
+    assert point_record == record.read(text)
+    assert {each.name: extract_state_file(text, each) for each in point_record.state} == STATE_FILES
     assert len(text) < 4096, "it is small"
-    for told in (repr(found).encode(), record.write(found)):
-        assert b64encode(zlib.compress(KEPT["tpm"])) not in told
-        assert b"contents" not in told
+    for serialized in (repr(point_record).encode(), record.write(point_record)):
+        assert b64encode(zlib.compress(STATE_FILES["tpm"])) not in serialized
+        assert b"contents" not in serialized
 
 
-def test_a_released_version_reads_a_record_that_has_more_than_it_knows(store):
+def test_record_with_unknown_fields_is_readable(store):
     """Unknown fields are left out, also those of disks and those that come after this version."""
-    found, _ = store.bring(kept=KEPT)
-    later = json.loads(written(found, KEPT)) | {"later": 1}
+    point_record, _ = store.stage(firmware_state=STATE_FILES)
+    later = json.loads(encode_record(point_record, STATE_FILES)) | {"later": 1}
     later["disks"][0]["later"] = later["state"][0]["later"] = "x"
-    assert record.read(json.dumps(later).encode()) == found
+    assert record.read(json.dumps(later).encode()) == point_record
 
 
 def compressed_zeros(mebibytes):
@@ -45,7 +49,7 @@ def test_compressed_zeros_helper_makes_a_valid_stream():
 
 
 @pytest.mark.parametrize(
-    "harm",
+    "corrupt",
     [
         lambda text: text.pop("contents"),
         lambda text: text["contents"].pop("tpm"),
@@ -54,17 +58,19 @@ def test_compressed_zeros_helper_makes_a_valid_stream():
         lambda text: text["contents"].update(tpm=b64encode(compressed_zeros(1024)).decode()),
     ],
 )
-def test_what_is_not_as_the_host_had_sent_it_is_an_error_in_words(store, harm):
-    found, _ = store.bring(kept=KEPT)
-    text = json.loads(written(found, KEPT))
-    harm(text)
-    (tpm,) = (each for each in found.state if each.name == "tpm")
+def test_missing_or_corrupt_state_file_fails_its_checksum(store, corrupt):
+    point_record, _ = store.stage(firmware_state=STATE_FILES)
+    text = json.loads(encode_record(point_record, STATE_FILES))
+    corrupt(text)
+    (tpm,) = (each for each in point_record.state if each.name == "tpm")
     with pytest.raises(RecordError, match="the VM's tpm file does not match its checksum"):
-        content(json.dumps(text).encode(), tpm)
+        extract_state_file(json.dumps(text).encode(), tpm)
 
 
-def test_what_is_too_large_for_a_record_is_no_part_of_it(store):
-    large = {"nvram": bytes(MOST_STATE_BYTES + 1), "empty": b""}
-    assert described(large) == ()
-    found, _ = store.bring()
-    assert written(replace(found, state=described(large)), large) == record.write(found)
+def test_oversized_and_empty_state_files_are_omitted_from_the_record(store):
+    large = {"nvram": bytes(MAX_STATE_BYTES + 1), "empty": b""}
+    assert describe_state_files(large) == ()
+    point_record, _ = store.stage()
+    assert encode_record(replace(point_record, state=describe_state_files(large)), large) == record.write(
+        point_record
+    )

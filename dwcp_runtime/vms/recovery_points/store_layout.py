@@ -41,31 +41,31 @@ from urllib.parse import quote, unquote
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.transport import target_name
 from dwcp_runtime.vms.recovery_points import record
-from dwcp_runtime.vms.recovery_points.record import Disk, PointsError, Record, Sealed, state_of
+from dwcp_runtime.vms.recovery_points.record import Disk, PointSeal, PointsError, Record, read_file_state
 
-POINTS: Final = target_name.POINTS
+POINTS_DIR: Final = target_name.RECOVERY_POINTS_DIR
 """The folder of all machines, below the one that a receiver serves."""
 
-NEXT: Final = "next"
-RECORD: Final = "point.json"
-SEALED: Final = "sealed.json"
-USED: Final = "used"
-LATE: Final = "late"
-TAKEOVER: Final = "takeover.json"
-STARTS: Final = "starts.json"
+NEXT_DIR: Final = "next"
+RECORD_FILE: Final = "point.json"
+SEAL_FILE: Final = "sealed.json"
+USED_FILE: Final = "used"
+DIVERGED_DIR: Final = "late"
+FAILOVER_FILE: Final = "takeover.json"
+LINEAGE_FILE: Final = "starts.json"
 
-_MOST_NAME_BYTES: Final = 255
+_MAX_NAME_BYTES: Final = 255
 """Of a folder: NAME_MAX of Linux file systems."""
 
-_remembered: Final[dict[Path, dict[str, tuple[int, int, Point]]]] = {}
+_point_cache: Final[dict[Path, dict[str, tuple[int, int, StoredPoint]]]] = {}
 """Points that are not read again until their note is another file, each with its inode and time: by the
 folder that they are in, as far as that was looked at, and by name."""
 
 _WITH_UUID: Final = re.compile(
-    rf"({POINTS}/[^/]+/{NEXT})@([0-9a-f]{{8}}(?:-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}})(/[^/]+)"
+    rf"({POINTS_DIR}/[^/]+/{NEXT_DIR})@([0-9a-f]{{8}}(?:-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}})(/[^/]+)"
 )
 
-_PLACE: Final = re.compile(r"\d{8}T\d{6}\.\d{3}Z")
+_POINT_NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{3}Z")
 
 THIN_FORMAT: Final = 1
 """Of the layout. Another one gives other bytes for the same disk."""
@@ -77,20 +77,20 @@ AWAITS_VERIFICATION: Final = "awaiting verification, because the file's size or 
 
 
 @dataclass(frozen=True, kw_only=True)
-class Point:
+class StoredPoint:
     path: Path
     record: Record
-    sealed: Sealed
+    sealed: PointSeal
 
     @cached_property
-    def late(self) -> bool:
+    def diverged(self) -> bool:
         """Whether it came from another side than the one that goes on."""
-        return self.path.parent.name == LATE
+        return self.path.parent.name == DIVERGED_DIR
 
     @property
     def vm(self) -> str:
         """The handle of its machine."""
-        return unquote(self.path.parents[self.late].name)
+        return unquote(self.path.parents[self.diverged].name)
 
     @property
     def as_of(self) -> datetime:
@@ -103,12 +103,12 @@ class Point:
     def damage(self) -> dict[str, str]:
         """What is wrong with its disks, as far as is known without reading them. No machine is started from
         it then."""
-        return {each.name: words for each in self.record.disks if (words := self._damage(each.name))}
+        return {each.name: problem for each in self.record.disks if (problem := self._damage(each.name))}
 
     def _damage(self, disk: str) -> str | None:
         sealed = self.sealed.disks.get(disk)
         # Listings do this for every disk image in the store, and building a Path takes longer than the call.
-        state = state_of(f"{self.path}/{disk_file(disk)}")
+        state = read_file_state(f"{self.path}/{disk_file(disk)}")
         if sealed is None or state is None:
             return "the disk image is missing"
         return sealed.damage or (None if state.matches(sealed.state) else AWAITS_VERIFICATION)
@@ -125,7 +125,7 @@ class Point:
 
     def needs_verification(self, disk: str) -> bool:
         """Whether the disk's file has changed since it was stored or last verified, as after a restore."""
-        sealed, state = self.sealed.disks.get(disk), state_of(self.disk(disk))
+        sealed, state = self.sealed.disks.get(disk), read_file_state(self.disk(disk))
         return state is not None and (sealed is None or state != sealed.state)
 
 
@@ -139,7 +139,7 @@ class PreviousDisk:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Arriving:
+class IncomingPart:
     """What a name stands for under which a part of a point is sent."""
 
     vm: str
@@ -155,96 +155,98 @@ def blocks_file(disk: str) -> str:
     return f"{disk}.blocks"
 
 
-def encoded(vm: str) -> str:
+def encode_vm_name(vm: str) -> str:
     """A machine's name as that of a folder. PointsError if it can't be one."""
     # What can't be used goes first: half of a surrogate pair can't be encoded.
     name = quote(vm, safe="") if vm.isprintable() and "/" not in vm else ""
-    if not name or vm in (".", "..") or len(name) > _MOST_NAME_BYTES:
+    if not name or vm in (".", "..") or len(name) > _MAX_NAME_BYTES:
         raise PointsError(
             f"{vm!r} is not a valid VM name: a name must not contain / or control characters, and can be "
-            f"at most {_MOST_NAME_BYTES} bytes long. Characters other than ASCII letters, digits, - and _ "
+            f"at most {_MAX_NAME_BYTES} bytes long. Characters other than ASCII letters, digits, - and _ "
             "count as 3 to 12 bytes"
         )
     # Hidden files are the store's own.
     return f"%2E{name[1:]}" if name.startswith(".") else name
 
 
-def named(folder: str) -> str | None:
+def decode_vm_name(directory_name: str) -> str | None:
     """The machine whose name is encoded in that of a folder, None if this is not the one spelling of it."""
     try:
-        vm = unquote(folder, errors="strict")
-        return vm if encoded(vm) == folder else None
+        vm = unquote(directory_name, errors="strict")
+        return vm if encode_vm_name(vm) == directory_name else None
     except (UnicodeDecodeError, PointsError):
         return None
 
 
 def name_to_send(vm: str, disk: str | None, *, uuid: str | None = None) -> str:
     """The name of a part on its way. A `uuid` is for receivers that have the capability of that name."""
-    known_by = "" if uuid is None else f"@{uuid}"
-    return f"{POINTS}/{encoded(vm)}/{NEXT}{known_by}/{RECORD if disk is None else disk_file(disk)}"
+    uuid_suffix = "" if uuid is None else f"@{uuid}"
+    return f"{POINTS_DIR}/{encode_vm_name(vm)}/{NEXT_DIR}{uuid_suffix}/{RECORD_FILE if disk is None else disk_file(disk)}"
 
 
-def without_uuid(name: str) -> tuple[str, str | None]:
+def split_uuid(name: str) -> tuple[str, str | None]:
     """The same name as if no UUID had been told, and the UUID."""
-    found = _WITH_UUID.fullmatch(name)
-    return (name, None) if found is None else (found[1] + found[3], found[2])
+    match = _WITH_UUID.fullmatch(name)
+    return (name, None) if match is None else (match[1] + match[3], match[2])
 
 
-def arriving(name: str) -> Arriving | None:
+def parse_part_name(name: str) -> IncomingPart | None:
     """None for a name that has nothing to do with points. PointsError for what nobody may write to."""
     first, *rest = name.split("/")
-    if first != POINTS:
+    if first != POINTS_DIR:
         return None
     match rest:
-        case [folder, there, file] if there == NEXT and (vm := named(folder)) is not None:
+        case [directory_name, subdirectory, file] if (
+            subdirectory == NEXT_DIR and (vm := decode_vm_name(directory_name)) is not None
+        ):
             disk = file.removesuffix(disk_file(""))
-            if file == RECORD:
-                return Arriving(vm=vm, disk=None)
+            if file == RECORD_FILE:
+                return IncomingPart(vm=vm, disk=None)
             if disk != file and record.is_disk_name(disk):
-                return Arriving(vm=vm, disk=disk)
-    raise PointsError(target_name.only_for_points(name))
+                return IncomingPart(vm=vm, disk=disk)
+    raise PointsError(target_name.reserved_for_points_message(name))
 
 
-def machine(folder: Path, vm: str) -> Path:
-    return folder / POINTS / encoded(vm)
+def vm_directory(store_dir: Path, vm: str) -> Path:
+    return store_dir / POINTS_DIR / encode_vm_name(vm)
 
 
-def handles(folder: Path) -> list[str]:
+def list_handles(store_dir: Path) -> list[str]:
     """By which the store knows its machines, in order."""
     with suppress(FileNotFoundError):
-        folders = [path.name for path in (folder / POINTS).iterdir() if path.is_dir()]
-        return sorted(vm for name in folders if (vm := named(name)) is not None)
+        names = [path.name for path in (store_dir / POINTS_DIR).iterdir() if path.is_dir()]
+        return sorted(vm for name in names if (vm := decode_vm_name(name)) is not None)
     return []
 
 
-def points(folder: Path, vm: str) -> list[Point]:
+def list_points(store_dir: Path, vm: str) -> list[StoredPoint]:
     """The complete ones in the order in which they arrived, also from the old side, as far as they can be
     read."""
-    home = machine(folder, vm)
-    found = [point for place in (home, home / LATE) for point in _points(place)]
-    return sorted(found, key=lambda point: point.sealed.at)
+    vm_dir = vm_directory(store_dir, vm)
+    stored = [point for directory in (vm_dir, vm_dir / DIVERGED_DIR) for point in _read_points(directory)]
+    return sorted(stored, key=lambda point: point.sealed.at)
 
 
-def newest(folder: Path, vm: str) -> Point | None:
+def find_newest_point(store_dir: Path, vm: str) -> StoredPoint | None:
     """The point that arrived last of those to start a machine from: it is good, and not from the old side."""
-    return newest_of(points(folder, vm))
+    return select_newest(list_points(store_dir, vm))
 
 
-def newest_of(points: Sequence[Point]) -> Point | None:
-    return next((each for each in reversed(points) if not each.late and not each.damage()), None)
+def select_newest(points: Sequence[StoredPoint]) -> StoredPoint | None:
+    return next((each for each in reversed(points) if not each.diverged and not each.damage()), None)
 
 
-def previous_disk(folder: Path, vm: str, disk: str) -> PreviousDisk | None:
+def previous_disk(store_dir: Path, vm: str, disk: str) -> PreviousDisk | None:
     """Return the disk that arrived last, as the base of the next recovery point. It may be damaged: see
     `repair.base_is_suspect`."""
-    arrived = points(folder, vm)
-    if not arrived:
+    stored = list_points(store_dir, vm)
+    if not stored:
         return None
-    last = arrived[-1]
-    for each in last.record.disks:
-        if each.name == disk and (digests := stored_digests(last.path, each)) is not None:
+    last = stored[-1]
+    for entry in last.record.disks:
+        if entry.name == disk and (digests := stored_digests(last.path, entry)) is not None:
             return PreviousDisk(
-                path=last.disk(disk), digests=digests, size=each.size, block_size=each.block_size
+                path=last.disk(disk), digests=digests, size=entry.size, block_size=entry.block_size
             )
     return None
 
@@ -258,93 +260,98 @@ def stored_digests(directory: Path, disk: Disk) -> DigestTable | None:
     return None
 
 
-def read_point(path: Path) -> Point | None:
-    if known := _if_unchanged(_remembered.get(path.parent, {}).get(path.name)):
-        return known
+def read_point(path: Path) -> StoredPoint | None:
+    if cached := _if_unchanged(_point_cache.get(path.parent, {}).get(path.name)):
+        return cached
     try:
-        note = (path / SEALED).stat()
+        seal_stat = (path / SEAL_FILE).stat()
         # The record never changes.
-        found = record.read((path / RECORD).read_bytes())
-        sealed = Sealed.read((path / SEALED).read_bytes())
+        point_record = record.read((path / RECORD_FILE).read_bytes())
+        sealed = PointSeal.read((path / SEAL_FILE).read_bytes())
     except (OSError, ValueError):
         return None
     # Most points of a machine have the same one, and it is long.
-    found = replace(found, definition=intern(found.definition))
-    point = Point(path=path, record=found, sealed=sealed)
-    if (beside := _remembered.get(path.parent)) is not None:
-        beside[path.name] = note.st_ino, note.st_mtime_ns, point
+    point_record = replace(point_record, definition=intern(point_record.definition))
+    point = StoredPoint(path=path, record=point_record, sealed=sealed)
+    if (siblings := _point_cache.get(path.parent)) is not None:
+        siblings[path.name] = seal_stat.st_ino, seal_stat.st_mtime_ns, point
     return point
 
 
-def unreadable_points(folder: Path, vm: str, *, readable: Iterable[Point]) -> Iterator[tuple[Path, str]]:
+def unreadable_points(
+    store_dir: Path, vm: str, *, readable: Iterable[StoredPoint]
+) -> Iterator[tuple[Path, str]]:
     """Yield the recovery points that `points` omits because their metadata cannot be read, with the cause."""
-    home = machine(folder, vm)
+    vm_dir = vm_directory(store_dir, vm)
     # A diverged recovery point never has the name of a regular one.
     known = {point.path.name for point in readable}
-    for place in (home, home / LATE):
+    for directory in (vm_dir, vm_dir / DIVERGED_DIR):
         with suppress(FileNotFoundError, NotADirectoryError):
-            for path in (place / name for name in sorted(_point_names(place) - known)):
+            for path in (directory / name for name in sorted(_point_names(directory) - known)):
                 try:
-                    record.read((path / RECORD).read_bytes())
-                    Sealed.read((path / SEALED).read_bytes())
+                    record.read((path / RECORD_FILE).read_bytes())
+                    PointSeal.read((path / SEAL_FILE).read_bytes())
                 except (OSError, ValueError) as error:
                     # Retention may have removed it since the listing.
                     if path.exists():
                         yield path, getattr(error, "strerror", None) or str(error)
 
 
-def _point_names(place: Path) -> set[str]:
-    with os.scandir(place) as entries:
-        return {entry.name for entry in entries if _PLACE.fullmatch(entry.name)}
+def _point_names(directory: Path) -> set[str]:
+    with os.scandir(directory) as entries:
+        return {entry.name for entry in entries if _POINT_NAME.fullmatch(entry.name)}
 
 
-def _if_unchanged(remembered: tuple[int, int, Point] | None) -> Point | None:
+def _if_unchanged(cached: tuple[int, int, StoredPoint] | None) -> StoredPoint | None:
     """Return a remembered recovery point unless its `sealed.json` was replaced."""
-    if remembered is None:
+    if cached is None:
         return None
-    inode, modified, point = remembered
+    inode, modified, point = cached
     try:
-        note = os.stat(f"{point.path}/{SEALED}")  # noqa: PTH116 - building a Path takes longer than the call
+        seal_stat = os.stat(f"{point.path}/{SEAL_FILE}")  # noqa: PTH116 - building a Path takes longer than the call
     except OSError:
         return None
-    return point if (note.st_ino, note.st_mtime_ns) == (inode, modified) else None
+    return point if (seal_stat.st_ino, seal_stat.st_mtime_ns) == (inode, modified) else None
 
 
-def _points(place: Path) -> list[Point]:
+def _read_points(directory: Path) -> list[StoredPoint]:
     try:
-        names = _point_names(place)
+        names = _point_names(directory)
     except (FileNotFoundError, NotADirectoryError):
-        _remembered.pop(place, None)
+        _point_cache.pop(directory, None)
         return []
-    before = _remembered.setdefault(place, {})
-    found = [
+    cache = _point_cache.setdefault(directory, {})
+    stored = [
         point
         for name in sorted(names)
-        if (point := _if_unchanged(before.get(name)) or read_point(place / name))
+        if (point := _if_unchanged(cache.get(name)) or read_point(directory / name))
     ]
-    for name in before.keys() - names:
+    for name in cache.keys() - names:
         # Another thread may look at the same time.
-        before.pop(name, None)
-    return found
+        cache.pop(name, None)
+    return stored
 
 
-def forget_gone(folder: Path, there: Collection[str]) -> None:
+def evict_deleted_vms(store_dir: Path, existing: Collection[str]) -> None:
     """Keep no points in memory but those of the machines that are `there`."""
-    homes = {machine(folder, vm) for vm in there}
-    for place in list(_remembered):
-        if place.parents[place.name == LATE] == folder / POINTS and not homes & {place, place.parent}:
-            _remembered.pop(place, None)
+    vm_dirs = {vm_directory(store_dir, vm) for vm in existing}
+    for directory in list(_point_cache):
+        if directory.parents[directory.name == DIVERGED_DIR] == store_dir / POINTS_DIR and not vm_dirs & {
+            directory,
+            directory.parent,
+        }:
+            _point_cache.pop(directory, None)
 
 
-def later(at: datetime, than: Point | None) -> datetime:
+def next_arrival_time(now: datetime, previous: StoredPoint | None) -> datetime:
     """A time of arrival after that of the last point, also where the clock was set back."""
-    return at if than is None else max(at, than.sealed.at + than.sealed.at.resolution)
+    return now if previous is None else max(now, previous.sealed.at + previous.sealed.at.resolution)
 
 
 def thin_file(disk: str) -> str:
     return f"{disk}{THIN_SUFFIX}"
 
 
-def tag(disk: Disk) -> str:
+def thin_disk_etag(disk: Disk) -> str:
     """What stands for the content of the thin disk: the same everywhere for the same disk."""
     return f"{disk.root}-qcow2-{THIN_FORMAT}"

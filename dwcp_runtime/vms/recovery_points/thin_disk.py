@@ -25,13 +25,13 @@ from dwcp_runtime.vms.recovery_points.record import Disk
 CLUSTER: Final = 1 << 16
 """What QEMU takes where nobody says anything."""
 
-_ENTRIES: Final = CLUSTER // 8
+_ENTRIES_PER_CLUSTER: Final = CLUSTER // 8
 """Of an L1 table, an L2 table or that of the reference counts, in a cluster."""
 
-_COUNTS: Final = CLUSTER // 2
+_REFCOUNTS_PER_CLUSTER: Final = CLUSTER // 2
 _SECTOR: Final = 512
-_MOST_BLOCK: Final = 1 << 23
-_USED_ONCE: Final = 1 << 63
+_MAX_BLOCK_SIZE: Final = 1 << 23
+_COPIED_FLAG: Final = 1 << 63
 
 _Numbers: TypeAlias = "npt.NDArray[np.int64]"
 
@@ -39,7 +39,7 @@ _HEADER: Final = struct.Struct(">4sIQIIQIIQQIIQQQQII")
 
 
 @dataclass(frozen=True)
-class Stretch:
+class RawExtent:
     """A part of the raw disk."""
 
     offset: int
@@ -51,66 +51,69 @@ class ThinDisk:
     transfer has."""
 
     def __init__(self, disk: Disk, digests: Bytes) -> None:
-        if disk.block_size > _MOST_BLOCK or disk.block_size.bit_count() != 1:
+        if disk.block_size > _MAX_BLOCK_SIZE or disk.block_size.bit_count() != 1:
             raise ValueError(
                 f"the recovery point record has an unsupported block size of {disk.block_size} bytes"
             )
         self._disk_size = disk.size
-        self._begins, self._ends = _runs(disk, digests)
-        lengths = self._ends - self._begins
-        self._before = np.cumsum(lengths) - lengths
+        self._run_starts, self._run_ends = _data_runs(disk, digests)
+        lengths = self._run_ends - self._run_starts
+        self._data_before_run = np.cumsum(lengths) - lengths
         """How many clusters of data lie before each run."""
         clusters = -(-disk.size // CLUSTER)
-        self._tables = -(-clusters // _ENTRIES)
-        self._l2 = _touched(self._begins, self._ends, self._tables)
-        own = -(-self._tables // _ENTRIES) + len(self._l2)
-        data = int(lengths.sum())
-        counts = tables_of_counts = 1
+        self._l1_entries = -(-clusters // _ENTRIES_PER_CLUSTER)
+        self._l2 = _used_l2_tables(self._run_starts, self._run_ends, self._l1_entries)
+        mapping_clusters = -(-self._l1_entries // _ENTRIES_PER_CLUSTER) + len(self._l2)
+        data_clusters = int(lengths.sum())
+        refcount_blocks = refcount_tables = 1
         while True:
-            self._clusters = 1 + tables_of_counts + counts + own + data
-            need = -(-self._clusters // _COUNTS)
-            if (need, -(-need // _ENTRIES)) == (counts, tables_of_counts):
+            self._clusters = 1 + refcount_tables + refcount_blocks + mapping_clusters + data_clusters
+            needed_blocks = -(-self._clusters // _REFCOUNTS_PER_CLUSTER)
+            if (needed_blocks, -(-needed_blocks // _ENTRIES_PER_CLUSTER)) == (
+                refcount_blocks,
+                refcount_tables,
+            ):
                 break
-            counts, tables_of_counts = need, -(-need // _ENTRIES)
-        self._first_count = 1 + tables_of_counts
-        self._l1 = self._first_count + counts
-        self._first_l2 = self._l1 + own - len(self._l2)
-        self._first_data = self._l1 + own
+            refcount_blocks, refcount_tables = needed_blocks, -(-needed_blocks // _ENTRIES_PER_CLUSTER)
+        self._first_refcount_block = 1 + refcount_tables
+        self._l1 = self._first_refcount_block + refcount_blocks
+        self._first_l2 = self._l1 + mapping_clusters - len(self._l2)
+        self._first_data = self._l1 + mapping_clusters
         self.size = self._clusters * CLUSTER
 
-    def parts(self, begin: int, end: int) -> Iterator[bytes | Stretch]:
+    def parts(self, begin: int, end: int) -> Iterator[bytes | RawExtent]:
         """What lies between these bytes, in order."""
         while begin < end:
             cluster, skipped = divmod(begin, CLUSTER)
             if cluster < self._first_data:
-                made = self._table(cluster)[skipped : skipped + end - begin]
-                yield made
-                begin += len(made)
+                metadata = self._metadata_cluster(cluster)[skipped : skipped + end - begin]
+                yield metadata
+                begin += len(metadata)
                 continue
             number = cluster - self._first_data
-            run = int(np.searchsorted(self._before, number, "right")) - 1
-            offset = int(self._begins[run] + number - self._before[run]) * CLUSTER + skipped
-            length = min(int(self._ends[run]) * CLUSTER - offset, end - begin)
+            run = int(np.searchsorted(self._data_before_run, number, "right")) - 1
+            offset = int(self._run_starts[run] + number - self._data_before_run[run]) * CLUSTER + skipped
+            length = min(int(self._run_ends[run]) * CLUSTER - offset, end - begin)
             stored = max(0, min(length, self._disk_size - offset))
             if stored:
-                yield Stretch(offset, stored)
+                yield RawExtent(offset, stored)
             if stored < length:
                 yield bytes(length - stored)
             begin += length
 
-    def _table(self, cluster: int) -> bytes:
+    def _metadata_cluster(self, cluster: int) -> bytes:
         """A cluster that holds none of the disk's data."""
         if cluster == 0:
             return self._header().ljust(CLUSTER, b"\0")
-        if cluster < self._first_count:
-            first = self._first_count + (cluster - 1) * _ENTRIES
-            return _entries(first, min(_ENTRIES, self._l1 - first), 0).ljust(CLUSTER, b"\0")
+        if cluster < self._first_refcount_block:
+            first = self._first_refcount_block + (cluster - 1) * _ENTRIES_PER_CLUSTER
+            return _entries(first, min(_ENTRIES_PER_CLUSTER, self._l1 - first), 0).ljust(CLUSTER, b"\0")
         if cluster < self._l1:
-            used = self._clusters - (cluster - self._first_count) * _COUNTS
-            return (b"\0\1" * min(_COUNTS, used)).ljust(CLUSTER, b"\0")
+            used = self._clusters - (cluster - self._first_refcount_block) * _REFCOUNTS_PER_CLUSTER
+            return (b"\0\1" * min(_REFCOUNTS_PER_CLUSTER, used)).ljust(CLUSTER, b"\0")
         if cluster < self._first_l2:
-            return self._of_l1((cluster - self._l1) * _ENTRIES)
-        return self._of_l2(int(self._l2[cluster - self._first_l2]) * _ENTRIES)
+            return self._l1_cluster((cluster - self._l1) * _ENTRIES_PER_CLUSTER)
+        return self._l2_table(int(self._l2[cluster - self._first_l2]) * _ENTRIES_PER_CLUSTER)
 
     def _header(self) -> bytes:
         return _HEADER.pack(
@@ -119,57 +122,59 @@ class ThinDisk:
             CLUSTER.bit_length() - 1,
             -(-self._disk_size // _SECTOR) * _SECTOR,
             0,  # not encrypted
-            *(self._tables, self._l1 * CLUSTER),
-            *(CLUSTER, self._first_count - 1),
+            *(self._l1_entries, self._l1 * CLUSTER),
+            *(CLUSTER, self._first_refcount_block - 1),
             *(0, 0),  # no snapshots
             *(0, 0, 0),  # no features
             4,  # reference counts of 16 bits
             _HEADER.size,
         )
 
-    def _of_l1(self, first: int) -> bytes:
-        table = np.zeros(_ENTRIES, ">u8")
-        low, high = np.searchsorted(self._l2, (first, first + _ENTRIES))
-        places = (np.arange(low, high, dtype=np.uint64) + np.uint64(self._first_l2)) * np.uint64(CLUSTER)
-        table[self._l2[low:high] - first] = places | np.uint64(_USED_ONCE)
+    def _l1_cluster(self, first: int) -> bytes:
+        table = np.zeros(_ENTRIES_PER_CLUSTER, ">u8")
+        low, high = np.searchsorted(self._l2, (first, first + _ENTRIES_PER_CLUSTER))
+        offsets = (np.arange(low, high, dtype=np.uint64) + np.uint64(self._first_l2)) * np.uint64(CLUSTER)
+        table[self._l2[low:high] - first] = offsets | np.uint64(_COPIED_FLAG)
         return table.tobytes()
 
-    def _of_l2(self, first: int) -> bytes:
+    def _l2_table(self, first: int) -> bytes:
         """The table for the disk's clusters from `first` on."""
-        table, last = bytearray(CLUSTER), first + _ENTRIES
-        run = int(np.searchsorted(self._ends, first, "right"))
-        while run < len(self._begins) and self._begins[run] < last:
-            run_begin = int(self._begins[run])
-            begin, end = max(run_begin, first), min(int(self._ends[run]), last)
-            place = self._first_data + int(self._before[run]) + begin - run_begin
-            table[(begin - first) * 8 : (end - first) * 8] = _entries(place, end - begin, _USED_ONCE)
+        table, last = bytearray(CLUSTER), first + _ENTRIES_PER_CLUSTER
+        run = int(np.searchsorted(self._run_ends, first, "right"))
+        while run < len(self._run_starts) and self._run_starts[run] < last:
+            run_begin = int(self._run_starts[run])
+            begin, end = max(run_begin, first), min(int(self._run_ends[run]), last)
+            image_cluster = self._first_data + int(self._data_before_run[run]) + begin - run_begin
+            table[(begin - first) * 8 : (end - first) * 8] = _entries(
+                image_cluster, end - begin, _COPIED_FLAG
+            )
             run += 1
         return bytes(table)
 
 
-def _entries(first: int, count: int, mark: int) -> bytes:
+def _entries(first: int, count: int, flags: int) -> bytes:
     """Of a table: where `count` clusters lie that follow each other."""
-    places = np.arange(first, first + count, dtype=np.uint64) * np.uint64(CLUSTER)
-    return (places | np.uint64(mark)).astype(">u8").tobytes()
+    offsets = np.arange(first, first + count, dtype=np.uint64) * np.uint64(CLUSTER)
+    return (offsets | np.uint64(flags)).astype(">u8").tobytes()
 
 
-def _runs(disk: Disk, digests: Bytes) -> tuple[_Numbers, _Numbers]:
+def _data_runs(disk: Disk, digests: Bytes) -> tuple[_Numbers, _Numbers]:
     """Where clusters with data begin, and where they end."""
-    found = np.frombuffer(digests, np.uint64).reshape(-1, DIGEST_BYTES // 8)
+    rows = np.frombuffer(digests, np.uint64).reshape(-1, DIGEST_BYTES // 8)
     empty = np.frombuffer(zero_digest(min(disk.block_size, disk.size)), np.uint64)
-    has_data = (found != empty).any(axis=1)
-    last = disk.size - (len(found) - 1) * disk.block_size
-    has_data[-1] = found[-1].tobytes() != zero_digest(last)
+    has_data = (rows != empty).any(axis=1)
+    last = disk.size - (len(rows) - 1) * disk.block_size
+    has_data[-1] = rows[-1].tobytes() != zero_digest(last)
     # Blocks that are smaller than a cluster share one.
     unit = max(disk.block_size, CLUSTER)
-    has_data = np.logical_or.reduceat(has_data, np.arange(0, len(found), unit // disk.block_size))
+    has_data = np.logical_or.reduceat(has_data, np.arange(0, len(rows), unit // disk.block_size))
     edges = np.flatnonzero(np.diff(has_data, prepend=False, append=False))
     return edges[::2] * unit // CLUSTER, -(-np.minimum(edges[1::2] * unit, disk.size) // CLUSTER)
 
 
-def _touched(begins: _Numbers, ends: _Numbers, tables: int) -> _Numbers:
+def _used_l2_tables(begins: _Numbers, ends: _Numbers, tables: int) -> _Numbers:
     """The numbers of the L2 tables with data."""
     changes = np.zeros(tables + 1, np.int64)
-    np.add.at(changes, begins // _ENTRIES, 1)
-    np.add.at(changes, (ends - 1) // _ENTRIES + 1, -1)
+    np.add.at(changes, begins // _ENTRIES_PER_CLUSTER, 1)
+    np.add.at(changes, (ends - 1) // _ENTRIES_PER_CLUSTER + 1, -1)
     return np.flatnonzero(np.cumsum(changes[:-1]))

@@ -19,19 +19,19 @@ from dwcp_runtime.vms.recovery_points.block_check import (
     BAD_DIGESTS,
     MEDIA_ERRORS,
     Window,
+    describe_mismatch,
     drop_cache,
     has_valid_digests,
-    mismatch,
 )
-from dwcp_runtime.vms.recovery_points.record import Disk, DiskSeal, FileState, PointsError, state_of
-from dwcp_runtime.vms.recovery_points.seal import held, held_next
+from dwcp_runtime.vms.recovery_points.record import Disk, DiskSeal, FileState, PointsError, read_file_state
+from dwcp_runtime.vms.recovery_points.seal import lock_store, lock_vm
 from dwcp_runtime.vms.recovery_points.store_layout import (
-    SEALED,
-    Point,
+    SEAL_FILE,
+    StoredPoint,
     blocks_file,
-    machine,
-    points,
+    list_points,
     read_point,
+    vm_directory,
 )
 
 _SHA256: Final = ".sha256"
@@ -43,20 +43,20 @@ The pass that the damage starts checks the rest within its budget."""
 _log = logs.logger("points")
 
 
-def known_sha256(point: Point, disk: str) -> str | None:
+def cached_sha256(point: StoredPoint, disk: str) -> str | None:
     with suppress(OSError, ValueError):
         return bytes.fromhex((point.path / f"{disk}{_SHA256}").read_text("ascii")).hex()
     return None
 
 
-def forget_sha256(point: Point, disk: str) -> None:
+def delete_cached_sha256(point: StoredPoint, disk: str) -> None:
     """Delete the disk's cached checksums, raw and thin, so that the next request reads it. Raises OSError."""
     for path in point.path.glob(f"{disk}.*sha256"):
         path.unlink(missing_ok=True)
 
 
-def read_disk(
-    folder: Path, point: Point, disk: Disk, *, sha256: bool, on_progress: Callable[[int], None]
+def verify_disk(
+    store_dir: Path, point: StoredPoint, disk: Disk, *, sha256: bool, on_progress: Callable[[int], None]
 ) -> str | None:
     """Verify a disk at full speed, record the result, and return the damage or None.
 
@@ -68,16 +68,16 @@ def read_disk(
         OSError: The disk cannot be opened, or the result cannot be recorded.
         PointsError: The recovery point was deleted meanwhile.
     """
-    state, hashed = state_of(point.disk(disk.name)), hashlib.sha256() if sha256 else None
+    state, hashed = read_file_state(point.disk(disk.name)), hashlib.sha256() if sha256 else None
     damage = file_damage(point, disk, state)
     bad = [] if damage else _first_bad_block(point, disk, hashed, on_progress)
-    damage = record_verification(folder, point, disk, state, damage=damage, bad_blocks=bad)
+    damage = record_verification(store_dir, point, disk, state, damage=damage, bad_blocks=bad)
     if damage is None and hashed is not None:
         write_synced(point.path / f"{disk.name}{_SHA256}", hashed.hexdigest().encode())
     return damage
 
 
-def file_damage(point: Point, disk: Disk, state: FileState | None) -> str | None:
+def file_damage(point: StoredPoint, disk: Disk, state: FileState | None) -> str | None:
     """Return the damage that shows without reading the disk image, whose file has this `state`."""
     if state is None or state.size != disk.size:
         return "the disk image is missing or has the wrong size"
@@ -85,7 +85,7 @@ def file_damage(point: Point, disk: Disk, state: FileState | None) -> str | None
 
 
 def _first_bad_block(
-    point: Point, disk: Disk, hashed: hashlib._Hash | None, on_progress: Callable[[int], None]
+    point: StoredPoint, disk: Disk, hashed: hashlib._Hash | None, on_progress: Callable[[int], None]
 ) -> list[int]:
     path, index = point.disk(disk.name), 0
     drop_cache(path)
@@ -106,8 +106,8 @@ def _first_bad_block(
 
 
 def record_verification(
-    folder: Path,
-    point: Point,
+    store_dir: Path,
+    point: StoredPoint,
     disk: Disk,
     state: FileState | None,
     *,
@@ -116,22 +116,22 @@ def record_verification(
 ) -> str | None:
     """Record the result of reading a whole disk whose file had `state` at the start, and return the damage.
 
-    Raises OSError and PointsError like `read_disk`.
+    Raises OSError and PointsError like `verify_disk`.
     """
-    if damage is None and state_of(point.disk(disk.name)) != state:
+    if damage is None and read_file_state(point.disk(disk.name)) != state:
         damage = "the disk image was modified while it was being verified"
     if damage is None and bad_blocks:
-        damage = mismatch(disk, bad_blocks[0])
+        damage = describe_mismatch(disk, bad_blocks[0])
     try:
-        _record(folder, point, disk.name, state, damage)
+        _record(store_dir, point, disk.name, state, damage)
     finally:
         if bad_blocks:
-            mark_bad_blocks(folder, point.vm, disk.name, bad_blocks[:SAMPLE_BLOCKS], disk.block_size)
+            mark_bad_blocks(store_dir, point.vm, disk.name, bad_blocks[:SAMPLE_BLOCKS], disk.block_size)
     return damage
 
 
 def mark_bad_blocks(
-    folder: Path,
+    store_dir: Path,
     vm: str,
     disk: str,
     blocks: Sequence[int],
@@ -145,41 +145,43 @@ def mark_bad_blocks(
     No recovery point is completed meanwhile. One that is completed later finds its predecessor marked, and is
     verified before it is accepted.
     """
-    if not machine(folder, vm).is_dir():
+    if not vm_directory(store_dir, vm).is_dir():
         return
-    with held_next(folder, vm):
+    with lock_vm(store_dir, vm):
         remaining = {
-            point.path: (point, each)
-            for point in points(folder, vm)
-            for each in point.record.disks
-            if each.name == disk and point.path not in checked and not point.is_marked_damaged(disk)
+            point.path: (point, entry)
+            for point in list_points(store_dir, vm)
+            for entry in point.record.disks
+            if entry.name == disk and point.path not in checked and not point.is_marked_damaged(disk)
         }
         for index in blocks:
             window = Window(index * block_size, (index + 1) * block_size, lambda _: None)
-            for point, each in list(remaining.values()):
+            for point, entry in list(remaining.values()):
                 # Retention may delete a recovery point at any time.
                 with suppress(FileNotFoundError, PointsError):
-                    if bad := window.bad_blocks(point, each):
+                    if bad := window.bad_blocks(point, entry):
                         del remaining[point.path]
-                        mark_damaged(folder, point, each, mismatch(each, bad[0]))
+                        mark_damaged(store_dir, point, entry, describe_mismatch(entry, bad[0]))
 
 
-def mark_damaged(folder: Path, point: Point, disk: Disk, damage: str) -> None:
-    """Record that a disk is damaged. Raises OSError and PointsError like `read_disk`."""
-    _record(folder, point, disk.name, state_of(point.disk(disk.name)), damage)
+def mark_damaged(store_dir: Path, point: StoredPoint, disk: Disk, damage: str) -> None:
+    """Record that a disk is damaged. Raises OSError and PointsError like `verify_disk`."""
+    _record(store_dir, point, disk.name, read_file_state(point.disk(disk.name)), damage)
 
 
-def _record(folder: Path, point: Point, disk: str, state: FileState | None, damage: str | None) -> None:
-    with held(folder):
+def _record(
+    store_dir: Path, point: StoredPoint, disk: str, state: FileState | None, damage: str | None
+) -> None:
+    with lock_store(store_dir):
         current = read_point(point.path)
         if current is None:
             raise PointsError(f"recovery point {point.path.name} was deleted while it was being verified")
         if damage is not None:
             # First, because a full volume cannot take the record.
-            facts = {"vm": point.vm, "point": point.path.name, "disk": disk, "why": damage}
-            logs.event(_log, "disk-damaged", level=logging.ERROR, **facts)
+            log_fields = {"vm": point.vm, "point": point.path.name, "disk": disk, "why": damage}
+            logs.event(_log, "disk-damaged", level=logging.ERROR, **log_fields)
         before = current.sealed.disks.get(disk)
         state = state or (before.state if before else FileState(size=0, modified=0))
         seal = DiskSeal(**asdict(state), read_at=datetime.now(UTC), damage=damage)
         disks = {**current.sealed.disks, disk: seal}
-        write_synced(point.path / SEALED, replace(current.sealed, disks=disks).write())
+        write_synced(point.path / SEAL_FILE, replace(current.sealed, disks=disks).write())

@@ -23,28 +23,28 @@ from dwcp_runtime.vms.recovery_points import limits, proxmox_config
 from dwcp_runtime.vms.recovery_points.proxmox_config import notes
 from dwcp_runtime.vms.recovery_points.record import Record, is_disk_name
 
-Starts: TypeAlias = tuple[str, ...]
+FailoverIds: TypeAlias = tuple[str, ...]
 """Marks, the last start's at the end. None: nobody has started a copy, or not with a mark."""
 
-PATTERN: Final = r"[0-9a-f]{32}"
+FAILOVER_ID_PATTERN: Final = r"[0-9a-f]{32}"
 """Of one mark."""
 
-MOST: Final = 16
+MAX_FAILOVER_IDS: Final = 16
 """Marks that a definition has: a board's words are few."""
 
 NAMESPACE: Final = "https://novacron.io/starts"
 
-_WORD: Final = "novacron:start="
-_WRITTEN: Final = re.compile(rf"{PATTERN}(?:\.{PATTERN})*")
-_IN_WORDS: Final = re.compile(rf"{_WORD}({_WRITTEN.pattern})")
+_TAG_PREFIX: Final = "novacron:start="
+_ID_LIST: Final = re.compile(rf"{FAILOVER_ID_PATTERN}(?:\.{FAILOVER_ID_PATTERN})*")
+_TAG: Final = re.compile(rf"{_TAG_PREFIX}({_ID_LIST.pattern})")
 _ELEMENT: Final = f"{{{NAMESPACE}}}starts"
 
-_NEW_AT_EACH_START: Final = frozenset({"containerDisk", "emptyDisk", "ephemeral"})
+_EPHEMERAL_VOLUMES: Final = frozenset({"containerDisk", "emptyDisk", "ephemeral"})
 """Volumes of KubeVirt's machines, which are in no copy."""
 
-_ON_PVC: Final = frozenset({"persistentVolumeClaim", "dataVolume"})
+_PVC_VOLUMES: Final = frozenset({"persistentVolumeClaim", "dataVolume"})
 
-_MALFORMED: Final = (
+_PARSE_ERRORS: Final = (
     ElementTree.ParseError,
     ValueError,
     LookupError,
@@ -57,106 +57,108 @@ _MALFORMED: Final = (
 register_namespace("novacron", NAMESPACE)
 
 
-def with_new(before: Iterable[str]) -> Starts:
+def append_new_failover_id(previous_ids: Iterable[str]) -> FailoverIds:
     """Those of a machine that is about to start."""
-    return joined(before, [secrets.token_hex(16)])[-MOST:]
+    return merge_failover_ids(previous_ids, [secrets.token_hex(16)])[-MAX_FAILOVER_IDS:]
 
 
-def joined(*some: Iterable[str]) -> Starts:
+def merge_failover_ids(*id_lists: Iterable[str]) -> FailoverIds:
     """Each once, in the order in which they came first."""
-    return tuple(dict.fromkeys(each for one in some for each in one))
+    return tuple(dict.fromkeys(each for ids in id_lists for each in ids))
 
 
-def starts_of(record: Record) -> Starts:
+def read_failover_ids(record: Record) -> FailoverIds:
     """As the host tells them, which may write there what it likes."""
-    with suppress(*_MALFORMED):
+    with suppress(*_PARSE_ERRORS):
         if record.hypervisor == "qemu":
-            words = json.loads(record.definition)
-            texts = [_IN_WORDS.findall(value) for option, value in pairwise(words) if _is_smbios(option)]
-            return _read(text for some in texts for text in some)
+            argv = json.loads(record.definition)
+            texts = [_TAG.findall(value) for option, value in pairwise(argv) if _is_smbios(option)]
+            return _parse_ids(text for matches in texts for text in matches)
         if record.hypervisor == "proxmox":
-            return _read(_IN_WORDS.findall(notes(record.definition)))
-        return starts_in_domain(record.definition)
+            return _parse_ids(_TAG.findall(notes(record.definition)))
+        return failover_ids_in_domain(record.definition)
     return ()
 
 
-def starts_in_domain(definition: str) -> Starts:
+def failover_ids_in_domain(definition: str) -> FailoverIds:
     """Those that libvirt's definition has. ElementTree.ParseError."""
     root = ElementTree.fromstring(definition)
-    return _read(each.text or "" for each in root.iterfind(f"metadata/{_ELEMENT}"))
+    return _parse_ids(each.text or "" for each in root.iterfind(f"metadata/{_ELEMENT}"))
 
 
 def _is_smbios(option: str) -> bool:
     return option in ("-smbios", "--smbios")
 
 
-def _read(texts: Iterable[str]) -> Starts:
-    return joined(*(text.split(".") for text in texts if _WRITTEN.fullmatch(text)))[-MOST:]
+def _parse_ids(texts: Iterable[str]) -> FailoverIds:
+    return merge_failover_ids(*(text.split(".") for text in texts if _ID_LIST.fullmatch(text)))[
+        -MAX_FAILOVER_IDS:
+    ]
 
 
-def into_domain(definition: str, starts: Starts) -> str:
+def tag_domain_xml(definition: str, failover_ids: FailoverIds) -> str:
     """The same definition of libvirt with these marks, and no other metadata."""
     root = ElementTree.fromstring(definition)
     for each in root.findall("metadata"):
         root.remove(each)
     metadata = Element("metadata")
-    SubElement(metadata, _ELEMENT).text = ".".join(starts)
+    SubElement(metadata, _ELEMENT).text = ".".join(failover_ids)
     root.insert(1, metadata)
     ElementTree.indent(root)
     return ElementTree.tostring(root, encoding="unicode") + "\n"
 
 
-def into_words(words: Iterable[list[str]], starts: Starts) -> list[list[str]]:
+def tag_qemu_options(options: Iterable[list[str]], failover_ids: FailoverIds) -> list[list[str]]:
     """The same options of QEMU with these marks in the place of others."""
-    others = [each for each in words if not (_is_smbios(each[0]) and _WORD in each[-1])]
-    return [*others, ["-smbios", f"type=11,value={in_words(starts)}"]]
+    others = [each for each in options if not (_is_smbios(each[0]) and _TAG_PREFIX in each[-1])]
+    return [*others, ["-smbios", f"type=11,value={format_failover_tag(failover_ids)}"]]
 
 
-def in_words(starts: Starts) -> str:
-    return f"{_WORD}{'.'.join(starts)}"
+def format_failover_tag(failover_ids: FailoverIds) -> str:
+    return f"{_TAG_PREFIX}{'.'.join(failover_ids)}"
 
 
-def uuid_of(record: Record) -> str | None:
+def read_vm_uuid(record: Record) -> str | None:
     """As the definition has it."""
-    with suppress(*_MALFORMED):
+    with suppress(*_PARSE_ERRORS):
         if record.hypervisor == "kubevirt":
             return str(json.loads(record.definition)["metadata"]["uid"])
         if record.hypervisor == "proxmox":
             return proxmox_config.identity(record.vm, record.definition)
         if record.hypervisor == "qemu":
-            words = pairwise(json.loads(record.definition))
-            return next((uuid.lower() for option, uuid in words if option in ("-uuid", "--uuid")), None)
+            pairs = pairwise(json.loads(record.definition))
+            return next((uuid.lower() for option, uuid in pairs if option in ("-uuid", "--uuid")), None)
         return (ElementTree.fromstring(record.definition).findtext("uuid") or "").strip().lower() or None
     return None
 
 
-def left_out(record: Record) -> tuple[str, ...]:
+def excluded_disks(record: Record) -> tuple[str, ...]:
     """Disks that the machine had and its copy has not, by the names of the hypervisor. Nobody can leave out
     those of a QEMU without libvirt."""
-    return disks_without_copy(
+    return unreplicated_disks(
         record.hypervisor, record.definition, frozenset(disk.name for disk in record.disks)
     )
 
 
 @lru_cache(maxsize=1000)
-def disks_without_copy(hypervisor: str, definition: str, copied: Collection[str]) -> tuple[str, ...]:
+def unreplicated_disks(hypervisor: str, definition: str, replicated: Collection[str]) -> tuple[str, ...]:
     """The hard disks of a definition but for those."""
     names: Iterable[object] = ()
     # A host may write there what it likes.
-    with suppress(*_MALFORMED):
+    with suppress(*_PARSE_ERRORS):
         if hypervisor == "proxmox":
             names = proxmox_config.disks(proxmox_config.options(definition))
         elif hypervisor == "libvirt":
             disks = ElementTree.fromstring(definition).findall("devices/disk")
-            hard = [each.find("target") for each in disks if each.get("device", "disk") in ("disk", "lun")]
-            names = [target.get("dev", "") for target in hard if target is not None]
+            targets = [each.find("target") for each in disks if each.get("device", "disk") in ("disk", "lun")]
+            names = [target.get("dev", "") for target in targets if target is not None]
         elif hypervisor == "kubevirt":
             spec = json.loads(definition)["spec"]["template"]["spec"]
-            lost = {each["name"] for each in spec["volumes"] if _NEW_AT_EACH_START.intersection(each)}
+            ephemeral = {each["name"] for each in spec["volumes"] if _EPHEMERAL_VOLUMES.intersection(each)}
             devices = spec["domain"]["devices"]["disks"]
-            names = [each["name"] for each in devices if each["name"] in lost and "cdrom" not in each]
-            claimed = {each["name"] for each in spec["volumes"] if _ON_PVC.intersection(each)}
+            names = [each["name"] for each in devices if each["name"] in ephemeral and "cdrom" not in each]
+            on_pvc = {each["name"] for each in spec["volumes"] if _PVC_VOLUMES.intersection(each)}
             shares = spec["domain"]["devices"].get("filesystems") or ()
-            names += [each["name"] for each in shares if each["name"] in claimed]
-    missing = [each for each in names if isinstance(each, str) and each not in copied]
+            names += [each["name"] for each in shares if each["name"] in on_pvc]
+    missing = [each for each in names if isinstance(each, str) and each not in replicated]
     return tuple(each if is_disk_name(each) else "?" for each in missing[: limits.MAX_DISKS])

@@ -14,88 +14,100 @@ from typing import Final, Literal
 
 import msgspec
 
-from dwcp_runtime.process.synced_file import sync_folder, write_synced
+from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.vms.recovery_points.identity import (
-    Brought,
-    Mark,
-    Marks,
+    IncomingVm,
+    MetadataByHandle,
     Owner,
-    Traces,
-    find,
-    is_known,
+    RecordEvidence,
+    VmMetadata,
+    is_exact_match,
+    match_handle,
     possible_handles,
 )
 from dwcp_runtime.vms.recovery_points.record import PointsError
-from dwcp_runtime.vms.recovery_points.seal import held
-from dwcp_runtime.vms.recovery_points.store_layout import POINTS, encoded, handles, machine, points
-from dwcp_runtime.vms.recovery_points.vm_config import uuid_of
+from dwcp_runtime.vms.recovery_points.seal import lock_store
+from dwcp_runtime.vms.recovery_points.store_layout import (
+    POINTS_DIR,
+    encode_vm_name,
+    list_handles,
+    list_points,
+    vm_directory,
+)
+from dwcp_runtime.vms.recovery_points.vm_config import read_vm_uuid
 
-MARK: Final = "machine.json"
+METADATA_FILE: Final = "machine.json"
 
-_NEW: Final = ".new"
+_STAGING_DIR: Final = ".new"
 
-_MOST_REMEMBERED: Final = 1 << 14
+_MAX_CACHED_HANDLES: Final = 1 << 14
 
-_placed: Final[dict[tuple[Path, Brought], str]] = {}
+_handle_cache: Final[dict[tuple[Path, IncomingVm], str]] = {}
 """Where machines were the last time. Their marks say whether they still are."""
 
-UNREADABLE: Final = Mark(name="", uuid=None, owner="")
+UNREADABLE: Final = VmMetadata(name="", uuid=None, owner="")
 """Of a mark that is damaged or of a later version. No machine has such a name, so its copies stay as they
 are."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Written(Mark):
+class _MetadataFile(VmMetadata):
     format: Literal[1] = 1
 
 
-def read(folder: Path, handle: str) -> Mark | None:
+def read(store_dir: Path, handle: str) -> VmMetadata | None:
     """None: it has none, as what a released version stored."""
     try:
-        found = msgspec.json.decode((machine(folder, handle) / MARK).read_bytes(), type=_Written)
+        stored = msgspec.json.decode(
+            (vm_directory(store_dir, handle) / METADATA_FILE).read_bytes(), type=_MetadataFile
+        )
     except FileNotFoundError:
         return None
     except (OSError, ValueError):
         return UNREADABLE
-    return Mark(name=found.name, uuid=found.uuid, owner=found.owner)
+    return VmMetadata(name=stored.name, uuid=stored.uuid, owner=stored.owner)
 
 
-def read_all(folder: Path) -> Marks:
-    return {handle: read(folder, handle) for handle in handles(folder)}
+def read_all(store_dir: Path) -> MetadataByHandle:
+    return {handle: read(store_dir, handle) for handle in list_handles(store_dir)}
 
 
-def place(folder: Path, brought: Brought, *, max_vms: int | None = None) -> str:
+def assign_handle(store_dir: Path, incoming: IncomingVm, *, max_vms: int | None = None) -> str:
     """The handle of the machine of which a part arrives; it has a folder and a mark from now on. PointsError
     for a name that no machine can have here, or for a new VM whose host already has `max_vms`. OSError."""
-    encoded(brought.name)
+    encode_vm_name(incoming.name)
     # Nearly always it is where it was, or the one that is called so. Then nobody has to look at all machines.
-    handle = _placed.get((folder, brought), brought.name)
-    mark = read(folder, handle)
-    if mark is None or not is_known(brought, mark) or brought.mark(mark) != mark:
-        handle = _look(folder, brought, max_vms)
-        if len(_placed) >= _MOST_REMEMBERED:
-            _placed.clear()
-        _placed[folder, brought] = handle
+    handle = _handle_cache.get((store_dir, incoming), incoming.name)
+    metadata = read(store_dir, handle)
+    if (
+        metadata is None
+        or not is_exact_match(incoming, metadata)
+        or incoming.updated_metadata(metadata) != metadata
+    ):
+        handle = _find_or_create(store_dir, incoming, max_vms)
+        if len(_handle_cache) >= _MAX_CACHED_HANDLES:
+            _handle_cache.clear()
+        _handle_cache[store_dir, incoming] = handle
     return handle
 
 
-def _look(folder: Path, brought: Brought, max_vms: int | None) -> str:
-    (folder / POINTS).mkdir(parents=True, exist_ok=True)
-    with held(folder):
-        marks = read_all(folder)
-        handle = find(brought, marks, lambda handle: _traces(folder, handle))
+def _find_or_create(store_dir: Path, incoming: IncomingVm, max_vms: int | None) -> str:
+    (store_dir / POINTS_DIR).mkdir(parents=True, exist_ok=True)
+    with lock_store(store_dir):
+        all_metadata = read_all(store_dir)
+        handle = match_handle(incoming, all_metadata, lambda handle: _load_evidence(store_dir, handle))
         if handle is None:
-            if max_vms is not None and brought.owner is not None:
-                _check_quota(brought.owner, marks, max_vms)
-            return _add(folder, brought)
-        if (after := brought.mark(marks[handle])) != marks[handle]:
-            write_synced(machine(folder, handle) / MARK, _text(after))
+            if max_vms is not None and incoming.owner is not None:
+                _check_quota(incoming.owner, all_metadata, max_vms)
+            return _create_vm(store_dir, incoming)
+        if (updated := incoming.updated_metadata(all_metadata[handle])) != all_metadata[handle]:
+            write_synced(vm_directory(store_dir, handle) / METADATA_FILE, _encode(updated))
         return handle
 
 
-def _check_quota(owner: Owner, marks: Marks, max_vms: int) -> None:
+def _check_quota(owner: Owner, all_metadata: MetadataByHandle, max_vms: int) -> None:
     """The hosts of a group share their quotas, because VMs migrate between them."""
-    count = sum(mark is not None and mark.owner in owner.names for mark in marks.values())
+    count = sum(metadata is not None and metadata.owner in owner.names for metadata in all_metadata.values())
     if count >= max_vms * len(owner.names):
         raise PointsError(
             f"{owner.name} cannot add a VM: the replica store accepts at most {max_vms} VMs per host. Delete "
@@ -103,30 +115,32 @@ def _check_quota(owner: Owner, marks: Marks, max_vms: int) -> None:
         )
 
 
-def _add(folder: Path, brought: Brought) -> str:
-    handle = next(each for each in possible_handles(brought) if _is_free(folder, each))
+def _create_vm(store_dir: Path, incoming: IncomingVm) -> str:
+    handle = next(each for each in possible_handles(incoming) if _is_free(store_dir, each))
     # It appears with its mark. What a power cut left of another one is in the way.
-    made = folder / POINTS / _NEW
-    shutil.rmtree(made, ignore_errors=True)
-    made.mkdir()
-    write_synced(made / MARK, _text(brought.mark(None)))
-    made.rename(machine(folder, handle))
-    sync_folder(folder / POINTS)
+    staging_dir = store_dir / POINTS_DIR / _STAGING_DIR
+    shutil.rmtree(staging_dir, ignore_errors=True)
+    staging_dir.mkdir()
+    write_synced(staging_dir / METADATA_FILE, _encode(incoming.updated_metadata(None)))
+    staging_dir.rename(vm_directory(store_dir, handle))
+    sync_directory(store_dir / POINTS_DIR)
     return handle
 
 
-def _is_free(folder: Path, handle: str) -> bool:
+def _is_free(store_dir: Path, handle: str) -> bool:
     try:
-        return not machine(folder, handle).exists()
+        return not vm_directory(store_dir, handle).exists()
     except PointsError:
         # It is too long.
         return False
 
 
-def _text(mark: Mark) -> bytes:
-    return json.dumps(asdict(_Written(**asdict(mark))), indent=2).encode()
+def _encode(metadata: VmMetadata) -> bytes:
+    return json.dumps(asdict(_MetadataFile(**asdict(metadata))), indent=2).encode()
 
 
-def _traces(folder: Path, handle: str) -> Traces:
-    records = [point.record for point in points(folder, handle)]
-    return Traces(hosts=frozenset(each.host for each in records), uuids=frozenset(map(uuid_of, records)))
+def _load_evidence(store_dir: Path, handle: str) -> RecordEvidence:
+    records = [point.record for point in list_points(store_dir, handle)]
+    return RecordEvidence(
+        hosts=frozenset(each.host for each in records), uuids=frozenset(map(read_vm_uuid, records))
+    )

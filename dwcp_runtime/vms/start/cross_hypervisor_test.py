@@ -9,10 +9,10 @@ from xml.etree import ElementTree
 
 import pytest
 
-from dwcp_runtime.vms.hardware import VIRTIO_SCSI, DefinitionError, Wishes
+from dwcp_runtime.vms.hardware import VIRTIO_SCSI, DefinitionError, StartOverrides
 from dwcp_runtime.vms.start.disks import sharing_lost
-from dwcp_runtime.vms.start.targets import Place, hardware, recipe
-from dwcp_runtime.vms.start.targets_test import copy
+from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script, source_hardware
+from dwcp_runtime.vms.start.targets_test import remote_point
 from tests.fakes.hypervisor_tools import check_object
 
 MAC = "52:54:00:11:22:33"
@@ -60,7 +60,7 @@ SOURCES = {
 }
 """The VM configuration, the boot disk and the data disk."""
 
-PAIRS = [(kind, place) for kind in SOURCES for place in Place]
+PAIRS = [(kind, hypervisor) for kind in SOURCES for hypervisor in Hypervisor]
 
 
 def source(kind, changes=None, **fields):
@@ -69,7 +69,7 @@ def source(kind, changes=None, **fields):
     for old, new in (changes or {}).items():
         assert old in definition
         definition = definition.replace(old, new)
-    point = copy("", *disks, hypervisor=kind)
+    point = remote_point("", *disks, hypervisor=kind)
     return replace(point, record=replace(point.record, **{"definition": definition} | fields))
 
 
@@ -78,21 +78,21 @@ def here_document(commands):
     return "\n".join(commands[begin + 1 : commands.index("END_OF_FILE")])
 
 
-def target(point, place):
+def target(point, hypervisor):
     """Return the hardware that the script creates, and the file that each of its disks is made from."""
-    commands = recipe(place, point, Wishes()).commands
+    commands = generate_start_script(hypervisor, point, StartOverrides()).commands
     text = "\n".join(commands).replace("\\\n", "")
-    if place is Place.LIBVIRT:
+    if hypervisor is Hypervisor.LIBVIRT:
         definition = here_document(commands)
         files = {
             disk.find("target").get("dev"): PurePosixPath(disk.find("source").get("file")).stem
             for disk in ElementTree.fromstring(definition).iter("disk")
         }
-    elif place is Place.KUBEVIRT:
-        *volumes, machine = json.loads(here_document(commands))["items"]
-        assert all(map(check_object, [*volumes, machine]))
-        definition, files = json.dumps(machine), {disk.name: disk.name for disk in point.record.disks}
-    elif place is Place.QEMU:
+    elif hypervisor is Hypervisor.KUBEVIRT:
+        *volumes, vm = json.loads(here_document(commands))["items"]
+        assert all(map(check_object, [*volumes, vm]))
+        definition, files = json.dumps(vm), {disk.name: disk.name for disk in point.record.disks}
+    elif hypervisor is Hypervisor.QEMU:
         definition = json.dumps(shlex.split(text[text.rindex("\nqemu-") : text.rindex("\n)")]))
         files = {disk.name: disk.name for disk in point.record.disks}
     else:
@@ -102,80 +102,99 @@ def target(point, place):
         definition = re.sub("['\"]", "", definition).replace(",macaddr=", "=")
         files = dict(re.findall(r"(\w+): .*/(\w+)\.qcow2", definition))
     disks = tuple(replace(point.record.disks[0], name=name) for name in files)
-    return hardware(replace(point.record, hypervisor=place, definition=definition, disks=disks)), files
+    return source_hardware(
+        replace(point.record, hypervisor=hypervisor, definition=definition, disks=disks)
+    ), files
 
 
-def boot_order(found, files):
-    devices = [(disk.boot_index, files[disk.name]) for disk in found.disks]
-    devices += [(nic.boot_index, nic.mac) for nic in found.nics]
+def boot_order(target_hardware, files):
+    devices = [(disk.boot_index, files[disk.name]) for disk in target_hardware.disks]
+    devices += [(nic.boot_index, nic.mac) for nic in target_hardware.nics]
     return [name for _, name in sorted(each for each in devices if each[0] is not None)]
 
 
-@pytest.mark.parametrize(("kind", "place"), PAIRS)
-def test_disk_order_serials_controller_and_boot_order_are_kept(kind, place):
+@pytest.mark.parametrize(("kind", "hypervisor"), PAIRS)
+def test_disk_order_serials_controller_and_boot_order_are_kept(kind, hypervisor):
     _, root, data = SOURCES[kind]
     point = source(kind)
-    found, files = target(point, place)
-    assert [(files[disk.name], disk.serial, disk.bus, disk.scsi_controller) for disk in found.disks] == [
+    target_hardware, files = target(point, hypervisor)
+    assert [
+        (files[disk.name], disk.serial, disk.bus, disk.scsi_controller) for disk in target_hardware.disks
+    ] == [
         (data, "DATA", "scsi", VIRTIO_SCSI),
         (root, "ROOT", "scsi", VIRTIO_SCSI),
     ]
-    assert boot_order(found, files) == [root, MAC]
+    assert boot_order(target_hardware, files) == [root, MAC]
 
 
-@pytest.mark.parametrize(("kind", "place"), [pair for pair in PAIRS if pair[0] != "proxmox"])
-def test_shared_disk_is_reported(kind, place):
-    found = recipe(place, source(kind), Wishes())
-    assert sharing_lost(SOURCES[kind][2]) in found.lost
-    assert "<shareable" not in found.text("")
+@pytest.mark.parametrize(("kind", "hypervisor"), [pair for pair in PAIRS if pair[0] != "proxmox"])
+def test_shared_disk_is_reported(kind, hypervisor):
+    script = generate_start_script(hypervisor, source(kind), StartOverrides())
+    assert sharing_lost(SOURCES[kind][2]) in script.lost
+    assert "<shareable" not in script.render("")
 
 
-@pytest.mark.parametrize("place", Place)
-def test_legacy_proxmox_boot_disk_is_kept(place):
-    found, files = target(source("proxmox", {"order=ide2;scsi10;net0": "c\nbootdisk: scsi10"}), place)
-    assert boot_order(found, files) == ["scsi10"]
+@pytest.mark.parametrize("hypervisor", Hypervisor)
+def test_legacy_proxmox_boot_disk_is_kept(hypervisor):
+    target_hardware, files = target(
+        source("proxmox", {"order=ide2;scsi10;net0": "c\nbootdisk: scsi10"}), hypervisor
+    )
+    assert boot_order(target_hardware, files) == ["scsi10"]
 
 
-@pytest.mark.parametrize("place", Place)
-def test_vm_that_booted_only_from_a_cd_boots_from_its_disks(place):
-    found, files = target(source("proxmox", {"ide2;scsi10;net0": "ide2"}), place)
-    assert boot_order(found, files) == ["scsi2", "scsi10"]
+@pytest.mark.parametrize("hypervisor", Hypervisor)
+def test_vm_that_booted_only_from_a_cd_boots_from_its_disks(hypervisor):
+    target_hardware, files = target(source("proxmox", {"ide2;scsi10;net0": "ide2"}), hypervisor)
+    assert boot_order(target_hardware, files) == ["scsi2", "scsi10"]
 
 
-@pytest.mark.parametrize("place", Place)
-def test_default_lsi_controller_of_proxmox_is_kept_or_reported(place):
+@pytest.mark.parametrize("hypervisor", Hypervisor)
+def test_default_lsi_controller_of_proxmox_is_kept_or_reported(hypervisor):
     point = source("proxmox", {"scsihw: virtio-scsi-single\n": ""})
-    controllers = {disk.scsi_controller for disk in target(point, place)[0].disks}
-    is_reported = any("lsi53c895a controller" in each for each in recipe(place, point, Wishes()).lost)
-    expected = ({VIRTIO_SCSI}, True) if place is Place.KUBEVIRT else ({"lsi53c895a"}, False)
+    controllers = {disk.scsi_controller for disk in target(point, hypervisor)[0].disks}
+    is_reported = any(
+        "lsi53c895a controller" in each
+        for each in generate_start_script(hypervisor, point, StartOverrides()).lost
+    )
+    expected = ({VIRTIO_SCSI}, True) if hypervisor is Hypervisor.KUBEVIRT else ({"lsi53c895a"}, False)
     assert (controllers, is_reported) == expected
 
 
-@pytest.mark.parametrize("place", Place)
-def test_kubevirt_usb_disk_is_kept_or_moved_to_sata(place):
+@pytest.mark.parametrize("hypervisor", Hypervisor)
+def test_kubevirt_usb_disk_is_kept_or_moved_to_sata(hypervisor):
     point = source("kubevirt", {'"lun": {"bus": "scsi"}': '"disk": {"bus": "usb"}'})
-    buses = {disk.serial: disk.bus for disk in target(point, place)[0].disks}
-    is_reported = "the usb bus of disk data (it is attached to sata)" in recipe(place, point, Wishes()).lost
-    assert (buses["DATA"], is_reported) == (("sata", True) if place is Place.PROXMOX else ("usb", False))
+    buses = {disk.serial: disk.bus for disk in target(point, hypervisor)[0].disks}
+    is_reported = (
+        "the usb bus of disk data (it is attached to sata)"
+        in generate_start_script(hypervisor, point, StartOverrides()).lost
+    )
+    assert (buses["DATA"], is_reported) == (
+        ("sata", True) if hypervisor is Hypervisor.PROXMOX else ("usb", False)
+    )
 
 
 def test_serial_that_the_target_would_refuse_is_reported():
     point = source("kubevirt", {"DATA": "D" * 21})
-    assert [disk.serial for disk in target(point, Place.PROXMOX)[0].disks] == [None, "ROOT"]
-    assert "the serial number of disk data" in recipe(Place.PROXMOX, point, Wishes()).lost
+    assert [disk.serial for disk in target(point, Hypervisor.PROXMOX)[0].disks] == [None, "ROOT"]
+    assert (
+        "the serial number of disk data"
+        in generate_start_script(Hypervisor.PROXMOX, point, StartOverrides()).lost
+    )
 
 
-@pytest.mark.parametrize("place", Place)
+@pytest.mark.parametrize("hypervisor", Hypervisor)
 @pytest.mark.parametrize("firewall", ["0", "1"])
-def test_proxmox_firewall_rules_are_reported_if_an_interface_uses_them(place, firewall):
-    lost = recipe(place, source("proxmox", {"firewall=1": f"firewall={firewall}"}), Wishes()).lost
+def test_proxmox_firewall_rules_are_reported_if_an_interface_uses_them(hypervisor, firewall):
+    lost = generate_start_script(
+        hypervisor, source("proxmox", {"firewall=1": f"firewall={firewall}"}), StartOverrides()
+    ).lost
     assert any(each.startswith("the firewall rules for net0") for each in lost) == (firewall == "1")
 
 
-ENABLES = {Place.LIBVIRT: "\nvirsh autostart ", Place.PROXMOX: '\nqm set "$number" --onboot 1'}
+ENABLES = {Hypervisor.LIBVIRT: "\nvirsh autostart ", Hypervisor.PROXMOX: '\nqm set "$number" --onboot 1'}
 
 
-@pytest.mark.parametrize("place", [*ENABLES, Place.QEMU])
+@pytest.mark.parametrize("hypervisor", [*ENABLES, Hypervisor.QEMU])
 @pytest.mark.parametrize(
     ("point", "autostart"),
     [
@@ -186,28 +205,28 @@ ENABLES = {Place.LIBVIRT: "\nvirsh autostart ", Place.PROXMOX: '\nqm set "$numbe
         (source("kubevirt", autostart=None), None),
     ],
 )
-def test_autostart_is_kept_or_reported(place, point, autostart):
-    found = recipe(place, point, Wishes())
-    is_reported = any(each.startswith("autostart") for each in found.lost)
-    if place is Place.QEMU:
+def test_autostart_is_kept_or_reported(hypervisor, point, autostart):
+    script = generate_start_script(hypervisor, point, StartOverrides())
+    is_reported = any(each.startswith("autostart") for each in script.lost)
+    if hypervisor is Hypervisor.QEMU:
         assert is_reported == bool(autostart)
     else:
-        assert (ENABLES[place] in found.text(""), is_reported) == (bool(autostart), autostart is None)
+        assert (ENABLES[hypervisor] in script.render(""), is_reported) == (bool(autostart), autostart is None)
 
 
 def many_disks(bus, count):
     names = [f"d{index}" for index in range(count)]
     devices = {"disks": [{"name": name, "disk": {"bus": bus}} for name in names]}
     spec = {"domain": KUBEVIRT_DOMAIN | {"devices": devices}}
-    return copy(json.dumps({"spec": {"template": {"spec": spec}}}), *names, hypervisor="kubevirt")
+    return remote_point(json.dumps({"spec": {"template": {"spec": spec}}}), *names, hypervisor="kubevirt")
 
 
-@pytest.mark.parametrize("place", Place)
-def test_thirty_scsi_disks_keep_their_order(place):
-    found, files = target(many_disks("scsi", 30), place)
-    assert [files[disk.name] for disk in found.disks] == [f"d{index}" for index in range(30)]
+@pytest.mark.parametrize("hypervisor", Hypervisor)
+def test_thirty_scsi_disks_keep_their_order(hypervisor):
+    target_hardware, files = target(many_disks("scsi", 30), hypervisor)
+    assert [files[disk.name] for disk in target_hardware.disks] == [f"d{index}" for index in range(30)]
 
 
 def test_more_disks_than_proxmox_has_slots_for_are_refused():
     with pytest.raises(DefinitionError, match="more disks than the target supports"):
-        recipe(Place.PROXMOX, many_disks("scsi", 40), Wishes())
+        generate_start_script(Hypervisor.PROXMOX, many_disks("scsi", 40), StartOverrides())

@@ -36,7 +36,7 @@ def sharing_lost(disk: str) -> str:
     return f"sharing of disk {disk} with other VMs (each VM gets a separate copy of the disk)"
 
 
-def fit(source: Hardware, support: DiskSupport, lost: list[str]) -> Hardware:
+def fit_disks(source: Hardware, support: DiskSupport, lost: list[str]) -> Hardware:
     """Return the hardware with disks that the target supports, and append each change to `lost`.
 
     Raises DefinitionError if the target cannot attach that many disks.

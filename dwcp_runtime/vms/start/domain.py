@@ -11,30 +11,30 @@ from typing import Final
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
 
-from dwcp_runtime.vms.config_limits import number
+from dwcp_runtime.vms.config_limits import parse_number
 from dwcp_runtime.vms.hardware import (
-    VARIABLES,
+    NVRAM_FILE,
     VIRTIO_SCSI,
-    Boot,
     DefinitionError,
     HardDisk,
     Hardware,
+    KernelBoot,
     Nic,
-    Wishes,
-    file_here,
+    StartOverrides,
+    local_file_name,
     qemu_program,
 )
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start import domain_allowlist
 from dwcp_runtime.vms.start.disks import sharing_lost
-from dwcp_runtime.vms.start.start_script import TPM_LOST, VARIABLES_LOST, Recipe
+from dwcp_runtime.vms.start.start_script import TPM_LOST, VARIABLES_LOST, StartScript
 
-_BOUND_TO_THE_HOST: Final = ("hostdev", "filesystem", "redirdev", "shmem", "lease")
-_OWN_SHARE: Final = ("cputune", "numatune", "resource")
+_HOST_DEVICES: Final = ("hostdev", "filesystem", "redirdev", "shmem", "lease")
+_HOST_TUNING: Final = ("cputune", "numatune", "resource")
 """Processors, memory nodes and control groups by their names there."""
 
-_BYTES: Final = {
+_UNIT_BYTES: Final = {
     "b": 1,
     "bytes": 1,
     "KB": 10**3,
@@ -47,9 +47,9 @@ _BYTES: Final = {
 }
 """By libvirt's names of units; any other one is KiB."""
 
-_NETWORKS: Final = frozenset({"network", "bridge", "direct"})
+_PORTABLE_NETWORKS: Final = frozenset({"network", "bridge", "direct"})
 
-_THIS_HOST: Final = frozenset({"127.0.0.1", "::1", "localhost"})
+_LOOPBACK: Final = frozenset({"127.0.0.1", "::1", "localhost"})
 
 _BUSES: Final = frozenset({"virtio", "scsi", "sata", "ide", "nvme", "usb"})
 
@@ -62,16 +62,16 @@ SCSI_MODELS: Final = {
 }
 """libvirt's names for QEMU's SCSI controllers."""
 
-DEFAULT_X86_PROCESSOR: Final = "qemu64"
+DEFAULT_X86_CPU: Final = "qemu64"
 
 
-def adapted(
+def adapt(
     name: str,
     definition: str,
     disks: Sequence[str],
-    folder: str,
-    wishes: Wishes,
-    recipe: Recipe,
+    directory: str,
+    overrides: StartOverrides,
+    script: StartScript,
     *,
     state: Collection[str] = (),
     password: str | None = None,
@@ -83,36 +83,36 @@ def adapted(
     root.attrib.pop("id", None)
     # The script looks for a machine of this name before it defines one.
     _remove(root, "seclabel", "name")
-    named = Element("name")
-    named.text = name
-    root.insert(0, named)
+    name_element = Element("name")
+    name_element.text = name
+    root.insert(0, name_element)
     for device in devices:
         _remove(device, "alias")
-    _set_disks(devices, disks, folder, recipe)
-    _set_networks(devices, wishes.network, recipe)
-    _set_processor(root, wishes.processor, recipe)
-    recipe.lost += [device.tag for device in _remove(devices, *_BOUND_TO_THE_HOST)]
+    _set_disks(devices, disks, directory, script)
+    _set_networks(devices, overrides.network, script)
+    _set_cpu(root, overrides.cpu_model, script)
+    script.lost += [device.tag for device in _remove(devices, *_HOST_DEVICES)]
     if TPM not in state and _remove(devices, "tpm"):
-        recipe.lost.append(TPM_LOST)
+        script.lost.append(TPM_LOST)
     for channel in devices.findall("channel"):
         # libvirt finds a path of its own.
         _remove(channel, "source")
     for port in (each for kind in ("serial", "console", "parallel") for each in devices.findall(kind)):
-        _set_port(port, folder, recipe)
+        _set_port(port, directory, script)
     for backend in devices.iterfind("rng/backend[@model='random']"):
         backend.text = "/dev/urandom"
     for sound in devices.findall("audio"):
         if sound.get("type") != "spice":
             sound.attrib.update(type="none")
             sound[:] = []
-    _set_displays(devices, recipe)
-    _set_share(root, recipe)
+    _listen_on_localhost(devices, script)
+    _remove_host_tuning(root, script)
     # It lies elsewhere with another distribution, and libvirt knows where.
     emulators = _remove(devices, "emulator")
-    recipe.lost += [f"emulator {each.text}" for each in emulators if not qemu_program(each.text or "")]
-    _set_firmware(root, folder, recipe, has_variables=NVRAM in state)
+    script.lost += [f"emulator {each.text}" for each in emulators if not qemu_program(each.text or "")]
+    _set_firmware(root, directory, script, has_variables=NVRAM in state)
     # Last, so that nothing passes by it.
-    recipe.lost += domain_allowlist.take(root, folder)
+    script.lost += domain_allowlist.remove_disallowed(root, directory)
     if password is not None:
         for graphics in devices.findall("graphics"):
             graphics.set("passwd", password)
@@ -140,16 +140,16 @@ def parse(definition: str) -> Element:
 
 
 def _devices(root: Element) -> Element:
-    found = root.find("devices")
-    if found is None:
+    devices = root.find("devices")
+    if devices is None:
         raise DefinitionError("the VM configuration has no <devices> element")
-    return found
+    return devices
 
 
 def _remove(parent: Element, *names: str) -> list[Element]:
-    found = [each for name in names for each in parent.findall(name)]
-    _discard(parent, found)
-    return found
+    removed = [each for name in names for each in parent.findall(name)]
+    _discard(parent, removed)
+    return removed
 
 
 def _discard(parent: Element, children: Sequence[Element]) -> None:
@@ -158,34 +158,34 @@ def _discard(parent: Element, children: Sequence[Element]) -> None:
     parent[:] = [each for each in parent if each not in unwanted]
 
 
-def _set_disks(devices: Element, disks: Sequence[str], folder: str, recipe: Recipe) -> None:
+def _set_disks(devices: Element, disks: Sequence[str], directory: str, script: StartScript) -> None:
     missing, skipped = set(disks), []
     for disk in devices.findall("disk"):
         target = disk.find("target")
         name = "" if target is None else target.get("dev", "")
         if name in missing:
             missing.remove(name)
-            _set_disk(disk, f"{folder}/{thin_file(name)}")
+            _set_disk(disk, f"{directory}/{thin_file(name)}")
             # libvirt refuses to share a qcow2 image.
             if _remove(disk, "shareable"):
-                recipe.lost.append(sharing_lost(name))
+                script.lost.append(sharing_lost(name))
         elif disk.get("device") in ("cdrom", "floppy"):
             disk.set("type", "file")
             if _remove(disk, "source"):
-                recipe.lost.append(f"the removable medium in {name}")
+                script.lost.append(f"the removable medium in {name}")
             _remove(disk, "backingStore")
         else:
             skipped.append(disk)
-            recipe.lost.append(f"disk {name} (not replicated)")
+            script.lost.append(f"disk {name} (not replicated)")
     if missing:
-        raise _no_disk(missing)
+        raise _missing_disk_error(missing)
     _discard(devices, skipped)
     has_scsi_disk = devices.find("disk/target[@bus='scsi']") is not None
     if has_scsi_disk and devices.find("controller[@type='scsi']") is None:
         SubElement(devices, "controller", {"type": "scsi", "index": "0", "model": SCSI_MODELS[VIRTIO_SCSI]})
 
 
-def _no_disk(missing: set[str]) -> DefinitionError:
+def _missing_disk_error(missing: set[str]) -> DefinitionError:
     return DefinitionError(f"the VM configuration has no disk {', '.join(sorted(missing))}")
 
 
@@ -200,129 +200,135 @@ def _set_disk(disk: Element, path: str) -> None:
     disk.insert(1, Element("source", {"file": path}))
 
 
-def _network(nic: Element) -> str:
+def _describe_network(nic: Element) -> str:
     source = nic.find("source")
     return " ".join([nic.get("type", ""), *([] if source is None else list(source.attrib.values())[:1])])
 
 
-def _is_elsewhere(nic: Element) -> bool:
+def _is_portable(nic: Element) -> bool:
     """Whether another host can have its network: no socket, and no device that one machine has alone."""
     source = nic.find("source")
-    alone = source is not None and source.get("mode") == "passthrough"
-    return nic.get("type") in _NETWORKS and not alone
+    is_exclusive = source is not None and source.get("mode") == "passthrough"
+    return nic.get("type") in _PORTABLE_NETWORKS and not is_exclusive
 
 
-def _set_networks(devices: Element, wish: str | None, recipe: Recipe) -> None:
+def _set_networks(devices: Element, override: str | None, script: StartScript) -> None:
     for nic in devices.findall("interface"):
         if nic.get("type") == "user":
             continue
-        was, now = _network(nic), "the same"
+        old_network, new_network = _describe_network(nic), "the same"
         _remove(nic, "target")
-        new = wish
-        if new is None and not _is_elsewhere(nic):
+        network = override
+        if network is None and not _is_portable(nic):
             # Sockets and devices of the old host.
-            new = "user"
-        if new is not None:
+            network = "user"
+        if network is not None:
             _remove(nic, "source", "virtualport", "script")
-            nic.set("type", "user" if new == "user" else "network")
-            now = new if new == "user" else f"network {new}"
-            if new != "user":
-                nic.insert(0, Element("source", {"network": new}))
+            nic.set("type", "user" if network == "user" else "network")
+            new_network = network if network == "user" else f"network {network}"
+            if network != "user":
+                nic.insert(0, Element("source", {"network": network}))
         change = "&network=NAME (see `virsh net-list`), or &network=user for outbound connections only"
-        recipe.differs("network", was=was, now=now, change=change)
+        script.add_difference("network", source=old_network, target=new_network, hint=change)
 
 
-def _set_processor(root: Element, wish: str | None, recipe: Recipe) -> None:
+def _set_cpu(root: Element, override: str | None, script: StartScript) -> None:
     """The model of the old host may be newer than what this one has."""
     old = root.find("cpu")
     if old is None:
         return
-    if wish is None and old.get("mode", "custom") != "custom":
-        _set_features(old, recipe)
+    if override is None and old.get("mode", "custom") != "custom":
+        _make_features_optional(old, script)
         return
-    was = old.findtext("model") or old.get("mode") or "libvirt's default"
+    source_model = old.findtext("model") or old.get("mode") or "libvirt's default"
     at, topology = list(root).index(old), old.find("topology")
     root.remove(old)
-    new = processor_element(wish, was=old.findtext("model"), emulated=root.get("type") == "qemu")
+    new = cpu_element(override, source_model=old.findtext("model"), emulated=root.get("type") == "qemu")
     if new is not None:
         if topology is not None:
             new.append(topology)
         root.insert(at, new)
-    recipe.differs("CPU model", was=was, now=wish or "the host's model", change="&cpu=MODEL")
+    script.add_difference(
+        "CPU model", source=source_model, target=override or "the host's model", hint="&cpu=MODEL"
+    )
 
 
-def processor_element(wish: str | None, *, was: str | None, emulated: bool) -> Element | None:
+def cpu_element(override: str | None, *, source_model: str | None, emulated: bool) -> Element | None:
     """Return the `<cpu>` of the target VM, or None for QEMU's default. `was` is the source VM's model."""
-    if wish is not None:
+    if override is not None:
         element = Element("cpu", {"mode": "custom"})
-        SubElement(element, "model").text = wish
+        SubElement(element, "model").text = override
         return element
     if not emulated:
         return Element("cpu", {"mode": "host-model"})
     # An emulated CPU has no host model, and the default lacks features that the guest may depend on.
-    return None if was in (None, DEFAULT_X86_PROCESSOR) else Element("cpu", {"mode": "maximum"})
+    return None if source_model in (None, DEFAULT_X86_CPU) else Element("cpu", {"mode": "maximum"})
 
 
-def _set_features(processor: Element, recipe: Recipe) -> None:
+def _make_features_optional(cpu: Element, script: StartScript) -> None:
     """It is that of whatever host it runs on, which may lack what the old one had."""
-    needed = [each for each in processor.findall("feature") if each.get("policy", "require") == "require"]
-    for each in needed:
-        each.set("policy", "optional")
-    if needed:
-        names = ", ".join(each.get("name", "") for each in needed)
-        recipe.differs("CPU features", was=f"{names} required", now="optional", change="&cpu=MODEL")
+    required = [
+        feature for feature in cpu.findall("feature") if feature.get("policy", "require") == "require"
+    ]
+    for feature in required:
+        feature.set("policy", "optional")
+    if required:
+        names = ", ".join(feature.get("name", "") for feature in required)
+        script.add_difference(
+            "CPU features", source=f"{names} required", target="optional", hint="&cpu=MODEL"
+        )
 
 
-def _set_port(port: Element, folder: str, recipe: Recipe) -> None:
+def _set_port(port: Element, directory: str, script: StartScript) -> None:
     """What the machine says goes to `folder`, or where libvirt wants it."""
     source = port.find("source")
-    written = [(log, "file") for log in port.findall("log")]
+    outputs = [(log, "file") for log in port.findall("log")]
     if port.get("type") == "file" and source is not None:
-        written.append((source, "path"))
+        outputs.append((source, "path"))
     elif (kind := port.get("type", "pty")) not in ("stdio", "null", "vc"):
         if kind not in ("pty", "unix", "pipe", "dev"):
-            recipe.lost.append(f"{port.tag} {kind}")
+            script.lost.append(f"{port.tag} {kind}")
         port.set("type", "pty")
         port.attrib.pop("tty", None)
         _remove(port, "source", "protocol")
-    for each, key in written:
-        each.set(key, f"{folder}/{file_here(each.get(key, ''), f'{port.tag}.log')}")
+    for element, key in outputs:
+        element.set(key, f"{directory}/{local_file_name(element.get(key, ''), f'{port.tag}.log')}")
 
 
-def _set_displays(devices: Element, recipe: Recipe) -> None:
+def _listen_on_localhost(devices: Element, script: StartScript) -> None:
     """Only this host reaches it, whoever did before."""
     for graphics in devices.findall("graphics"):
         listens = [graphics, *graphics.findall("listen")]
-        told = {address for each in listens if (address := each.get("listen") or each.get("address"))}
+        addresses = {address for each in listens if (address := each.get("listen") or each.get("address"))}
         graphics.attrib.pop("listen", None)
         _remove(graphics, "listen")
-        for address in sorted(told - _THIS_HOST):
-            recipe.lost.append(
+        for address in sorted(addresses - _LOOPBACK):
+            script.lost.append(
                 f"remote access to the graphical console on {address} (it now listens on localhost)"
             )
 
 
-def _set_share(root: Element, recipe: Recipe) -> None:
+def _remove_host_tuning(root: Element, script: StartScript) -> None:
     """Another host has other processors and memory nodes."""
-    found = _remove(root, *_OWN_SHARE)
-    found += [each for each in root.findall("vcpu") if each.attrib.pop("cpuset", None)]
+    removed = _remove(root, *_HOST_TUNING)
+    removed += [each for each in root.findall("vcpu") if each.attrib.pop("cpuset", None)]
     for backing in root.findall("memoryBacking"):
-        found += _remove(backing, "hugepages", "locked")
-    if found:
-        recipe.lost.append(
+        removed += _remove(backing, "hugepages", "locked")
+    if removed:
+        script.lost.append(
             "host-specific tuning (CPU pinning, NUMA placement, huge pages, locked memory, cgroups)"
         )
 
 
-def _set_firmware(root: Element, folder: str, recipe: Recipe, *, has_variables: bool) -> None:
+def _set_firmware(root: Element, directory: str, script: StartScript, *, has_variables: bool) -> None:
     """libvirt finds the firmware of this host. A kernel has to be in `folder`."""
     system = root.find("os")
     if system is None:
         return
     for name in ("kernel", "initrd"):
         for each in system.findall(name):
-            each.text = f"{folder}/{file_here(each.text or '', name)}"
-            recipe.needs.append(each.text)
+            each.text = f"{directory}/{local_file_name(each.text or '', name)}"
+            script.prerequisites.append(each.text)
     loader = system.find("loader")
     if _is_uefi(system):
         system.set("firmware", "efi")
@@ -337,10 +343,10 @@ def _set_firmware(root: Element, folder: str, recipe: Recipe, *, has_variables: 
     had_variables = _remove(system, "nvram")
     if has_variables and _is_uefi(system):
         # Not where libvirt would have them: those there may be of another machine that had this name.
-        SubElement(system, "nvram").text = f"{folder}/{VARIABLES}"
+        SubElement(system, "nvram").text = f"{directory}/{NVRAM_FILE}"
     elif had_variables:
         # The old ones stayed there. libvirt makes new ones.
-        recipe.lost.append(VARIABLES_LOST)
+        script.lost.append(VARIABLES_LOST)
 
 
 def _is_uefi(system: Element) -> bool:
@@ -348,7 +354,7 @@ def _is_uefi(system: Element) -> bool:
     return system.get("firmware") == "efi" or (loader is not None and loader.get("type") == "pflash")
 
 
-def hardware(definition: str, disks: Sequence[str]) -> Hardware:
+def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
     """What the machine is made of, for other hypervisors. DefinitionError."""
     root = parse(definition)
     devices = _devices(root)
@@ -356,18 +362,22 @@ def hardware(definition: str, disks: Sequence[str]) -> Hardware:
     if system is None:
         system = Element("os")
     kind, kernel = system.find("type"), system.findtext("kernel")
-    machine = kind.get("machine", "") if kind is not None else ""
+    machine_type = kind.get("machine", "") if kind is not None else ""
     boot = None
     if kernel:
-        words = system.findtext("cmdline") or ""
-        boot = Boot(kernel=kernel, first_files=system.findtext("initrd"), words=words)
-    found = Hardware(
-        mebibytes=_mebibytes(root),
-        processors=number(root.findtext("vcpu", "1")),
-        processor=root.findtext("cpu/model"),
+        cmdline = system.findtext("cmdline") or ""
+        boot = KernelBoot(kernel=kernel, initrd=system.findtext("initrd"), cmdline=cmdline)
+    hardware = Hardware(
+        memory_mib=_memory_mib(root),
+        vcpus=parse_number(root.findtext("vcpu", "1")),
+        cpu_model=root.findtext("cpu/model"),
         emulated=root.get("type") == "qemu",
         architecture=kind.get("arch", "x86_64") if kind is not None else "x86_64",
-        chipset="q35" if "q35" in machine else "pc" if machine.startswith("pc") or not machine else machine,
+        chipset="q35"
+        if "q35" in machine_type
+        else "pc"
+        if machine_type.startswith("pc") or not machine_type
+        else machine_type,
         uefi=_is_uefi(system),
         secure_boot=system.find("loader[@secure='yes']") is not None
         or system.find("firmware/feature[@name='secure-boot'][@enabled='yes']") is not None,
@@ -376,16 +386,18 @@ def hardware(definition: str, disks: Sequence[str]) -> Hardware:
         boot=boot,
     )
     if devices.find("*/boot") is None:
-        found = _with_boot_devices(found, [each.get("dev", "") for each in system.findall("boot")] or ["hd"])
-    return replace(found, disks=_in_address_order(found.disks, devices))
+        hardware = _with_boot_devices(
+            hardware, [each.get("dev", "") for each in system.findall("boot")] or ["hd"]
+        )
+    return replace(hardware, disks=_in_address_order(hardware.disks, devices))
 
 
 def _disk_elements(devices: Element) -> dict[str, Element]:
     """Return the disks by target name. If a name occurs twice, the first disk counts."""
-    found: dict[str, Element] = {}
+    by_name: dict[str, Element] = {}
     for disk in devices.findall("disk"):
-        found.setdefault(_attribute(disk, "target", "dev"), disk)
-    return found
+        by_name.setdefault(_attribute(disk, "target", "dev"), disk)
+    return by_name
 
 
 def _attribute(parent: Element, child: str, name: str, default: str = "") -> str:
@@ -394,15 +406,15 @@ def _attribute(parent: Element, child: str, name: str, default: str = "") -> str
 
 
 def _disks(devices: Element, names: Sequence[str]) -> tuple[HardDisk, ...]:
-    elements, wanted = _disk_elements(devices), set(names)
-    if unknown := wanted - elements.keys():
-        raise _no_disk(unknown)
+    elements, replicated = _disk_elements(devices), set(names)
+    if unknown := replicated - elements.keys():
+        raise _missing_disk_error(unknown)
     models = {model: name for name, model in SCSI_MODELS.items()}
     controllers = {
         each.get("index", "0"): models.get(each.get("model", "lsilogic"), VIRTIO_SCSI)
         for each in devices.findall("controller[@type='scsi']")
     }
-    return tuple(_disk(name, disk, controllers) for name, disk in elements.items() if name in wanted)
+    return tuple(_disk(name, disk, controllers) for name, disk in elements.items() if name in replicated)
 
 
 def _disk(name: str, disk: Element, controllers: Mapping[str, str]) -> HardDisk:
@@ -419,17 +431,17 @@ def _disk(name: str, disk: Element, controllers: Mapping[str, str]) -> HardDisk:
 
 def _boot_index(device: Element) -> int | None:
     order = _attribute(device, "boot", "order")
-    return number(order) if order else None
+    return parse_number(order) if order else None
 
 
-def _with_boot_devices(found: Hardware, kinds: Sequence[str]) -> Hardware:
+def _with_boot_devices(hardware: Hardware, kinds: Sequence[str]) -> Hardware:
     """Apply the `<boot dev=...>` elements of `<os>`. Each one selects the next device of its kind."""
     disks, nics = ([at for at, each in enumerate(kinds) if each == kind] for kind in ("hd", "network"))
     disk_order, nic_order = dict(enumerate(disks)), dict(enumerate(nics))
     return replace(
-        found,
-        disks=tuple(replace(disk, boot_index=disk_order.get(at)) for at, disk in enumerate(found.disks)),
-        nics=tuple(replace(nic, boot_index=nic_order.get(at)) for at, nic in enumerate(found.nics)),
+        hardware,
+        disks=tuple(replace(disk, boot_index=disk_order.get(at)) for at, disk in enumerate(hardware.disks)),
+        nics=tuple(replace(nic, boot_index=nic_order.get(at)) for at, nic in enumerate(hardware.nics)),
     )
 
 
@@ -451,15 +463,15 @@ def _in_address_order(disks: Sequence[HardDisk], devices: Element) -> tuple[Hard
 def _nic(nic: Element) -> Nic:
     mac, model = nic.find("mac"), nic.find("model")
     return Nic(
-        network=_network(nic),
+        network=_describe_network(nic),
         mac=None if mac is None else mac.get("address"),
         model="virtio" if model is None else model.get("type", "virtio"),
         boot_index=_boot_index(nic),
     )
 
 
-def _mebibytes(root: Element) -> int:
+def _memory_mib(root: Element) -> int:
     memory = root.find("memory")
     if memory is None:
         raise DefinitionError("the VM configuration has no <memory> element")
-    return max(1, number(memory.text or "") * _BYTES.get(memory.get("unit", "KiB"), 2**10) >> 20)
+    return max(1, parse_number(memory.text or "") * _UNIT_BYTES.get(memory.get("unit", "KiB"), 2**10) >> 20)

@@ -17,7 +17,7 @@ _ADDRESS: Final = (
 )
 _BOOT: Final = "boot: order loadparm"
 
-_TAKEN: Final = f"""
+_ALLOWLIST: Final = f"""
 domain: type=kvm|qemu
   name uuid genid title description iothreads:
   memory currentMemory: unit
@@ -171,7 +171,7 @@ domain: type=kvm|qemu
 """Each element below its parent, with its attributes; several that have the same are in one line. What one
 may say is behind its `=`; `text` is what the element says."""
 
-_TEXTS: Final = frozenset({"name", "title", "description", "cmdline", "entry", "serial"})
+_FREE_TEXT_ELEMENTS: Final = frozenset({"name", "title", "description", "cmdline", "entry", "serial"})
 """Elements for the guest and for people: a `/` in them is no path."""
 
 _RANDOM: Final = "/dev/urandom"
@@ -179,66 +179,70 @@ _QEMU: Final = "{http://libvirt.org/schemas/domain/qemu/1.0}"
 
 
 @dataclass(frozen=True)
-class _Part:
+class _Rule:
     attributes: Mapping[str, frozenset[str]]
     """With what each may say; nothing: any word."""
-    children: dict[str, _Part]
+    children: dict[str, _Rule]
 
 
-def _read(table: str) -> _Part:
-    above: list[tuple[int, _Part]] = [(-1, _Part({}, {}))]
+def _parse_allowlist(table: str) -> _Rule:
+    ancestors: list[tuple[int, _Rule]] = [(-1, _Rule({}, {}))]
     for line in filter(None, map(str.rstrip, table.splitlines())):
-        names, _, words = line.strip().partition(":")
+        names, _, attribute_text = line.strip().partition(":")
         depth = len(line) - len(line.lstrip())
-        while above[-1][0] >= depth:
-            above.pop()
-        said = (word.partition("=") for word in words.split())
-        part = _Part({key: frozenset(filter(None, may.split("|"))) for key, _, may in said}, {})
-        above[-1][1].children.update(dict.fromkeys(names.split(), part))
-        above.append((depth, part))
-    return above[0][1]
+        while ancestors[-1][0] >= depth:
+            ancestors.pop()
+        attributes = (entry.partition("=") for entry in attribute_text.split())
+        rule = _Rule({key: frozenset(filter(None, choices.split("|"))) for key, _, choices in attributes}, {})
+        ancestors[-1][1].children.update(dict.fromkeys(names.split(), rule))
+        ancestors.append((depth, rule))
+    return ancestors[0][1]
 
 
-_ROOT: Final = _read(_TAKEN)
+_ROOT: Final = _parse_allowlist(_ALLOWLIST)
 
 
-def take(root: Element, folder: str) -> list[str]:
+def remove_disallowed(root: Element, directory: str) -> list[str]:
     """Leave out what isn't taken over, and return its names. Paths may only lead into `folder`, that of the
     copy."""
-    return list(dict.fromkeys(_take(root, _ROOT.children["domain"], "", f"{folder}/")))
+    return list(dict.fromkeys(_filter_element(root, _ROOT.children["domain"], "", f"{directory}/")))
 
 
-def _take(element: Element, part: _Part, path: str, folder: str) -> Iterator[str]:
+def _filter_element(element: Element, rule: _Rule, path: str, directory: str) -> Iterator[str]:
     for key, value in list(element.attrib.items()):
-        if key not in part.attributes or not _stays(value, folder):
+        if key not in rule.attributes or not _is_safe_value(value, directory):
             del element.attrib[key]
             yield f"{path or 'domain'}: {key}"
-    if element.tag not in _TEXTS and not _stays(element.text or "", folder):
+    if element.tag not in _FREE_TEXT_ELEMENTS and not _is_safe_value(element.text or "", directory):
         element.text = None
         yield path
     children, element[:] = list(element), []
     for child in children:
         child.tail = None
-        below = f"{path}/{_name(child)}".removeprefix("/").removeprefix("devices/")
-        allowed = part.children.get(child.tag)
-        if allowed is None or not _is_one(child, allowed):
+        child_path = f"{path}/{_display_name(child)}".removeprefix("/").removeprefix("devices/")
+        child_rule = rule.children.get(child.tag)
+        if child_rule is None or not _has_allowed_values(child, child_rule):
             kind = child.get("type") or child.get("model")
-            yield f"{below} {kind}" if kind and allowed else below
+            yield f"{child_path} {kind}" if kind and child_rule else child_path
         else:
             element.append(child)
-            yield from _take(child, allowed, below, folder)
+            yield from _filter_element(child, child_rule, child_path, directory)
 
 
-def _is_one(element: Element, part: _Part) -> bool:
+def _has_allowed_values(element: Element, rule: _Rule) -> bool:
     """Whether it is of a kind that is taken over."""
-    said = {**element.attrib, "text": (element.text or "").strip()}
-    return all(said.get(key, "") in may for key, may in part.attributes.items() if may and key in said)
+    values = {**element.attrib, "text": (element.text or "").strip()}
+    return all(
+        values.get(key, "") in choices
+        for key, choices in rule.attributes.items()
+        if choices and key in values
+    )
 
 
-def _stays(value: str, folder: str) -> bool:
+def _is_safe_value(value: str, directory: str) -> bool:
     """Whether it names nothing of the host but what lies in the folder."""
-    return "/" not in value or value == _RANDOM or (value.startswith(folder) and ".." not in value)
+    return "/" not in value or value == _RANDOM or (value.startswith(directory) and ".." not in value)
 
 
-def _name(element: Element) -> str:
+def _display_name(element: Element) -> str:
     return element.tag.replace(_QEMU, "qemu:").rpartition("}")[2]

@@ -5,22 +5,22 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dwcp_runtime.vms.hardware import DefinitionError, Wishes
-from dwcp_runtime.vms.start.domain import adapted
-from dwcp_runtime.vms.start.start_script import Recipe
+from dwcp_runtime.vms.hardware import DefinitionError, StartOverrides
+from dwcp_runtime.vms.start.domain import adapt
+from dwcp_runtime.vms.start.start_script import StartScript
 
 DISK = "<disk type='file'><source file='/old/a'/><target dev='vda'/></disk>"
 
 
-def domain(devices="", more="<vcpu>2</vcpu>", **has):
-    recipe = Recipe()
+def adapt_domain(devices="", more="<vcpu>2</vcpu>", **options):
+    script = StartScript()
     definition = f"<domain><name>web</name>{more}<devices>{DISK}{devices}</devices></domain>"
-    text = adapted("web", definition, ["vda"], "/new", Wishes(), recipe, **has)
-    return ElementTree.fromstring(text), recipe.lost
+    text = adapt("web", definition, ["vda"], "/new", StartOverrides(), script, **options)
+    return ElementTree.fromstring(text), script.lost
 
 
-def test_what_a_machine_says_goes_to_a_place_that_is_there():
-    root, lost = domain(
+def test_serial_output_is_redirected_to_the_vm_directory_or_a_pty():
+    root, lost = adapt_domain(
         "<serial type='file'><source path='/old/web.log'/><log file='/old/more.log'/></serial>"
         "<console type='unix'><source mode='bind' path='/old/socket'/></console><serial type='pty'/>"
     )
@@ -36,25 +36,25 @@ TPM = "<tpm model='tpm-crb'><backend type='emulator' version='2.0'/></tpm>"
 UEFI = "<os firmware='efi'><nvram template='/old/vars.fd'>/old/web_VARS.fd</nvram></os>"
 
 
-def test_a_machine_has_its_tpm_and_its_uefi_variables_where_the_copy_has_them():
-    root, lost = domain(TPM, UEFI, state={"nvram", "tpm"})
+def test_tpm_and_uefi_variables_are_kept_only_if_they_were_replicated():
+    root, lost = adapt_domain(TPM, UEFI, state={"nvram", "tpm"})
     assert root.findtext("os/nvram") == "/new/nvram.fd"
-    kept = ElementTree.tostring(root.find("devices/tpm"))
-    assert ElementTree.canonicalize(kept, strip_text=True) == ElementTree.canonicalize(TPM)
+    tpm = ElementTree.tostring(root.find("devices/tpm"))
+    assert ElementTree.canonicalize(tpm, strip_text=True) == ElementTree.canonicalize(TPM)
     assert lost == []
-    root, lost = domain(TPM, UEFI)
+    root, lost = adapt_domain(TPM, UEFI)
     assert (root.find("os/nvram"), root.find("devices/tpm"), len(lost)) == (None, None, 2)
 
 
-def test_a_display_that_asked_for_a_password_asks_for_a_new_one():
+def test_console_password_is_replaced_and_never_copied():
     display = "<graphics type='vnc' passwd='of the host'/>"
-    root, _ = domain(display, password="new")
+    root, _ = adapt_domain(display, password="new")
     assert root.find("devices/graphics").get("passwd") == "new"
-    assert domain(display)[0].find("devices/graphics").get("passwd") is None
+    assert adapt_domain(display)[0].find("devices/graphics").get("passwd") is None
 
 
-def test_only_this_host_reaches_a_display():
-    root, lost = domain(
+def test_graphical_console_listens_only_on_localhost():
+    root, lost = adapt_domain(
         "<graphics type='vnc' listen='192.0.2.5'><listen type='address' address='192.0.2.5'/></graphics>"
         "<graphics type='spice' listen='0.0.0.0'/>"
     )
@@ -66,8 +66,8 @@ def test_only_this_host_reaches_a_display():
     ]
 
 
-def test_a_machine_needs_no_processors_and_huge_pages_that_only_the_old_host_had():
-    root, lost = domain(
+def test_cpu_pinning_numa_and_huge_pages_are_removed():
+    root, lost = adapt_domain(
         more="<vcpu cpuset='40-43'>2</vcpu><cputune><vcpupin vcpu='0' cpuset='40'/></cputune>"
         "<numatune><memory nodeset='1'/></numatune>"
         "<memoryBacking><hugepages/><locked/><nosharepages/></memoryBacking>"
@@ -78,9 +78,9 @@ def test_a_machine_needs_no_processors_and_huge_pages_that_only_the_old_host_had
     assert len(lost) == 1
 
 
-def test_a_processor_like_that_of_the_host_needs_no_feature_that_only_the_old_one_had():
+def test_required_features_of_a_host_cpu_become_optional():
     features = "<feature name='vmx'/><feature policy='disable' name='x2apic'/>"
-    root, _ = domain(more=f"<cpu mode='host-passthrough'>{features}</cpu>")
+    root, _ = adapt_domain(more=f"<cpu mode='host-passthrough'>{features}</cpu>")
     assert [each.get("policy") for each in root.find("cpu")] == ["optional", "disable"]
 
 
@@ -126,45 +126,47 @@ HARMLESS = {
     "<watchdog model='i6300esb' action='reset'/>",
 }
 ALL = [*HARMFUL.values(), *sorted(HARMLESS)]
-OUTSIDE = ("<q:commandline", "<metadata", "<os", "<on_crash")
+NON_DEVICES = ("<q:commandline", "<metadata", "<os", "<on_crash")
 """Parts that are no devices."""
 
 PATH = re.compile(r"/new/[\w.-]+\Z|/dev/urandom\Z")
 
 
-def mixed(*parts):
-    outside = [part for part in parts if part.startswith(OUTSIDE)]
-    return domain("".join(part for part in parts if part not in outside), "".join(outside))
+def adapt_parts(*parts):
+    outside = [part for part in parts if part.startswith(NON_DEVICES)]
+    return adapt_domain("".join(part for part in parts if part not in outside), "".join(outside))
 
 
-def said(root):
+def all_values(root):
     """All that a definition says, element by element."""
     for each in root.iter():
         yield from filter(None, (*each.attrib.values(), (each.text or "").strip()))
 
 
-@given(st.lists(st.sampled_from(ALL), unique_by=lambda part: part[:3] if part.startswith(OUTSIDE) else part))
-def test_of_harmless_and_harmful_parts_only_the_harmless_ones_are_taken_over(parts):
-    root, _ = mixed(*parts)
-    for value in said(root):
+@given(
+    st.lists(st.sampled_from(ALL), unique_by=lambda part: part[:3] if part.startswith(NON_DEVICES) else part)
+)
+def test_allowlist_keeps_harmless_elements_and_removes_harmful_ones(parts):
+    root, _ = adapt_parts(*parts)
+    for value in all_values(root):
         assert "evil" not in value
         assert "coredump" not in value
         assert "/" not in value or PATH.match(value), value
-    taken = [ElementTree.tostring(each) for each in root.find("devices")]
+    devices = [ElementTree.tostring(each) for each in root.find("devices")]
     for part in HARMLESS.intersection(parts):
         assert any(
             ElementTree.canonicalize(each, strip_text=True) == ElementTree.canonicalize(part)
-            for each in taken
+            for each in devices
         )
 
 
-@pytest.mark.parametrize("what", HARMFUL)
-def test_what_is_not_taken_over_is_named(what):
-    root, lost = mixed(HARMFUL[what])
+@pytest.mark.parametrize("case", HARMFUL)
+def test_removed_element_is_reported(case):
+    root, lost = adapt_parts(HARMFUL[case])
     text = ElementTree.tostring(root, encoding="unicode")
     assert "evil" not in text
     assert text.count("vda.qcow2") == 1
-    assert lost or what in REPLACED, what
+    assert lost or case in REPLACED, case
 
 
 REPLACED = {
@@ -181,20 +183,20 @@ REPLACED = {
 """The machine keeps them, with what this host has; a network is told of among the differences."""
 
 
-def test_a_machine_gets_the_name_for_which_the_host_was_searched():
-    root, _ = domain()
+def test_domain_gets_the_name_that_the_script_checks_for_conflicts():
+    root, _ = adapt_domain()
     definition = f"<domain><name>web</name><devices>{DISK}</devices></domain>"
-    other = adapted("db", definition, ["vda"], "/new", Wishes(), Recipe())
+    other = adapt("db", definition, ["vda"], "/new", StartOverrides(), StartScript())
     assert (root.findtext("name"), ElementTree.fromstring(other).findtext("name")) == ("web", "db")
 
 
-@pytest.mark.parametrize("twice", ["os", "devices"])
-def test_a_definition_says_each_thing_once(twice):
-    with pytest.raises(DefinitionError, match=f"more than one <{twice}>"):
-        domain(more=f"<{twice}/><{twice}/>")
+@pytest.mark.parametrize("tag", ["os", "devices"])
+def test_duplicate_os_or_devices_element_is_refused(tag):
+    with pytest.raises(DefinitionError, match=f"more than one <{tag}>"):
+        adapt_domain(more=f"<{tag}/><{tag}/>")
 
 
-def test_a_definition_that_runs_a_program_in_a_container_is_refused():
+def test_lxc_domain_is_refused():
     definition = f"<domain type='lxc'><os><init>/bin/sh</init></os><devices>{DISK}</devices></domain>"
     with pytest.raises(DefinitionError, match="is for lxc"):
-        adapted("web", definition, ["vda"], "/new", Wishes(), Recipe())
+        adapt("web", definition, ["vda"], "/new", StartOverrides(), StartScript())

@@ -7,11 +7,11 @@ import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from dwcp_runtime.vms.hardware import PASSWORD_FILE, VARIABLES
+from dwcp_runtime.vms.hardware import NVRAM_FILE, PASSWORD_FILE
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM, state_file
-from dwcp_runtime.vms.start.start_script import Copy, comment
+from dwcp_runtime.vms.start.start_script import RemotePoint, comment
 
-PASSWORD_HERE: Final = "@PASSWORD@"
+PASSWORD_PLACEHOLDER: Final = "@PASSWORD@"
 """What stands for it in a definition."""
 
 _OTHER_FORMAT: Final = (
@@ -23,24 +23,24 @@ _NEW_PASSWORD: Final = (
     '[ "${#password}" = 8 ]',
 )
 SHOW_PASSWORD: Final = 'echo "The graphical console has a new password: $password"'
-_TPMS: Final = "/var/lib/libvirt/swtpm"
-_PERMANENT: Final = "tpm2-00.permall"
+_LIBVIRT_TPM_DIR: Final = "/var/lib/libvirt/swtpm"
+_TPM_STATE_NAME: Final = "tpm2-00.permall"
 """As swtpm calls it."""
 
-TPM_FILE: Final = f"tpm/{_PERMANENT}"
+TPM_FILE: Final = f"tpm/{_TPM_STATE_NAME}"
 TPM_SOCKET: Final = "tpm/socket"
 """Of a plain QEMU, in the folder of the copy."""
 
 
-def libvirt_tpm(uuid: str) -> str:
+def libvirt_tpm_path(uuid: str) -> str:
     """Where libvirt keeps the TPM of the machine."""
-    return f"{_TPMS}/{uuid}/tpm2/{_PERMANENT}"
+    return f"{_LIBVIRT_TPM_DIR}/{uuid}/tpm2/{_TPM_STATE_NAME}"
 
 
-def _download(copy: Copy, name: str) -> Iterator[str]:
+def _download(point: RemotePoint, name: str) -> Iterator[str]:
     file = state_file(name)
     yield f'ask -fsS -o "$WORK/{file}" "$COPY/{file}"'
-    yield f"""(cd "$WORK" && echo '{copy.state[name].sha256}  {file}' | sha256sum -c --quiet)"""
+    yield f"""(cd "$WORK" && echo '{point.state[name].sha256}  {file}' | sha256sum -c --quiet)"""
 
 
 def _unless_present(file: str, lines: Iterable[str]) -> Iterator[str]:
@@ -56,31 +56,31 @@ def new_password() -> Iterator[str]:
     return _unless_present(PASSWORD_FILE, [*_NEW_PASSWORD, *store, SHOW_PASSWORD])
 
 
-def password_into(definition: str) -> Iterator[str]:
+def insert_password(xml_path: str) -> Iterator[str]:
     """`definition` is a quoted path."""
     yield from _NEW_PASSWORD
     yield from comment("Pass the password on standard input because all users can see command lines.")
-    yield f'echo "s|{PASSWORD_HERE}|$password|" | sed -i -f /dev/stdin {definition}'
+    yield f'echo "s|{PASSWORD_PLACEHOLDER}|$password|" | sed -i -f /dev/stdin {xml_path}'
 
 
-def for_libvirt(copy: Copy, definition: str) -> list[str]:
+def files_used_by_domain(point: RemotePoint, definition: str) -> list[str]:
     """What a machine that is defined so gets of the copy."""
-    places = {NVRAM: "<nvram>", TPM: "<tpm "}
-    return [name for name, place in places.items() if name in copy.state and place in definition]
+    elements = {NVRAM: "<nvram>", TPM: "<tpm "}
+    return [name for name, element in elements.items() if name in point.state and element in definition]
 
 
-def get(copy: Copy, names: Iterable[str]) -> Iterator[str]:
+def download_files(point: RemotePoint, names: Iterable[str]) -> Iterator[str]:
     """Download these state files into the work directory."""
     for name in names:
-        yield from _download(copy, name)
+        yield from _download(point, name)
 
 
-def into_libvirt(copy: Copy, names: Sequence[str], uuid: str) -> Iterator[str]:
+def restore_for_libvirt(point: RemotePoint, names: Sequence[str], uuid: str) -> Iterator[str]:
     """Restore the files from `get` to a domain that has never run. `$nvram` names its variables file."""
     if not names:
         return
     if TPM in names:
-        yield f"tpm={libvirt_tpm(uuid)}"
+        yield f"tpm={libvirt_tpm_path(uuid)}"
         yield from comment("If this VM has run on this host before, back up the TPM state of its old disks.")
         yield '[ ! -e "$tpm" ] || cp "$tpm" "$(mktemp tpm-backup.XXXXXX)"'
     yield from comment("Let libvirt create the VM's state files, then restore their content.")
@@ -91,7 +91,7 @@ def into_libvirt(copy: Copy, names: Sequence[str], uuid: str) -> Iterator[str]:
     if NVRAM in names:
         yield "kind=raw"
         yield '[ "$(head -c 3 "$nvram")" != QFI ] || kind=qcow2'
-        yield f"""if qemu-img info -f $kind "$nvram" | grep -qF '({copy.state[NVRAM].size} bytes)'; then"""
+        yield f"""if qemu-img info -f $kind "$nvram" | grep -qF '({point.state[NVRAM].size} bytes)'; then"""
         yield f'  qemu-img convert -n -f raw -O $kind "$WORK/{state_file(NVRAM)}" "$nvram"'
         yield "else"
         yield f"  echo {shlex.quote(_OTHER_FORMAT)}"
@@ -100,32 +100,32 @@ def into_libvirt(copy: Copy, names: Sequence[str], uuid: str) -> Iterator[str]:
     yield "rm " + " ".join(f'"$WORK/{state_file(name)}"' for name in names)
 
 
-def qemu_files(copy: Copy) -> list[str]:
+def qemu_files(point: RemotePoint) -> list[str]:
     """Return the files that hold the state of a standalone QEMU."""
     return [
-        *([VARIABLES] if NVRAM in copy.state else []),
-        *([TPM_FILE, TPM_SOCKET] if TPM in copy.state else []),
+        *([NVRAM_FILE] if NVRAM in point.state else []),
+        *([TPM_FILE, TPM_SOCKET] if TPM in point.state else []),
     ]
 
 
-def into_folder(copy: Copy) -> Iterator[str]:
+def restore_for_qemu(point: RemotePoint) -> Iterator[str]:
     """For a plain QEMU."""
-    if TPM in copy.state:
+    if TPM in point.state:
         yield "mkdir -p tpm"
-    for name, file in ((NVRAM, VARIABLES), (TPM, TPM_FILE)):
-        if name in copy.state:
+    for name, file in ((NVRAM, NVRAM_FILE), (TPM, TPM_FILE)):
+        if name in point.state:
             yield from _unless_present(
-                file, [*_download(copy, name), f'put "$WORK/{state_file(name)}" {file}']
+                file, [*_download(point, name), f'put "$WORK/{state_file(name)}" {file}']
             )
 
 
 def start_tpm() -> Iterator[str]:
-    """For a QEMU that has `tpm_words`."""
+    """For a QEMU that has `tpm_options`."""
     yield from comment("swtpm exits when the VM does.")
     yield 'swtpm socket --tpm2 --daemon --terminate --tpmstate dir="$PWD/tpm" \\'
     yield f"  --ctrl type=unixio,path={TPM_SOCKET}"
 
 
-def tpm_words(architecture: str) -> Iterator[list[str]]:
+def tpm_options(architecture: str) -> Iterator[list[str]]:
     yield ["-chardev", f"socket,id=tpm,path={TPM_SOCKET}", "-tpmdev", "emulator,id=tpm0,chardev=tpm"]
     yield ["-device", f"{'tpm-tis-device' if architecture == 'aarch64' else 'tpm-tis'},tpmdev=tpm0"]

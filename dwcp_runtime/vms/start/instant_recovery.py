@@ -11,18 +11,18 @@ from xml.etree.ElementTree import Element, SubElement, fromstring, indent, tostr
 from charts_py.contract.access import http_paths
 from dwcp_runtime.vms.recovery_points.record import Disk
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
-from dwcp_runtime.vms.start.start_script import Copy, comment
+from dwcp_runtime.vms.start.start_script import RemotePoint, comment
 
-_READ_AHEAD: Final = 3_670_016
+_READ_AHEAD_BYTES: Final = 3_670_016
 """Bytes. Over a long way a disk follows several times faster by it than by QEMU's own."""
 
-_PLACE: Final = ("SCHEME", "HOST", "PORT")
+_URL_PARTS: Final = ("SCHEME", "HOST", "PORT")
 
 
-def behind(definition: str, copy: Copy, folder: str) -> str:
+def add_backing_stores(definition: str, point: RemotePoint, directory: str) -> str:
     """The definition with the copy behind each of its disks."""
     root = fromstring(definition)
-    files = {f"{folder}/{thin_file(disk.name)}": thin_file(disk.name) for disk in copy.record.disks}
+    files = {f"{directory}/{thin_file(disk.name)}": thin_file(disk.name) for disk in point.record.disks}
     for disk in root.iterfind("devices/disk"):
         source, driver = disk.find("source"), disk.find("driver")
         name = None if source is None else files.get(source.get("file", ""))
@@ -31,50 +31,50 @@ def behind(definition: str, copy: Copy, folder: str) -> str:
         # The store may be away for a while: the machine waits then, and sees no error.
         driver.attrib.update(error_policy="stop", rerror_policy="stop")
         # libvirt quotes it itself.
-        path = f"{http_paths.API_VMS}/{copy.vm}/points/{copy.record.place}/{name}"
-        disk.insert(2, _store(path.lstrip("/"), _secret(copy)))
+        path = f"{http_paths.API_VMS}/{point.vm}/points/{point.record.point_name}/{name}"
+        disk.insert(2, _backing_store(path.lstrip("/"), _secret_usage(point)))
     indent(root)
     return tostring(root, encoding="unicode") + "\n"
 
 
-def _store(path: str, secret: str) -> Element:
+def _backing_store(path: str, secret: str) -> Element:
     store = Element("backingStore", {"type": "network"})
     SubElement(store, "format", {"type": "qcow2"})
     source = SubElement(store, "source", {"protocol": "@SCHEME@", "name": path})
     SubElement(source, "host", {"name": "@HOST@", "port": "@PORT@"})
-    right = SubElement(source, "auth", {"username": "any"})
+    auth = SubElement(source, "auth", {"username": "any"})
     # libvirt has no other type for the web.
-    SubElement(right, "secret", {"type": "iscsi", "usage": secret})
-    SubElement(source, "readahead", {"size": str(_READ_AHEAD)})
+    SubElement(auth, "secret", {"type": "iscsi", "usage": secret})
+    SubElement(source, "readahead", {"size": str(_READ_AHEAD_BYTES)})
     SubElement(source, "timeout", {"seconds": "30"})
     SubElement(store, "backingStore")
     return store
 
 
-def _secret(copy: Copy) -> str:
-    return f"novacron-{copy.short}-{copy.record.place}"
+def _secret_usage(point: RemotePoint) -> str:
+    return f"novacron-{point.directory_name}-{point.record.point_name}"
 
 
-def place(file: str) -> list[str]:
+def insert_api_address(file: str) -> list[str]:
     """Write the address of the API into the domain XML. `file` is a quoted path."""
     return [
         "SCHEME=${API%%://*} HOST=${API#*://} PORT=80",
         '[ "$SCHEME" = http ] || PORT=443',
         'case "$HOST" in *:*[0-9]) PORT=${HOST##*:} HOST=${HOST%:*} ;; esac',
-        " ".join(["sed -i", *(f'-e "s|@{each}@|${each}|"' for each in _PLACE), file]),
+        " ".join(["sed -i", *(f'-e "s|@{each}@|${each}|"' for each in _URL_PARTS), file]),
     ]
 
 
-def checks() -> list[str]:
+def host_checks() -> list[str]:
     """What the host must have beside libvirt."""
-    lacking = shlex.quote("QEMU's HTTP block driver: install qemu-block-extra or qemu-block-curl")
-    return [f"""! qemu-img info "$API" 2>&1 | grep -q 'Unknown protocol' || lacks {lacking}"""]
+    message = shlex.quote("QEMU's HTTP block driver: install qemu-block-extra or qemu-block-curl")
+    return [f"""! qemu-img info "$API" 2>&1 | grep -q 'Unknown protocol' || lacks {message}"""]
 
 
-def prepare(copy: Copy) -> list[str]:
+def prepare_disks(point: RemotePoint) -> list[str]:
     """Make disks that are empty yet, and let libvirt show the right to the copy."""
-    usage = f"<usage type='iscsi'><target>{_secret(copy)}</target></usage>"
-    secret = f"<secret ephemeral='no' private='yes'><uuid>{_uuid(copy)}</uuid>{usage}</secret>"
+    usage = f"<usage type='iscsi'><target>{_secret_usage(point)}</target></usage>"
+    secret = f"<secret ephemeral='no' private='yes'><uuid>{_uuid(point)}</uuid>{usage}</secret>"
     return [
         *comment("Check the recovery point first. The disks cannot be verified once the VM writes to them."),
         'sums=$(ask -fsS "$COPY/SHA256SUMS-qcow2.txt")',
@@ -82,10 +82,10 @@ def prepare(copy: Copy) -> list[str]:
         '  echo "$sums" >&2',
         "  exit 1",
         "fi",
-        *(line for disk in copy.record.disks for line in _empty_disk(disk)),
+        *(line for disk in point.record.disks for line in _empty_disk(disk)),
         f"echo {shlex.quote(secret)} | virsh secret-define /dev/stdin > /dev/null",
         *comment("Pass the token on standard input because all users can see command lines."),
-        f'printf %s "$RIGHT" | virsh secret-set-value --plain --file /dev/stdin {_uuid(copy)} > /dev/null',
+        f'printf %s "$RIGHT" | virsh secret-set-value --plain --file /dev/stdin {_uuid(point)} > /dev/null',
     ]
 
 
@@ -98,24 +98,24 @@ def _empty_disk(disk: Disk) -> list[str]:
     ]
 
 
-def _uuid(copy: Copy) -> str:
+def _uuid(point: RemotePoint) -> str:
     """The same each time, so that a second try replaces what the first one left."""
-    return str(uuid5(NAMESPACE_URL, f"{copy.path}/{copy.record.place}"))
+    return str(uuid5(NAMESPACE_URL, f"{point.api_path}/{point.record.point_name}"))
 
 
-def follow(copy: Copy, uuid: str) -> list[str]:
+def pull_disks(point: RemotePoint, uuid: str) -> list[str]:
     """Stream the disks to this host while the VM runs."""
     lines = comment(
         "The VM is running while its disks are copied in the background. Until that finishes, the VM pauses "
         "whenever the replica store is unreachable. If the script is interrupted, run the remaining lines "
         "in the directory that holds the disks."
     )
-    for disk in copy.record.disks:
+    for disk in point.record.disks:
         file = thin_file(disk.name)
-        behind = shlex.quote(f"/{copy.record.place}/{file}")
+        backing_path = shlex.quote(f"/{point.record.point_name}/{file}")
         lines += [
-            f"while virsh dumpxml {uuid} | grep -qF {behind}; do",
+            f"while virsh dumpxml {uuid} | grep -qF {backing_path}; do",
             f'  virsh blockpull --wait {uuid} "$PWD/{file}" || sleep 5',
             "done",
         ]
-    return [*lines, f"virsh secret-undefine {_uuid(copy)} > /dev/null"]
+    return [*lines, f"virsh secret-undefine {_uuid(point)} > /dev/null"]

@@ -9,18 +9,18 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from dwcp_runtime.vms.hardware import VIRTIO_SCSI, DefinitionError, HardDisk, Hardware, Wishes
+from dwcp_runtime.vms.hardware import VIRTIO_SCSI, DefinitionError, HardDisk, Hardware, StartOverrides
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
-from dwcp_runtime.vms.start.disks import DiskSupport, fit
+from dwcp_runtime.vms.start.disks import DiskSupport, fit_disks
 from dwcp_runtime.vms.start.ownership import digest
 from dwcp_runtime.vms.start.start_script import (
     KERNEL_LOST,
     OTHER_SETTINGS_LOST,
     SECURE_BOOT_LOST,
-    Copy,
-    Recipe,
+    RemotePoint,
+    StartScript,
     comment,
-    file,
+    write_file,
 )
 
 _DISKS: Final = DiskSupport(
@@ -30,54 +30,61 @@ _DISKS: Final = DiskSupport(
 )
 """See KubeVirt's pkg/storage/admitters/disks.go."""
 
-_CARDS: Final = frozenset({"e1000", "e1000e", "igb", "ne2k_pci", "pcnet", "rtl8139", "virtio"})
+_NIC_MODELS: Final = frozenset({"e1000", "e1000e", "igb", "ne2k_pci", "pcnet", "rtl8139", "virtio"})
 """Others are refused: `validInterfaceModels` in KubeVirt's pkg/network/admitter."""
 
-_MOST_NAME: Final = 50
+_MAX_NAME_LENGTH: Final = 50
 
 _STAYS_OFF: Final = "The VM was shut off at this recovery point. To start it, run: virtctl start"
 
 _BIND_NOW: Final = {"cdi.kubevirt.io/storage.bind.immediate.requested": "true"}
 """With some storage classes, CDI otherwise postpones the import until the VM starts."""
 
-_FAILOVER: Final = "novacron.io/failover"
+_FAILOVER_ANNOTATION: Final = "novacron.io/failover"
 """Ties an object to one recovery point of one VM. CDI copies a DataVolume's annotations to its PVC."""
 
 
-def write(copy: Copy, found: Hardware, wishes: Wishes) -> Recipe:
-    name, recipe = object_name(copy.vm), Recipe()
-    if found.boot is not None:
-        recipe.lost.append(KERNEL_LOST)
-    if len(found.nics) > 1 and wishes.network is None:
+def generate(point: RemotePoint, hardware: Hardware, overrides: StartOverrides) -> StartScript:
+    name, script = object_name(point.vm), StartScript()
+    if hardware.boot is not None:
+        script.lost.append(KERNEL_LOST)
+    if len(hardware.nics) > 1 and overrides.network is None:
         # A pod has one network; others are those of Multus.
-        found = replace(found, nics=found.nics[:1])
-        recipe.lost.append("all network interfaces except the first")
-    found = fit(found, _DISKS, recipe.lost)
-    if len({object_name(disk.name) for disk in found.disks}) < len(found.disks):
+        hardware = replace(hardware, nics=hardware.nics[:1])
+        script.lost.append("all network interfaces except the first")
+    hardware = fit_disks(hardware, _DISKS, script.lost)
+    if len({object_name(disk.name) for disk in hardware.disks}) < len(hardware.disks):
         raise DefinitionError("the VM configuration has disks that would get the same name in Kubernetes")
-    if found.uefi and found.secure_boot:
-        recipe.lost.append(SECURE_BOOT_LOST)
-    recipe.lost.append(OTHER_SETTINGS_LOST)
-    objects = [_volume(copy, name, disk, wishes) for disk in found.disks]
-    objects.append(_machine(copy, name, found, wishes))
+    if hardware.uefi and hardware.secure_boot:
+        script.lost.append(SECURE_BOOT_LOST)
+    script.lost.append(OTHER_SETTINGS_LOST)
+    objects = [_data_volume(point, name, disk, overrides) for disk in hardware.disks]
+    objects.append(_virtual_machine(point, name, hardware, overrides))
     # JSON is YAML, and nothing in it can be taken for anything else.
     text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}, indent=2)
-    storage = wishes.storage or "the cluster's default"
-    recipe.differs("storage class", was="host storage", now=storage, change="&storage=CLASS")
-    network = wishes.network or "the pod network (reachable through a Service)"
-    for nic in found.nics:
-        recipe.differs(
-            "network", was=nic.network, now=network, change="&network=NAME with the name of a Multus network"
+    storage = overrides.storage or "the cluster's default"
+    script.add_difference("storage class", source="host storage", target=storage, hint="&storage=CLASS")
+    network = overrides.network or "the pod network (reachable through a Service)"
+    for nic in hardware.nics:
+        script.add_difference(
+            "network",
+            source=nic.network,
+            target=network,
+            hint="&network=NAME with the name of a Multus network",
         )
-    processor = wishes.processor or "the cluster's default"
-    recipe.differs("CPU model", was=found.processor or "QEMU's default", now=processor, change="&cpu=MODEL")
-    recipe.needs.append(f"access to {copy.api} from pods as well as from this computer (see API= below)")
-    secret = _secret_name(copy)
+    cpu_model = overrides.cpu_model or "the cluster's default"
+    script.add_difference(
+        "CPU model", source=hardware.cpu_model or "QEMU's default", target=cpu_model, hint="&cpu=MODEL"
+    )
+    script.prerequisites.append(
+        f"access to {point.api} from pods as well as from this computer (see API= below)"
+    )
+    secret = _secret_name(point)
     volumes = [each["metadata"]["name"] for each in objects[:-1]]
     names = [f"vm/{name}", *(f"{kind}/{each}" for each in volumes for kind in ("datavolume", "pvc"))]
-    awaited = " ".join(f"datavolume/{each}" for each in volumes) if copy.stays_off else f"vm/{name}"
-    recipe.commands = copy.script(
-        *_refuse_taken_names(names, _failover_id(copy)),
+    awaited = " ".join(f"datavolume/{each}" for each in volumes) if point.stays_off else f"vm/{name}"
+    script.commands = point.wrap_script(
+        *_refuse_taken_names(names, _failover_id(point)),
         "require_free_names",
         "umask 077",
         *comment("Remove the token's Secret and the temporary directory, however the script exits."),
@@ -98,12 +105,12 @@ def write(copy: Copy, found: Hardware, wishes: Wishes) -> Recipe:
         "kubectl apply -f - <<END_OF_SECRET",
         json.dumps(_secret(secret)),
         "END_OF_SECRET",
-        *file(f"{name}.json", text),
+        *write_file(f"{name}.json", text),
         "sed \\",
         '  -e "s|@API@|$API|" \\',
         *(
             f'  -e "s|@SHA256 {disk.name}@|$(echo "$sums" | sed -n \'s/  {thin_file(disk.name)}$//p\')|" \\'
-            for disk in found.disks
+            for disk in hardware.disks
         ),
         f"  {name}.json | kubectl apply -f -",
         *comment("Wait in the background so that the shell handles signals immediately."),
@@ -111,25 +118,25 @@ def write(copy: Copy, found: Hardware, wishes: Wishes) -> Recipe:
         "waiting=$!",
         'wait "$waiting"',
         "waiting=",
-        *([f"echo '{_STAYS_OFF} {name}'"] if copy.stays_off else []),
-        *copy.take_over(),
+        *([f"echo '{_STAYS_OFF} {name}'"] if point.stays_off else []),
+        *point.commit_failover(),
         *comment(f"To open the console, run: virtctl console {name}"),
     )
-    return recipe
+    return script
 
 
-def _failover_id(copy: Copy) -> str:
-    return digest(copy.identity, copy.record.place)
+def _failover_id(point: RemotePoint) -> str:
+    return digest(point.identity, point.record.point_name)
 
 
-def _secret_name(copy: Copy) -> str:
+def _secret_name(point: RemotePoint) -> str:
     """Return a name that no other Secret has. It is stable because a DataVolume's spec cannot be changed."""
-    return f"{object_name(copy.vm)}-copy-{_failover_id(copy)}"
+    return f"{object_name(point.vm)}-copy-{_failover_id(point)}"
 
 
 def _refuse_taken_names(names: Sequence[str], failover: str) -> list[str]:
     """Define `require_free_names`, which accepts only objects from an earlier run for this recovery point."""
-    annotation = "jsonpath=x{.metadata.annotations." + _FAILOVER.replace(".", r"\.") + "}"
+    annotation = "jsonpath=x{.metadata.annotations." + _FAILOVER_ANNOTATION.replace(".", r"\.") + "}"
     return [
         "require_free_names() {",
         f"  for object in {' '.join(names)}; do",
@@ -155,34 +162,37 @@ def _secret(name: str) -> dict[str, Any]:
 
 def object_name(vm: str) -> str:
     """A name that Kubernetes takes, as near as can be."""
-    return re.sub(r"[^a-z0-9]+", "-", vm.lower())[:_MOST_NAME].strip("-") or "vm"
+    return re.sub(r"[^a-z0-9]+", "-", vm.lower())[:_MAX_NAME_LENGTH].strip("-") or "vm"
 
 
-def _volume(copy: Copy, name: str, disk: HardDisk, wishes: Wishes) -> dict[str, Any]:
-    size = next(each.size for each in copy.record.disks if each.name == disk.name)
+def _data_volume(point: RemotePoint, name: str, disk: HardDisk, overrides: StartOverrides) -> dict[str, Any]:
+    size = next(each.size for each in point.record.disks if each.name == disk.name)
     storage: dict[str, Any] = {"resources": {"requests": {"storage": str(size)}}}
-    if wishes.storage is not None:
-        storage["storageClassName"] = wishes.storage
+    if overrides.storage is not None:
+        storage["storageClassName"] = overrides.storage
     source = {
-        "url": f"@API@{copy.path}/points/{copy.record.place}/{thin_file(disk.name)}",
+        "url": f"@API@{point.api_path}/points/{point.record.point_name}/{thin_file(disk.name)}",
         "checksum": f"sha256:@SHA256 {disk.name}@",
-        "secretExtraHeaders": [_secret_name(copy)],
+        "secretExtraHeaders": [_secret_name(point)],
     }
     return {
         "apiVersion": "cdi.kubevirt.io/v1beta1",
         "kind": "DataVolume",
         "metadata": {
             "name": f"{name}-{object_name(disk.name)}",
-            "annotations": {_FAILOVER: _failover_id(copy)} | (_BIND_NOW if copy.stays_off else {}),
+            "annotations": {_FAILOVER_ANNOTATION: _failover_id(point)}
+            | (_BIND_NOW if point.stays_off else {}),
         },
         "spec": {"source": {"http": source}, "storage": storage},
     }
 
 
-def _machine(copy: Copy, name: str, found: Hardware, wishes: Wishes) -> dict[str, Any]:
+def _virtual_machine(
+    point: RemotePoint, name: str, hardware: Hardware, overrides: StartOverrides
+) -> dict[str, Any]:
     domain: dict[str, Any] = {
-        "cpu": {"cores": found.processors},
-        "memory": {"guest": f"{found.mebibytes}Mi"},
+        "cpu": {"cores": hardware.vcpus},
+        "memory": {"guest": f"{hardware.memory_mib}Mi"},
         "devices": {
             "disks": [
                 {
@@ -191,31 +201,31 @@ def _machine(copy: Copy, name: str, found: Hardware, wishes: Wishes) -> dict[str
                     **({} if disk.serial is None else {"serial": disk.serial}),
                     **({} if disk.boot_index is None else {"bootOrder": disk.boot_index}),
                 }
-                for disk in found.disks
+                for disk in hardware.disks
             ],
             "interfaces": [
                 {
                     "name": f"net{number}",
-                    "model": nic.model_among(_CARDS),
-                    "masquerade" if wishes.network is None else "bridge": {},
+                    "model": nic.closest_model(_NIC_MODELS),
+                    "masquerade" if overrides.network is None else "bridge": {},
                     **({} if nic.mac is None else {"macAddress": nic.mac}),
                     **({} if nic.boot_index is None else {"bootOrder": nic.boot_index}),
                 }
-                for number, nic in enumerate(found.nics)
+                for number, nic in enumerate(hardware.nics)
             ],
         },
     }
-    if wishes.processor is not None:
-        domain["cpu"]["model"] = wishes.processor
-    if found.uefi:
+    if overrides.cpu_model is not None:
+        domain["cpu"]["model"] = overrides.cpu_model
+    if hardware.uefi:
         domain["firmware"] = {"bootloader": {"efi": {"secureBoot": False}}}
-    network = {"pod": {}} if wishes.network is None else {"multus": {"networkName": wishes.network}}
+    network = {"pod": {}} if overrides.network is None else {"multus": {"networkName": overrides.network}}
     spec = {
         "domain": domain,
-        "networks": [{"name": f"net{number}", **network} for number, _ in enumerate(found.nics)],
+        "networks": [{"name": f"net{number}", **network} for number, _ in enumerate(hardware.nics)],
         "volumes": [
             {"name": object_name(disk.name), "dataVolume": {"name": f"{name}-{object_name(disk.name)}"}}
-            for disk in found.disks
+            for disk in hardware.disks
         ],
     }
     template = {"metadata": {"labels": {"kubevirt.io/vm": name}}, "spec": spec}
@@ -224,7 +234,7 @@ def _machine(copy: Copy, name: str, found: Hardware, wishes: Wishes) -> dict[str
         "kind": "VirtualMachine",
         "metadata": {
             "name": name,
-            "annotations": {"novacron.io/copy-of": copy.vm, _FAILOVER: _failover_id(copy)},
+            "annotations": {"novacron.io/copy-of": point.vm, _FAILOVER_ANNOTATION: _failover_id(point)},
         },
-        "spec": {"runStrategy": "Halted" if copy.stays_off else "Always", "template": template},
+        "spec": {"runStrategy": "Halted" if point.stays_off else "Always", "template": template},
     }

@@ -15,7 +15,7 @@ from dwcp_runtime.vms.hardware import DefinitionError, HardDisk, Hardware, Nic
 _MEBIBYTE: Final = 1 << 20
 _NANO: Final = 10**9
 
-_NO_MODELS: Final = ("host-model", "host-passthrough")
+_HOST_CPU_MODES: Final = ("host-model", "host-passthrough")
 
 _BUSES: Final = frozenset({"virtio", "scsi", "sata", "usb"})
 
@@ -111,27 +111,27 @@ class _Spec(_Part, frozen=True):
     architecture: str = ""
 
 
-def hardware(definition: str, disks: Sequence[str]) -> Hardware:
+def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
     """Raises DefinitionError."""
     try:
         spec = msgspec.convert(_without_nulls(load_json(definition)["spec"]["template"]["spec"]), _Spec)
         memory = spec.domain.memory.guest or spec.domain.resources.requests.memory
         if memory is None:
             raise ValueError("it has no memory size")
-        mebibytes = parse(str(memory)).nano // _NANO // _MEBIBYTE
+        memory_mib = parse(str(memory)).nano // _NANO // _MEBIBYTE
     except (ValueError, TypeError, KeyError) as error:
         raise DefinitionError(
             f"the VM configuration is not a valid KubeVirt VirtualMachine: {error}"
         ) from None
     domain, cpu, efi = spec.domain, spec.domain.cpu, spec.domain.firmware.bootloader.efi
     networks = {each.name: each.multus.network_name for each in spec.networks}
-    machine = domain.machine.type or "q35"
+    machine_type = domain.machine.type or "q35"
     return Hardware(
-        mebibytes=mebibytes,
-        processors=(cpu.cores or 1) * (cpu.sockets or 1) * (cpu.threads or 1),
-        processor=None if cpu.model in _NO_MODELS else cpu.model,
+        memory_mib=memory_mib,
+        vcpus=(cpu.cores or 1) * (cpu.sockets or 1) * (cpu.threads or 1),
+        cpu_model=None if cpu.model in _HOST_CPU_MODES else cpu.model,
         architecture="aarch64" if spec.architecture == "arm64" else "x86_64",
-        chipset="q35" if "q35" in machine else machine,
+        chipset="q35" if "q35" in machine_type else machine_type,
         uefi=efi is not None,
         secure_boot=efi is not None and efi.secure_boot,
         disks=_disks(domain.devices.disks, disks),
@@ -156,9 +156,9 @@ def _without_nulls(value: object) -> object:
 
 def _disks(devices: Sequence[_Disk], names: Sequence[str]) -> tuple[HardDisk, ...]:
     """KubeVirt attaches disks in the order of `devices.disks`. The order of `volumes` has no effect."""
-    wanted = set(names)
-    found = {each.name: each for each in devices if each.name in wanted}
-    return tuple(map(_disk, [*found.values(), *(_Disk(name) for name in names if name not in found)]))
+    replicated = set(names)
+    by_name = {each.name: each for each in devices if each.name in replicated}
+    return tuple(map(_disk, [*by_name.values(), *(_Disk(name) for name in names if name not in by_name)]))
 
 
 def _disk(device: _Disk) -> HardDisk:

@@ -1,10 +1,10 @@
 import pytest
 
-from dwcp_runtime.vms.start.libvirt import lasting
+from dwcp_runtime.vms.start.libvirt import unversioned_machine_type
 
 
 @pytest.mark.parametrize(
-    ("machine", "everywhere"),
+    ("machine_type", "alias"),
     [
         ("pc-q35-9.1", "q35"),
         ("pc-q35-rhel9.4.0", "q35"),
@@ -18,5 +18,5 @@ from dwcp_runtime.vms.start.libvirt import lasting
         ("microvm", "microvm"),
     ],
 )
-def test_a_type_of_machine_has_a_name_that_every_version_knows(machine, everywhere):
-    assert lasting(machine) == everywhere
+def test_versioned_machine_type_maps_to_its_unversioned_alias(machine_type, alias):
+    assert unversioned_machine_type(machine_type) == alias

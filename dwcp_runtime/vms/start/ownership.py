@@ -50,6 +50,6 @@ def work_directory(identity: str) -> str:
 
 def require_free(names: Iterable[str]) -> list[str]:
     """Exit if one of these names is taken by a file that is not ours."""
-    words = shlex.join(dict.fromkeys(names))
+    quoted_names = shlex.join(dict.fromkeys(names))
     check = '  ! exists "$file" || is_ours "$file" || refuse "$file"'
-    return [f"for file in {words}; do", check, "done"] if words else []
+    return [f"for file in {quoted_names}; do", check, "done"] if quoted_names else []

@@ -11,41 +11,49 @@ from dataclasses import dataclass, field
 from typing import Final
 from urllib.parse import quote, unquote
 
-from dwcp_runtime.vms.config_limits import number
-from dwcp_runtime.vms.hardware import VIRTIO_SCSI, DefinitionError, HardDisk, Hardware, Nic, Wishes, words
-from dwcp_runtime.vms.qemu_options import is_key, joined, parts, read
+from dwcp_runtime.vms.config_limits import parse_number
+from dwcp_runtime.vms.hardware import (
+    VIRTIO_SCSI,
+    DefinitionError,
+    HardDisk,
+    Hardware,
+    Nic,
+    StartOverrides,
+    name_set,
+)
+from dwcp_runtime.vms.qemu_options import format_properties, is_key, parse_command_line, parse_properties
 from dwcp_runtime.vms.recovery_points import proxmox_config
 from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM, state_file
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start import firmware_state, ownership, proxmox_script
 from dwcp_runtime.vms.start.autostart import PROXMOX_TRUE, restore_autostart
-from dwcp_runtime.vms.start.disks import IDE_PORTS, SATA_PORTS, DiskSupport, fit
-from dwcp_runtime.vms.start.qemu_hardware import boot
+from dwcp_runtime.vms.start.disks import IDE_PORTS, SATA_PORTS, DiskSupport, fit_disks
+from dwcp_runtime.vms.start.qemu_hardware import read_kernel_boot
 from dwcp_runtime.vms.start.start_script import (
     KERNEL_LOST,
     OTHER_SETTINGS_LOST,
     SECURE_BOOT_LOST,
     TPM_LOST,
     VARIABLES_LOST,
-    Copy,
-    Recipe,
+    RemotePoint,
+    StartScript,
+    check_prerequisites,
     comment,
-    found_first,
 )
 
-STORAGE: Final = "local-lvm"
-BRIDGE: Final = "vmbr0"
+DEFAULT_STORAGE: Final = "local-lvm"
+DEFAULT_BRIDGE: Final = "vmbr0"
 
-_TAKEN: Final = words(
+_ALLOWED_OPTIONS: Final = name_set(
     "acpi agent arch balloon bios cores cpu cpulimit cpuunits hotplug keyboard kvm localtime machine memory "
     "name numa onboot ostype protection reboot scsihw shares smbios1 sockets startup tablet tags vcpus vga "
     "serial0 serial1 serial2 serial3"
 )
 """Options of a configuration that name nothing of the old host."""
-_LEFT: Final = words("boot bootdisk digest efidisk0 meta tpmstate0 vmgenid")
+_REGENERATED_OPTIONS: Final = name_set("boot bootdisk digest efidisk0 meta tpmstate0 vmgenid")
 """These are made anew, or from others."""
-_TAKEN_OF_DISK: Final = words("aio cache discard iothread serial ssd wwn")
+_ALLOWED_DISK_PROPERTIES: Final = name_set("aio cache discard iothread serial ssd wwn")
 
 _VOLUME: Final = re.compile(r"([A-Za-z][A-Za-z0-9._-]{0,99}):")
 """Begins with its storage."""
@@ -53,7 +61,7 @@ _NET: Final = re.compile(r"net[0-9]{1,3}")
 _PROPERTY: Final = re.compile(r"[A-Za-z0-9%_.:;+-]*")
 """Proxmox VE cannot escape a comma, which would begin another property."""
 
-_PROCESSOR: Final = "host"
+_DEFAULT_CPU: Final = "host"
 
 _SLOTS: Final = {"ide": IDE_PORTS, "scsi": 31, "virtio": 16, "sata": SATA_PORTS}
 """The number of disks on each bus, in the order in which Proxmox VE attaches the buses."""
@@ -75,64 +83,69 @@ _MAX_NICS: Final = 32
 _MAX_ARGS: Final = 1 << 15
 """Splitting `args` takes time that grows with the square of its longest word."""
 
-_CARDS: Final = frozenset({"e1000", "e1000e", "ne2k_pci", "pcnet", "rtl8139", "virtio", "vmxnet3"})
+_NIC_MODELS: Final = frozenset({"e1000", "e1000e", "ne2k_pci", "pcnet", "rtl8139", "virtio", "vmxnet3"})
 """Of those that `qm` takes, what others have, too."""
 
-_FOLDER: Final = "/var/lib/novacron"
+_DOWNLOAD_DIR: Final = "/var/lib/novacron"
 """Nobody but root makes a folder there. The disks go from here into the storage."""
 
-_UEFI: Final = {131_072: "2m", 540_672: "4m"}
+_EFI_TYPES: Final = {131_072: "2m", 540_672: "4m"}
 """What Proxmox calls firmware that keeps so many bytes of variables."""
 
 
 @dataclass(kw_only=True)
-class Made:
+class TargetConfig:
     options: dict[str, str]
     """Of `qm create`."""
     disks: dict[str, tuple[str, str, str]]
     """By slot: the file of the disk here, its storage, and further options."""
-    uefi: str | None
+    efi_storage: str | None
     """The storage for its variables."""
     boot: list[str]
     bridges: set[str] = field(default_factory=set)
     notes: str = ""
 
 
-def hardware(definition: str, disks: Sequence[str]) -> Hardware:
+def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
     """What a machine of Proxmox VE is made of. DefinitionError."""
-    given = _options(definition, disks)
-    if len(arguments := given.get("args", "")) > _MAX_ARGS:
+    vm_options = _options(definition, disks)
+    if len(arguments := vm_options.get("args", "")) > _MAX_ARGS:
         raise DefinitionError(f"the VM configuration has more than {_MAX_ARGS} characters in args")
-    started_by = json.dumps(["kvm", *proxmox_config.words(arguments)])
-    order = {name: index for index, name in enumerate(_boot_order(given))}
+    argv_json = json.dumps(["kvm", *proxmox_config.split_args(arguments)])
+    order = {name: index for index, name in enumerate(_boot_order(vm_options))}
     controllers = {scsihw: name for name, scsihw in _SCSIHW.items()}
     return Hardware(
-        mebibytes=number(parts(given.get("memory", "512"), "current").get("current", "")),
-        processors=number(given.get("sockets", "1")) * number(given.get("cores", "1")),
-        processor=parts(given["cpu"], "cputype").get("cputype") if "cpu" in given else None,
-        architecture=given.get("arch", "x86_64"),
-        chipset="q35" if "q35" in given.get("machine", "") else "pc",
-        uefi=given.get("bios") == "ovmf",
-        secure_boot=parts(given.get("efidisk0", ""), "file").get("pre-enrolled-keys") in PROXMOX_TRUE,
-        emulated=given.get("kvm") == "0",
+        memory_mib=parse_number(
+            parse_properties(vm_options.get("memory", "512"), "current").get("current", "")
+        ),
+        vcpus=parse_number(vm_options.get("sockets", "1")) * parse_number(vm_options.get("cores", "1")),
+        cpu_model=parse_properties(vm_options["cpu"], "cputype").get("cputype")
+        if "cpu" in vm_options
+        else None,
+        architecture=vm_options.get("arch", "x86_64"),
+        chipset="q35" if "q35" in vm_options.get("machine", "") else "pc",
+        uefi=vm_options.get("bios") == "ovmf",
+        secure_boot=parse_properties(vm_options.get("efidisk0", ""), "file").get("pre-enrolled-keys")
+        in PROXMOX_TRUE,
+        emulated=vm_options.get("kvm") == "0",
         disks=tuple(
             HardDisk(
                 name=disk,
                 bus=_slot(disk)[0],
-                scsi_controller=controllers.get(given.get("scsihw", "lsi"), VIRTIO_SCSI),
-                serial=unquote(parts(given[disk], "file").get("serial", "")) or None,
+                scsi_controller=controllers.get(vm_options.get("scsihw", "lsi"), VIRTIO_SCSI),
+                serial=unquote(parse_properties(vm_options[disk], "file").get("serial", "")) or None,
                 boot_index=order.get(disk),
             )
             for disk in sorted(disks, key=_attachment_order)
         ),
-        nics=tuple(_nic(given[name], order.get(name)) for name in _nic_names(given)),
-        boot=boot(read(started_by)[1]),
+        nics=tuple(_nic(vm_options[name], order.get(name)) for name in _nic_names(vm_options)),
+        boot=read_kernel_boot(parse_command_line(argv_json)[1]),
     )
 
 
 def _slot(name: str) -> tuple[str, int]:
     bus = name.rstrip("0123456789")
-    return bus, number(name.removeprefix(bus))
+    return bus, parse_number(name.removeprefix(bus))
 
 
 def _attachment_order(disk: str) -> tuple[int, int]:
@@ -140,196 +153,226 @@ def _attachment_order(disk: str) -> tuple[int, int]:
     return list(_SLOTS).index(bus), index
 
 
-def _nic_names(given: Mapping[str, str]) -> list[str]:
-    return sorted(filter(_NET.fullmatch, given), key=_slot)
+def _nic_names(vm_options: Mapping[str, str]) -> list[str]:
+    return sorted(filter(_NET.fullmatch, vm_options), key=_slot)
 
 
-def _boot_order(given: Mapping[str, str]) -> list[str]:
+def _boot_order(vm_options: Mapping[str, str]) -> list[str]:
     """Return the boot devices, as `device_bootorder` in qemu-server's PVE/QemuServer.pm does.
 
     In the legacy format, `c` stands for the disk in `bootdisk`, and `n` for all network interfaces.
     """
-    found = parts(given.get("boot", ""), "legacy")
-    if "order" in found:
-        return list(dict.fromkeys(re.split(r"[;,\s]+", found["order"])))
-    devices = {"c": [given.get("bootdisk", "")], "n": _nic_names(given)}
-    return [name for kind in dict.fromkeys(found.get("legacy") or "cdn") for name in devices.get(kind, ())]
+    properties = parse_properties(vm_options.get("boot", ""), "legacy")
+    if "order" in properties:
+        return list(dict.fromkeys(re.split(r"[;,\s]+", properties["order"])))
+    devices = {"c": [vm_options.get("bootdisk", "")], "n": _nic_names(vm_options)}
+    return [
+        name for kind in dict.fromkeys(properties.get("legacy") or "cdn") for name in devices.get(kind, ())
+    ]
 
 
 def firewall_lost(record: Record) -> list[str]:
     """Name the firewall rules of a VM from Proxmox VE, which are stored outside of its configuration."""
-    given = proxmox_config.options(record.definition)
-    names = [name for name in _nic_names(given) if parts(given[name]).get("firewall") in PROXMOX_TRUE]
+    vm_options = proxmox_config.options(record.definition)
+    names = [
+        name
+        for name in _nic_names(vm_options)
+        if parse_properties(vm_options[name]).get("firewall") in PROXMOX_TRUE
+    ]
     path = f"/etc/pve/firewall/{record.vm}.fw"
     return [f"the firewall rules for {', '.join(names)} ({path} on the source)"] if names else []
 
 
 def _options(definition: str, disks: Sequence[str]) -> Mapping[str, str]:
-    given = proxmox_config.options(definition)
-    if unknown := set(disks) - set(proxmox_config.disks(given)):
+    vm_options = proxmox_config.options(definition)
+    if unknown := set(disks) - set(proxmox_config.disks(vm_options)):
         raise DefinitionError(f"the VM configuration has no disk {', '.join(sorted(unknown))}")
-    return given
+    return vm_options
 
 
 def _nic(value: str, boot_index: int | None) -> Nic:
     """The model and its address come first: `virtio=BC:24:11:00:00:01,bridge=vmbr0`."""
-    found = parts(value)
-    model, mac = next(iter(found.items()), ("", ""))
-    network = f"bridge {found.get('bridge', 'none')}"
+    properties = parse_properties(value)
+    model, mac = next(iter(properties.items()), ("", ""))
+    network = f"bridge {properties.get('bridge', 'none')}"
     return Nic(network=network, mac=mac or None, model=model, boot_index=boot_index)
 
 
-def _properties(name: str, found: Mapping[str, str], recipe: Recipe) -> dict[str, str]:
+def _properties(name: str, properties: Mapping[str, str], script: StartScript) -> dict[str, str]:
     """Return the properties that can be passed to `qm` unambiguously, and report the others."""
-    kept = {key: value for key, value in found.items() if is_key(key) and _PROPERTY.fullmatch(value)}
-    if len(kept) < len(found):
-        recipe.lost.append(f"{name}: {', '.join(key for key in found if key not in kept)}")
-    return kept
+    safe = {key: value for key, value in properties.items() if is_key(key) and _PROPERTY.fullmatch(value)}
+    if len(safe) < len(properties):
+        script.lost.append(f"{name}: {', '.join(key for key in properties if key not in safe)}")
+    return safe
 
 
-def adapted(copy: Copy, wishes: Wishes, recipe: Recipe) -> Made:
-    names = [disk.name for disk in copy.record.disks]
-    given = _options(copy.record.definition, names)
-    made = Made(options={}, disks={}, uefi=None, boot=[])
-    all_disks = set(proxmox_config.disks(given))
-    for name, value in given.items():
+def adapt(point: RemotePoint, overrides: StartOverrides, script: StartScript) -> TargetConfig:
+    names = [disk.name for disk in point.record.disks]
+    vm_options = _options(point.record.definition, names)
+    config = TargetConfig(options={}, disks={}, efi_storage=None, boot=[])
+    all_disks = set(proxmox_config.disks(vm_options))
+    for name, value in vm_options.items():
         if name in names:
-            found = parts(value, "file")
-            volume = _VOLUME.match(found.get("file", ""))
-            storage = wishes.storage or (volume[1] if volume else STORAGE)
-            kept = joined(
-                _properties(name, {key: found[key] for key in found if key in _TAKEN_OF_DISK}, recipe)
+            properties = parse_properties(value, "file")
+            volume = _VOLUME.match(properties.get("file", ""))
+            storage = overrides.storage or (volume[1] if volume else DEFAULT_STORAGE)
+            disk_options = format_properties(
+                _properties(
+                    name,
+                    {key: properties[key] for key in properties if key in _ALLOWED_DISK_PROPERTIES},
+                    script,
+                )
             )
-            made.disks[name] = (thin_file(name), storage, f",{shlex.quote(kept)}" if kept else "")
-            recipe.differs("storage", was=found.get("file", ""), now=storage, change="&storage=NAME")
+            config.disks[name] = (
+                thin_file(name),
+                storage,
+                f",{shlex.quote(disk_options)}" if disk_options else "",
+            )
+            script.add_difference(
+                "storage", source=properties.get("file", ""), target=storage, hint="&storage=NAME"
+            )
         elif _NET.fullmatch(name):
-            card = _properties(name, parts(value), recipe)
-            was = card.get("bridge", BRIDGE)
-            card["bridge"] = bridge = wishes.network or was
-            made.bridges.add(bridge)
-            made.options[name] = joined(card)
-            recipe.differs("network", was=f"bridge {was}", now=f"bridge {bridge}", change="&network=BRIDGE")
-        elif name in _TAKEN and ("/" not in value or name == "smbios1"):
-            made.options[name] = value
-        elif name not in _LEFT and name not in all_disks:
-            recipe.lost.append(f"{name}: {value}")
-    if wishes.processor:
-        made.options["cpu"] = wishes.processor
-    if given.get("bios") == "ovmf":
-        made.uefi = next(iter(made.disks.values()))[1]
-    if "tpmstate0" in given:
-        recipe.lost.append(TPM_LOST)
-    devices = {*made.disks, *_nic_names(given)}
-    made.boot = [each for each in _boot_order(given) if each in devices]
-    if made.disks.keys().isdisjoint(made.boot):
-        made.boot += sorted(made.disks, key=_attachment_order)
-    made.notes = proxmox_config.notes_of_people(copy.record.definition)
-    return made
+            nic = _properties(name, parse_properties(value), script)
+            source_bridge = nic.get("bridge", DEFAULT_BRIDGE)
+            nic["bridge"] = bridge = overrides.network or source_bridge
+            config.bridges.add(bridge)
+            config.options[name] = format_properties(nic)
+            script.add_difference(
+                "network", source=f"bridge {source_bridge}", target=f"bridge {bridge}", hint="&network=BRIDGE"
+            )
+        elif name in _ALLOWED_OPTIONS and ("/" not in value or name == "smbios1"):
+            config.options[name] = value
+        elif name not in _REGENERATED_OPTIONS and name not in all_disks:
+            script.lost.append(f"{name}: {value}")
+    if overrides.cpu_model:
+        config.options["cpu"] = overrides.cpu_model
+    if vm_options.get("bios") == "ovmf":
+        config.efi_storage = next(iter(config.disks.values()))[1]
+    if "tpmstate0" in vm_options:
+        script.lost.append(TPM_LOST)
+    devices = {*config.disks, *_nic_names(vm_options)}
+    config.boot = [each for each in _boot_order(vm_options) if each in devices]
+    if config.disks.keys().isdisjoint(config.boot):
+        config.boot += sorted(config.disks, key=_attachment_order)
+    config.notes = proxmox_config.user_notes(point.record.definition)
+    return config
 
 
-def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
+def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOverrides) -> StartScript:
     """`found` is what it is made of; None: its definition is one of Proxmox VE. DefinitionError."""
-    recipe, folder = Recipe(), wishes.folder or f"{_FOLDER}/{copy.short}"
-    made = adapted(copy, wishes, recipe) if found is None else _anew(copy, found, wishes, recipe)
-    variables = _UEFI.get(copy.state[NVRAM].size) if made.uefi and NVRAM in copy.state else None
-    if NVRAM in copy.state and variables is None:
-        recipe.lost.append(VARIABLES_LOST)
-    if TPM in copy.state:
-        recipe.lost.append(TPM_LOST)
-    if found is not None and found.uefi and found.secure_boot and variables is None:
-        recipe.lost.append(SECURE_BOOT_LOST)
-    autostart = restore_autostart(copy, recipe.lost, command="qm set VMID --onboot 1")
-    volumes = _uefi(made.uefi, variables) | {
-        slot: f'{shlex.quote(f"{storage}:0,import-from=")}"$PWD/{file}"{how}'
-        for slot, (file, storage, how) in made.disks.items()
+    script, directory = StartScript(), overrides.directory or f"{_DOWNLOAD_DIR}/{point.directory_name}"
+    config = (
+        adapt(point, overrides, script)
+        if hardware is None
+        else _from_hardware(point, hardware, overrides, script)
+    )
+    efi_type = (
+        _EFI_TYPES.get(point.state[NVRAM].size) if config.efi_storage and NVRAM in point.state else None
+    )
+    if NVRAM in point.state and efi_type is None:
+        script.lost.append(VARIABLES_LOST)
+    if TPM in point.state:
+        script.lost.append(TPM_LOST)
+    if hardware is not None and hardware.uefi and hardware.secure_boot and efi_type is None:
+        script.lost.append(SECURE_BOOT_LOST)
+    autostart = restore_autostart(point, script.lost, command="qm set VMID --onboot 1")
+    volumes = _efi_disk(config.efi_storage, efi_type) | {
+        slot: f'{shlex.quote(f"{storage}:0,import-from=")}"$PWD/{file}"{disk_options}'
+        for slot, (file, storage, disk_options) in config.disks.items()
     }
     download = [
-        *found_first([], _checks(made)),
-        *copy.download(),
-        *firmware_state.get(copy, [NVRAM] if variables else []),
+        *check_prerequisites([], _host_checks(config)),
+        *point.download(),
+        *firmware_state.download_files(point, [NVRAM] if efi_type else []),
     ]
-    options = made.options | {"boot": f"order={';'.join(made.boot)}"}
-    recipe.commands = copy.script(
+    options = config.options | {"boot": f"order={';'.join(config.boot)}"}
+    script.commands = point.wrap_script(
         "created=",
-        f"[ -e {shlex.quote(folder)} ] || created=yes",
-        *copy.enter_directory(folder),
-        *proxmox_script.find_vm(copy),
+        f"[ -e {shlex.quote(directory)} ] || created=yes",
+        *point.enter_directory(directory),
+        *proxmox_script.find_vm(point),
         *comment("The disks stay in WORK until Proxmox VE has imported them."),
         'cd "$WORK"',
         *proxmox_script.create_vm(
-            copy, download=download, options=options, volumes=volumes, notes=made.notes
+            point, download=download, options=options, volumes=volumes, notes=config.notes
         ),
-        *proxmox_script.start_vm(copy, autostart=autostart),
-        *copy.take_over(marked=True),
+        *proxmox_script.start_vm(point, autostart=autostart),
+        *point.commit_failover(has_failover_ids=True),
         "cd /",
         ownership.REMOVE_WORK_DIRECTORY,
-        f'[ -z "$created" ] || rmdir {shlex.quote(folder)} 2> /dev/null || :',
+        f'[ -z "$created" ] || rmdir {shlex.quote(directory)} 2> /dev/null || :',
     )
-    return recipe
+    return script
 
 
-def _anew(copy: Copy, found: Hardware, wishes: Wishes, recipe: Recipe) -> Made:
-    storage, bridge = wishes.storage or STORAGE, wishes.network or BRIDGE
-    processor = wishes.processor or _PROCESSOR
-    found = fit(found, _DISKS, recipe.lost)
-    if len(found.nics) > _MAX_NICS:
+def _from_hardware(
+    point: RemotePoint, hardware: Hardware, overrides: StartOverrides, script: StartScript
+) -> TargetConfig:
+    storage, bridge = overrides.storage or DEFAULT_STORAGE, overrides.network or DEFAULT_BRIDGE
+    cpu_model = overrides.cpu_model or _DEFAULT_CPU
+    hardware = fit_disks(hardware, _DISKS, script.lost)
+    if len(hardware.nics) > _MAX_NICS:
         raise DefinitionError(f"the VM configuration has more than {_MAX_NICS} network interfaces")
-    controller = next((disk.scsi_controller for disk in found.disks if disk.bus == "scsi"), VIRTIO_SCSI)
-    recipe.differs("storage", was="host storage", now=storage, change="&storage=NAME")
-    for nic in found.nics:
-        recipe.differs("network", was=nic.network, now=f"bridge {bridge}", change="&network=BRIDGE")
-    recipe.differs("CPU model", was=found.processor or "QEMU's default", now=processor, change="&cpu=MODEL")
-    if found.boot is not None:
-        recipe.lost.append(KERNEL_LOST)
-    recipe.lost.append(OTHER_SETTINGS_LOST)
+    controller = next((disk.scsi_controller for disk in hardware.disks if disk.bus == "scsi"), VIRTIO_SCSI)
+    script.add_difference("storage", source="host storage", target=storage, hint="&storage=NAME")
+    for nic in hardware.nics:
+        script.add_difference(
+            "network", source=nic.network, target=f"bridge {bridge}", hint="&network=BRIDGE"
+        )
+    script.add_difference(
+        "CPU model", source=hardware.cpu_model or "QEMU's default", target=cpu_model, hint="&cpu=MODEL"
+    )
+    if hardware.boot is not None:
+        script.lost.append(KERNEL_LOST)
+    script.lost.append(OTHER_SETTINGS_LOST)
     options = {
-        "name": re.sub(r"[^A-Za-z0-9]+", "-", copy.record.vm).strip("-") or "vm",
-        "memory": str(found.mebibytes),
-        "cores": str(found.processors),
-        "cpu": processor,
+        "name": re.sub(r"[^A-Za-z0-9]+", "-", point.record.vm).strip("-") or "vm",
+        "memory": str(hardware.memory_mib),
+        "cores": str(hardware.vcpus),
+        "cpu": cpu_model,
         "scsihw": _SCSIHW[controller],
         "serial0": "socket",
     }
-    if found.chipset == "q35":
+    if hardware.chipset == "q35":
         options["machine"] = "q35"
-    if found.uefi:
+    if hardware.uefi:
         options["bios"] = "ovmf"
     order: dict[str, int | None] = {}
-    for index, nic in enumerate(found.nics):
+    for index, nic in enumerate(hardware.nics):
         mac = "" if nic.mac is None else f",macaddr={nic.mac}"
-        options[f"net{index}"] = f"{nic.model_among(_CARDS)}{mac},bridge={bridge}"
+        options[f"net{index}"] = f"{nic.closest_model(_NIC_MODELS)}{mac},bridge={bridge}"
         order[f"net{index}"] = nic.boot_index
     used: Counter[str] = Counter()
     disks = {}
-    for disk in found.disks:
+    for disk in hardware.disks:
         slot = f"{disk.bus}{used[disk.bus]}"
         used[disk.bus] += 1
         serial = "" if disk.serial is None else f",serial={quote(disk.serial, safe='')}"
         disks[slot] = (thin_file(disk.name), storage, serial and shlex.quote(serial))
         order[slot] = disk.boot_index
-    return Made(
+    return TargetConfig(
         options=options,
         disks=disks,
-        uefi=storage if found.uefi else None,
+        efi_storage=storage if hardware.uefi else None,
         boot=[name for _, name in sorted((index, name) for name, index in order.items() if index)],
-        bridges={bridge} if found.nics else set(),
+        bridges={bridge} if hardware.nics else set(),
     )
 
 
-def _checks(made: Made) -> Iterator[str]:
-    for bridge in sorted(made.bridges):
-        lacks = shlex.quote(f"the bridge {bridge}: create it, or choose another with &network=BRIDGE")
-        yield f"[ -e {shlex.quote(f'/sys/class/net/{bridge}')} ] || lacks {lacks}"
-    for storage in sorted({storage for _, storage, _ in made.disks.values()}):
-        lacks = shlex.quote(f"the storage {storage}: create it, or choose another with &storage=NAME")
-        yield f"pvesm status --storage {shlex.quote(storage)} > /dev/null 2>&1 || lacks {lacks}"
+def _host_checks(config: TargetConfig) -> Iterator[str]:
+    for bridge in sorted(config.bridges):
+        message = shlex.quote(f"the bridge {bridge}: create it, or choose another with &network=BRIDGE")
+        yield f"[ -e {shlex.quote(f'/sys/class/net/{bridge}')} ] || lacks {message}"
+    for storage in sorted({storage for _, storage, _ in config.disks.values()}):
+        message = shlex.quote(f"the storage {storage}: create it, or choose another with &storage=NAME")
+        yield f"pvesm status --storage {shlex.quote(storage)} > /dev/null 2>&1 || lacks {message}"
 
 
-def _uefi(storage: str | None, variables: str | None) -> dict[str, str]:
+def _efi_disk(storage: str | None, efi_type: str | None) -> dict[str, str]:
     """Return the quoted volume for the UEFI variables by its slot, if the VM needs one."""
     if storage is None:
         return {}
-    how = f"efitype={variables or '4m'},pre-enrolled-keys=0"
-    if variables is None:
-        return {"efidisk0": shlex.quote(f"{storage}:1,{how}")}
-    return {"efidisk0": f'{shlex.quote(f"{storage}:0,{how},import-from=")}"$PWD/{state_file(NVRAM)}"'}
+    properties = f"efitype={efi_type or '4m'},pre-enrolled-keys=0"
+    if efi_type is None:
+        return {"efidisk0": shlex.quote(f"{storage}:1,{properties}")}
+    return {"efidisk0": f'{shlex.quote(f"{storage}:0,{properties},import-from=")}"$PWD/{state_file(NVRAM)}"'}

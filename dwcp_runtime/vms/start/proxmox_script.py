@@ -11,9 +11,15 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
 from dwcp_runtime.vms.recovery_points import proxmox_config
-from dwcp_runtime.vms.recovery_points.vm_config import in_words, uuid_of
+from dwcp_runtime.vms.recovery_points.vm_config import format_failover_tag, read_vm_uuid
 from dwcp_runtime.vms.start.ownership import digest
-from dwcp_runtime.vms.start.start_script import NOT_STARTED, ONLY_LOOKED, Copy, command, comment
+from dwcp_runtime.vms.start.start_script import (
+    EXIT_AFTER_CHECKS,
+    EXIT_BEFORE_START,
+    RemotePoint,
+    comment,
+    format_command,
+)
 
 _MARK: Final = "novacron:failover="
 _INCOMPLETE: Final = "novacron:incomplete"
@@ -26,12 +32,12 @@ _SET_LAST: Final = ("boot", "protection")
 """A boot order may name only existing devices, and protection would prevent removing an incomplete VM."""
 
 
-def _vm_key(copy: Copy) -> str:
-    return digest(copy.identity, copy.vm)
+def _vm_key(point: RemotePoint) -> str:
+    return digest(point.identity, point.vm)
 
 
-def _failover_id(copy: Copy) -> str:
-    return copy.starts[-1] if copy.starts else digest(copy.record.place)
+def _failover_id(point: RemotePoint) -> str:
+    return point.failover_ids[-1] if point.failover_ids else digest(point.record.point_name)
 
 
 def _stored(line: str) -> str:
@@ -39,9 +45,9 @@ def _stored(line: str) -> str:
     return "#" + line.replace(":", "%3A")
 
 
-def find_vm(copy: Copy) -> list[str]:
+def find_vm(point: RemotePoint) -> list[str]:
     """Set `number` to the VM from an earlier run, if any. Exit if another failover has created the VM."""
-    mark = _stored(f"{_MARK}{_vm_key(copy)}")
+    mark = _stored(f"{_MARK}{_vm_key(point)}")
     return [
         *comment("Wait for any other run of this script, then look for a VM from an earlier run."),
         'exec 9< "$WORK"',
@@ -55,7 +61,7 @@ def find_vm(copy: Copy) -> list[str]:
         "  id=${config##*/} && id=${id%.conf}",
         rf"""  failover=$(sed -n "s/^{mark}\\.\\([0-9a-f]*\\)@$id\$/\\1/p" "$config")""",
         '  [ -n "$failover" ] || continue',
-        f'  [ "$failover" = {_failover_id(copy)} ] || {{',
+        f'  [ "$failover" = {_failover_id(point)} ] || {{',
         '    echo "Another failover script has already created this VM as VM $id ($config)." \\',
         '      "Run that script again, or remove the VM with qm destroy $id if you do not need it." >&2',
         "    exit 1",
@@ -70,7 +76,12 @@ def find_vm(copy: Copy) -> list[str]:
 
 
 def create_vm(
-    copy: Copy, *, download: Iterable[str], options: Mapping[str, str], volumes: Mapping[str, str], notes: str
+    point: RemotePoint,
+    *,
+    download: Iterable[str],
+    options: Mapping[str, str],
+    volumes: Mapping[str, str],
+    notes: str,
 ) -> Iterator[str]:
     """Create the VM, or complete the one that `find_vm` found.
 
@@ -81,8 +92,8 @@ def create_vm(
     """
     first = {name: value for name, value in options.items() if name not in (*_SET_LAST, "onboot")}
     last = [shlex.join([f"--{name}", options[name]]) for name in _SET_LAST if name in options]
-    _, *arguments = command([["qm"], *([f"--{name}", value] for name, value in first.items())])
-    mark = f'{_MARK}{_vm_key(copy)}.{_failover_id(copy)}@"$number"'
+    _, *arguments = format_command([["qm"], *([f"--{name}", value] for name, value in first.items())])
+    mark = f'{_MARK}{_vm_key(point)}.{_failover_id(point)}@"$number"'
     yield "incomplete=yes"
     yield (
         f"""[ -z "$number" ] || incomplete=$(sed -n '/^{_stored(_INCOMPLETE)}$/p' """
@@ -99,23 +110,23 @@ def create_vm(
     yield 'settings=$(qm config "$number")'
     yield 'has() { case "\n$settings" in *"\n$1: "*) ;; *) return 1 ;; esac; }'
     yield from (f'has {slot} || qm set "$number" --{slot} {value}' for slot, value in volumes.items())
-    yield f"qm set \"$number\" {' '.join(last)} --description {_description(copy, notes)}'\n'{mark}"
+    yield f"qm set \"$number\" {' '.join(last)} --description {_description(point, notes)}'\n'{mark}"
     yield "fi"
-    yield ONLY_LOOKED
+    yield EXIT_AFTER_CHECKS
 
 
-def _description(copy: Copy, notes: str) -> str:
+def _description(point: RemotePoint, notes: str) -> str:
     """Return the quoted lines by which `dwcp protect` recognizes the VM and its failovers."""
     lines = [notes[:_MAX_NOTES]] if notes else []
-    lines += [in_words(copy.starts)] if copy.starts else []
-    if uuid := uuid_of(copy.record):
-        return shlex.quote("\n".join([*lines, proxmox_config.is_machine(uuid[:36])])) + '"$number"'
+    lines += [format_failover_tag(point.failover_ids)] if point.failover_ids else []
+    if uuid := read_vm_uuid(point.record):
+        return shlex.quote("\n".join([*lines, proxmox_config.identity_tag(uuid[:36])])) + '"$number"'
     return shlex.quote("\n".join(lines))
 
 
-def start_vm(copy: Copy, *, autostart: bool) -> Iterator[str]:
-    yield NOT_STARTED
-    if copy.stays_off:
+def start_vm(point: RemotePoint, *, autostart: bool) -> Iterator[str]:
+    yield EXIT_BEFORE_START
+    if point.stays_off:
         yield 'echo "The VM was shut off at this recovery point. To start it, run: qm start $number"'
         return
     yield 'status=$(qm status "$number")'

@@ -8,46 +8,53 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from dwcp_runtime.vms.hardware import PASSWORD_FILE, VARIABLES, Hardware, Wishes, architecture, qemu_program
-from dwcp_runtime.vms.qemu_options import Option, joined, plain, read
+from dwcp_runtime.vms.hardware import (
+    NVRAM_FILE,
+    PASSWORD_FILE,
+    Hardware,
+    StartOverrides,
+    architecture,
+    qemu_program,
+)
+from dwcp_runtime.vms.qemu_options import Option, format_properties, format_value, parse_command_line
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
-from dwcp_runtime.vms.recovery_points.vm_config import into_words
+from dwcp_runtime.vms.recovery_points.vm_config import tag_qemu_options
 from dwcp_runtime.vms.start import firmware_state, ownership, qemu_drives
 from dwcp_runtime.vms.start.autostart import autostart
-from dwcp_runtime.vms.start.disks import fit
-from dwcp_runtime.vms.start.libvirt import lasting
-from dwcp_runtime.vms.start.qemu_allowlist import CARD, NETWORKS, Parts
-from dwcp_runtime.vms.start.qemu_builder import DISKS, machine_words, needed_files, variables_in
+from dwcp_runtime.vms.start.disks import fit_disks
+from dwcp_runtime.vms.start.libvirt import unversioned_machine_type
+from dwcp_runtime.vms.start.qemu_allowlist import NETWORK_KEYS, NIC_KEYS, OptionFilter
+from dwcp_runtime.vms.start.qemu_builder import DISKS, build_command, find_uefi_variables, needed_files
 from dwcp_runtime.vms.start.qemu_hardware import DEFAULT_PROGRAM
 from dwcp_runtime.vms.start.start_script import (
-    NOT_STARTED,
+    EXIT_BEFORE_START,
     OTHER_SETTINGS_LOST,
     VARIABLES_LOST,
-    Copy,
-    Recipe,
-    command,
+    RemotePoint,
+    StartScript,
+    check_prerequisites,
     comment,
-    found_first,
+    format_command,
 )
 
-_LEFT_OUT: Final = frozenset({"incoming", "loadvm", "S", "daemonize"})
+_DROPPED_OPTIONS: Final = frozenset({"incoming", "loadvm", "S", "daemonize"})
 """It is to start by itself, from its disks, and to show what it says."""
 
-PASSWORD_WORDS: Final = ["-object", f"secret,id={PASSWORD_FILE},file={PASSWORD_FILE}"]
+PASSWORD_OPTION: Final = ["-object", f"secret,id={PASSWORD_FILE},file={PASSWORD_FILE}"]
 """Where displays have their password from."""
 
-_MACHINE: Final = re.compile(
+_MACHINE_OPTION: Final = re.compile(
     r"(?P<option> +-(?:machine|M) (?:type=)?)(?P<type>[A-Za-z0-9][A-Za-z0-9._-]*)(?=[, ]|\Z)"
 )
 _WITH_SMBIOS: Final = frozenset({"aarch64", "arm", "i386", "x86_64"})
 """QEMU programs that take `-smbios`, whatever their version."""
 
 
-def adapted(
+def adapt(
     definition: str,
     disks: Sequence[str],
-    wishes: Wishes,
-    recipe: Recipe,
+    overrides: StartOverrides,
+    script: StartScript,
     *,
     has_variables: bool = False,
     display_password: bool = False,
@@ -55,148 +62,161 @@ def adapted(
     """The program, then the options that are taken over, for the folder with the copy's disks. `recipe` gets
     what is to be looked at before it runs. `has_variables`: those of UEFI are there, too. `display_password`:
     its displays get a new one, by PASSWORD_WORDS. DefinitionError."""
-    given, options = read(definition)
+    source_program, options = parse_command_line(definition)
     options = [
-        option for option in options if option.name not in _LEFT_OUT and option.words != PASSWORD_WORDS
+        option for option in options if option.name not in _DROPPED_OPTIONS and option.argv != PASSWORD_OPTION
     ]
-    program = qemu_program(given)
+    program = qemu_program(source_program)
     if program is None:
         program = DEFAULT_PROGRAM
-        recipe.lost.append(f"the program {given} ({program} is used instead)")
-    taking = Parts(recipe.lost, recipe.needs, recipe.writes, display_password=display_password)
-    drives = qemu_drives.here(options, disks, taking, has_variables=has_variables)
-    words = [[program]]
+        script.lost.append(f"the program {source_program} ({program} is used instead)")
+    option_filter = OptionFilter(
+        script.lost, script.prerequisites, script.created_files, display_password=display_password
+    )
+    drives = qemu_drives.rewrite_drives(options, disks, option_filter, has_variables=has_variables)
+    groups = [[program]]
     for at, option in enumerate(options):
         if option.name in ("netdev", "nic", "net"):
-            option = _with_network(option, wishes.network, recipe)
+            option = _with_network(option, overrides.network, script)
         elif option.name == "cpu":
-            option = _with_processor(option, wishes.processor, recipe)
-        taken = drives[at] if at in drives else taking.taken(option)
-        if taken is not None:
-            words.append(taken.words)
-    if any(PASSWORD_FILE in each[-1] for each in words):
-        words.append(PASSWORD_WORDS)
-    return words
+            option = _with_cpu(option, overrides.cpu_model, script)
+        allowed = drives[at] if at in drives else option_filter.apply(option)
+        if allowed is not None:
+            groups.append(allowed.argv)
+    if any(PASSWORD_FILE in each[-1] for each in groups):
+        groups.append(PASSWORD_OPTION)
+    return groups
 
 
-def _with_network(option: Option, wish: str | None, recipe: Recipe) -> Option:
-    found = option.parts("type")
-    kind = plain(found.get("type", ""))
+def _with_network(option: Option, override: str | None, script: StartScript) -> Option:
+    properties = option.properties("type")
+    kind = format_value(properties.get("type", ""))
     if kind in ("user", "none", "nic", "hubport"):
         return option
-    was = " ".join([kind, *(str(found[key]) for key in ("br", "ifname", "path") if key in found)])
-    now = "the same"
-    if wish is None and kind not in NETWORKS:
+    old_network = " ".join(
+        [kind, *(str(properties[key]) for key in ("br", "ifname", "path") if key in properties)]
+    )
+    new_network = "the same"
+    if override is None and kind not in NETWORK_KEYS:
         # Sockets and devices of the old host.
-        wish = "user"
-    if wish is not None:
-        kept = {key: found[key] for key in CARD if key in found}
-        now = wish if wish == "user" else f"bridge {wish}"
-        new = {"type": "user"} | kept if wish == "user" else {"type": "bridge"} | kept | {"br": wish}
-        option = Option(option.name, joined(new, "type"))
+        override = "user"
+    if override is not None:
+        nic_properties = {key: properties[key] for key in NIC_KEYS if key in properties}
+        new_network = override if override == "user" else f"bridge {override}"
+        new = (
+            {"type": "user"} | nic_properties
+            if override == "user"
+            else {"type": "bridge"} | nic_properties | {"br": override}
+        )
+        option = Option(option.name, format_properties(new, "type"))
     change = "&network=BRIDGE, or &network=user for outbound connections only"
-    recipe.differs("network", was=was, now=now, change=change)
+    script.add_difference("network", source=old_network, target=new_network, hint=change)
     return option
 
 
-def _with_processor(option: Option, wish: str | None, recipe: Recipe) -> Option:
-    was = option.value or ""
-    now = wish or was
-    if was.split(",")[0] not in ("host", "max"):
-        recipe.differs(
-            "CPU model", was=was, now=now, change="&cpu=max to use all features of this host's CPU"
+def _with_cpu(option: Option, override: str | None, script: StartScript) -> Option:
+    old_model = option.value or ""
+    new_model = override or old_model
+    if old_model.split(",")[0] not in ("host", "max"):
+        script.add_difference(
+            "CPU model",
+            source=old_model,
+            target=new_model,
+            hint="&cpu=max to use all features of this host's CPU",
         )
-    return Option("cpu", now)
+    return Option("cpu", new_model)
 
 
-def write(copy: Copy, found: Hardware | None, wishes: Wishes) -> Recipe:
+def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOverrides) -> StartScript:
     """Start it in the foreground, in a folder of its own. `found` is what it is made of; None: its definition
     is a command line of QEMU. DefinitionError."""
-    record, recipe = copy.record, Recipe()
+    record, script = point.record, StartScript()
     disks = [disk.name for disk in record.disks]
-    if found is None:
-        words = adapted(
+    if hardware is None:
+        groups = adapt(
             record.definition,
             disks,
-            wishes,
-            recipe,
-            has_variables=NVRAM in copy.state,
+            overrides,
+            script,
+            has_variables=NVRAM in point.state,
             display_password=record.display_password,
         )
     else:
-        found = fit(replace(found, boot=found.boot and found.boot.below("")), DISKS, recipe.lost)
-        variables = variables_in(record, VARIABLES)
-        words = list(machine_words(record.vm, found, wishes, variables=variables))
-        if TPM in copy.state:
-            words += firmware_state.tpm_words(found.architecture)
-        now = "user networking (outbound connections only)"
-        if wishes.network not in (None, "user"):
-            now = f"bridge {wishes.network}"
-        for nic in found.nics:
-            recipe.differs("network", was=nic.network, now=now, change="&network=BRIDGE")
-        recipe.needs += needed_files(found, variables)
-        recipe.lost.append(f"{OTHER_SETTINGS_LOST}, such as its graphical console")
-        if NVRAM in copy.state and variables is None:
-            recipe.lost.append(VARIABLES_LOST)
+        hardware = fit_disks(
+            replace(hardware, boot=hardware.boot and hardware.boot.relocated("")), DISKS, script.lost
+        )
+        variables = find_uefi_variables(record, NVRAM_FILE)
+        groups = list(build_command(record.vm, hardware, overrides, variables=variables))
+        if TPM in point.state:
+            groups += firmware_state.tpm_options(hardware.architecture)
+        network = "user networking (outbound connections only)"
+        if overrides.network not in (None, "user"):
+            network = f"bridge {overrides.network}"
+        for nic in hardware.nics:
+            script.add_difference("network", source=nic.network, target=network, hint="&network=BRIDGE")
+        script.prerequisites += needed_files(hardware, variables)
+        script.lost.append(f"{OTHER_SETTINGS_LOST}, such as its graphical console")
+        if NVRAM in point.state and variables is None:
+            script.lost.append(VARIABLES_LOST)
     if autostart(record):
-        recipe.lost.append("autostart (a standalone QEMU does not start with its host)")
-    marked = architecture(words[0][0]) in _WITH_SMBIOS
-    if copy.starts and marked:
-        words = into_words(words, copy.starts)
-    checks, started = _with_machine_of_here(words)
-    if TPM in copy.state:
+        script.lost.append("autostart (a standalone QEMU does not start with its host)")
+    has_failover_ids = architecture(groups[0][0]) in _WITH_SMBIOS
+    if point.failover_ids and has_failover_ids:
+        groups = tag_qemu_options(groups, point.failover_ids)
+    checks, start_command = _checks_and_command(groups)
+    if TPM in point.state:
         checks.append("command -v swtpm > /dev/null || lacks 'a TPM emulator: install swtpm'")
     written = [
-        *firmware_state.qemu_files(copy),
-        *([PASSWORD_FILE] if PASSWORD_WORDS in words else []),
-        *recipe.writes,
+        *firmware_state.qemu_files(point),
+        *([PASSWORD_FILE] if PASSWORD_OPTION in groups else []),
+        *script.created_files,
     ]
-    recipe.commands = copy.script(
-        *copy.enter_directory(wishes.folder or copy.short),
-        *_refuse_taken_names(copy, written),
+    script.commands = point.wrap_script(
+        *point.enter_directory(overrides.directory or point.directory_name),
+        *_refuse_taken_names(point, written),
         "require_free_names",
-        *found_first(recipe.needs, checks),
-        *copy.download(),
+        *check_prerequisites(script.prerequisites, checks),
+        *point.download(),
         "require_free_names",
-        *firmware_state.into_folder(copy),
-        *(firmware_state.new_password() if PASSWORD_WORDS in words else []),
-        NOT_STARTED,
-        f"record {copy.disk_files[0]} started",
-        *(firmware_state.start_tpm() if TPM in copy.state else []),
-        *copy.take_over(marked=marked),
+        *firmware_state.restore_for_qemu(point),
+        *(firmware_state.new_password() if PASSWORD_OPTION in groups else []),
+        EXIT_BEFORE_START,
+        f"record {point.disk_files[0]} started",
+        *(firmware_state.start_tpm() if TPM in point.state else []),
+        *point.commit_failover(has_failover_ids=has_failover_ids),
         *comment("The VM runs in the foreground until it shuts down or you press Ctrl-C."),
-        *started,
+        *start_command,
     )
-    return recipe
+    return script
 
 
-def _refuse_taken_names(copy: Copy, written: Sequence[str]) -> list[str]:
+def _refuse_taken_names(point: RemotePoint, written: Sequence[str]) -> list[str]:
     """Define `require_free_names`. QEMU replaces the files in `written` when it starts."""
-    lines = ownership.require_free(copy.disk_files)
+    lines = ownership.require_free(point.disk_files)
     if written:
         lines += [
             *comment("If an earlier run started the VM from these disks, the remaining files are the VM's."),
-            f"! recorded_as {copy.disk_files[0]} started || return 0",
+            f"! recorded_as {point.disk_files[0]} started || return 0",
             *ownership.require_free(written),
         ]
     return ["require_free_names() {", *(f"  {each}" for each in lines), "}"]
 
 
-def _with_machine_of_here(words: Sequence[Sequence[str]]) -> tuple[list[str], list[str]]:
+def _checks_and_command(groups: Sequence[Sequence[str]]) -> tuple[list[str], list[str]]:
     """Shell commands that look for what this host's QEMU must know, and the one that starts the machine. A
     type of machine that is missing is replaced."""
-    program, lines = shlex.quote(words[0][0]), command(words)
+    program, lines = shlex.quote(groups[0][0]), format_command(groups)
     checks = [f"command -v {program} > /dev/null || lacks {program}"]
     # QEMU uses the last type that it is given.
     for at, line in reversed(list(enumerate(lines))):
-        found = _MACHINE.match(line)
-        if found and (other := lasting(found["type"])) != found["type"]:
-            lines[at] = f'{found["option"]}"$machine"{line[found.end() :]}'
+        match = _MACHINE_OPTION.match(line)
+        if match and (fallback := unversioned_machine_type(match["type"])) != match["type"]:
+            lines[at] = f'{match["option"]}"$machine"{line[match.end() :]}'
             checks += [
-                f"machine={found['type']}",
+                f"machine={match['type']}",
                 f'{program} -machine help | grep -q "^$machine " || {{',
-                f'  echo "This host does not support machine type $machine. Using {other} instead."',
-                f"  machine={other}",
+                f'  echo "This host does not support machine type $machine. Using {fallback} instead."',
+                f"  machine={fallback}",
                 "}",
             ]
             break

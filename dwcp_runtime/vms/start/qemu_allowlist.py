@@ -10,16 +10,23 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final
 
-from dwcp_runtime.vms.hardware import PASSWORD_FILE, file_here, is_firmware, words
-from dwcp_runtime.vms.qemu_options import ALONE, ENABLED, Option, is_key, joined, plain
+from dwcp_runtime.vms.hardware import PASSWORD_FILE, is_firmware, local_file_name, name_set
+from dwcp_runtime.vms.qemu_options import (
+    ENABLED,
+    FLAG_OPTIONS,
+    Option,
+    format_properties,
+    format_value,
+    is_key,
+)
 from dwcp_runtime.vms.start.disks import sharing_lost
 
-_HERE: Final = "127.0.0.1"
+_LOOPBACK: Final = "127.0.0.1"
 
-_WORDS: Final = words("boot-menu cpu k m numa rtc smp uuid vga watchdog watchdog-action")
+_SIMPLE_OPTIONS: Final = name_set("boot-menu cpu k m numa rtc smp uuid vga watchdog watchdog-action")
 """Their values are words and numbers of the machine's own."""
 
-_FILE_PROPERTIES: Final = words("pcap romfile")
+_FILE_PROPERTIES: Final = name_set("pcap romfile")
 """Device properties that name a file. QEMU resolves a name without a slash in the VM's directory, which may
 hold the files of other VMs. It reads `romfile`, and overwrites `pcap`."""
 
@@ -28,8 +35,8 @@ _GLOBAL_VALUE: Final = re.compile(
 )
 """`-global` reaches devices that are not listed here, so only values that are clearly not file names pass."""
 
-_KEYS: Final[Mapping[str, tuple[str, frozenset[str]]]] = {
-    name: (first, words(keys))
+_KEYED_OPTIONS: Final[Mapping[str, tuple[str, frozenset[str]]]] = {
+    name: (first, name_set(keys))
     for name, first, keys in (
         ("accel", "accel", "accel thread kernel-irqchip split-wx tb-size dirty-ring-size"),
         ("boot", "order", "order once menu strict reboot-timeout splash-time"),
@@ -52,14 +59,14 @@ _KEYS: Final[Mapping[str, tuple[str, frozenset[str]]]] = {
         ),
     )
 }
-_FREE: Final = frozenset({"name", "smbios"})
+_FREE_TEXT_OPTIONS: Final = frozenset({"name", "smbios"})
 """Whose values are texts for the guest."""
 
-_DRIVE: Final = words(
+_DRIVE_KEYS: Final = name_set(
     "aio bps bps_max bps_rd bps_wr bus cache copy-on-read detect-zeroes discard id if index iops iops_max "
     "iops_rd iops_size iops_wr media read-only readonly rerror snapshot unit werror"
 )
-BLOCK_NODE: Final = ("discard", "detect-zeroes", "read-only")
+BLOCK_NODE_KEYS: Final = ("discard", "detect-zeroes", "read-only")
 
 _DEVICES: Final = re.compile(
     "|".join(
@@ -80,7 +87,7 @@ _DEVICES: Final = re.compile(
     )
 )
 
-NETWORKS: Final = {
+NETWORK_KEYS: Final = {
     "user": "id net host dns dhcpstart hostname ipv4 ipv6 restrict",
     "none": "",
     "nic": "netdev id name model mac macaddr addr vectors",
@@ -88,12 +95,14 @@ NETWORKS: Final = {
     "bridge": "id br",
     "tap": "id ifname vhost queues sndbuf vnet_hdr",
 }
-CARD: Final = ("id", "model", "mac", "macaddr", "netdev")
+NIC_KEYS: Final = ("id", "model", "mac", "macaddr", "netdev")
 
-_PORTS: Final = re.compile(r"(mon:)?(null|none|stdio|pty|vc(:\w+)?|chardev:[\w.-]+)")
-_PLACE: Final = re.compile(r"(?P<kind>(?:mon:)?(?:unix|file|pipe)):(?P<path>[^,]+)(?P<more>(?:,[^,]*)*)")
-_OF_PLACES: Final = re.compile(r"(server|nowait|wait|reconnect|append)(=\w+)?")
-_BACKENDS: Final = {
+_PATHLESS_CHARDEV: Final = re.compile(r"(mon:)?(null|none|stdio|pty|vc(:\w+)?|chardev:[\w.-]+)")
+_PATH_CHARDEV: Final = re.compile(
+    r"(?P<kind>(?:mon:)?(?:unix|file|pipe)):(?P<path>[^,]+)(?P<more>(?:,[^,]*)*)"
+)
+_PATH_CHARDEV_FLAG: Final = re.compile(r"(server|nowait|wait|reconnect|append)(=\w+)?")
+_CHARDEV_KEYS: Final = {
     "null": "",
     "pty": "",
     "stdio": "signal mux",
@@ -107,29 +116,29 @@ _BACKENDS: Final = {
 }
 
 _RANDOM: Final = {"qom-type": "rng-random", "filename": "/dev/urandom"}
-_OBJECTS: Final = {
+_OBJECT_KEYS: Final = {
     "iothread": "poll-max-ns poll-grow poll-shrink aio-max-batch",
     "throttle-group": "x-bps-total x-bps-read x-bps-write x-iops-total x-iops-read x-iops-write x-iops-size",
 }
 
 
-class Parts:
+class OptionFilter:
     """Takes options over one by one. `lost` gets what is left out; `needs` the files that a person has to
     bring; `writes` the files that QEMU creates. `display_password`: displays ask for the one in
     PASSWORD_FILE."""
 
     def __init__(
-        self, lost: list[str], needs: list[str], writes: list[str], *, display_password: bool
+        self, lost: list[str], prerequisites: list[str], created_files: list[str], *, display_password: bool
     ) -> None:
         self._lost = lost
-        self._needs = needs
-        self._writes = writes
+        self._prerequisites = prerequisites
+        self._created_files = created_files
         self._reported = set(lost)
-        self._needed = set(needs)
+        self._needed = set(prerequisites)
         self._display_password = display_password
         self._rules: Mapping[str, Callable[[Option], Option | None]] = {
-            **dict.fromkeys(_WORDS, self._word),
-            **dict.fromkeys(_KEYS, self._keyed),
+            **dict.fromkeys(_SIMPLE_OPTIONS, self._simple),
+            **dict.fromkeys(_KEYED_OPTIONS, self._keyed),
             **dict.fromkeys(("serial", "parallel"), self._port),
             **dict.fromkeys(("monitor", "qmp", "qmp-pretty"), self._monitor),
             **dict.fromkeys(("netdev", "nic", "net"), self._network),
@@ -142,209 +151,236 @@ class Parts:
             "device": self._device,
             "display": self._display,
             "object": self._object,
-            "audiodev": self._sound,
-            "pidfile": self._own_file,
+            "audiodev": self._audiodev,
+            "pidfile": self._output_file,
             "spice": self._spice,
             "vnc": self._vnc,
         }
 
-    def taken(self, option: Option) -> Option | None:
+    def apply(self, option: Option) -> Option | None:
         """The option as it may be here. None: it is left out, and `lost` names it."""
-        if option.name in ALONE:
+        if option.name in FLAG_OPTIONS:
             return Option(option.name)
         rule = self._rules.get(option.name)
         if rule is None or option.value is None:
-            return self.left(f"-{option.name}")
+            return self.drop(f"-{option.name}")
         return rule(option)
 
-    def left(self, what: str) -> Option | None:
+    def drop(self, label: str) -> Option | None:
         """Name what is left out."""
-        if what not in self._reported:
-            self._reported.add(what)
-            self._lost.append(what)
+        if label not in self._reported:
+            self._reported.add(label)
+            self._lost.append(label)
         return None
 
-    def only(
-        self, what: str, found: Mapping[str, Any], keys: Collection[str], *, free: bool = False
+    def keep_keys(
+        self, label: str, properties: Mapping[str, Any], keys: Collection[str], *, is_free_text: bool = False
     ) -> dict[str, str]:
         """Those of the keys, where their values name no place of the host."""
-        kept = {
-            key: plain(value)
-            for key, value in found.items()
-            if key in keys and is_key(key) and (free or "/" not in plain(value))
+        safe = {
+            key: format_value(value)
+            for key, value in properties.items()
+            if key in keys and is_key(key) and (is_free_text or "/" not in format_value(value))
         }
-        if left := [key for key in found if key not in kept]:
-            self.left(f"{what}: {', '.join(left)}")
-        return kept
+        if dropped := [key for key in properties if key not in safe]:
+            self.drop(f"{label}: {', '.join(dropped)}")
+        return safe
 
-    def _word(self, option: Option) -> Option | None:
-        return option if "/" not in (option.value or "") else self.left(f"-{option.name}")
+    def _simple(self, option: Option) -> Option | None:
+        return option if "/" not in (option.value or "") else self.drop(f"-{option.name}")
 
     def _global(self, option: Option) -> Option | None:
-        found = option.parts()
-        if found.keys() == {"driver", "property", "value"}:
-            name, value = f"{found['driver']}.{found['property']}", found["value"]
-        elif len(found) == 1:
-            ((name, value),) = found.items()
+        properties = option.properties()
+        if properties.keys() == {"driver", "property", "value"}:
+            name, value = f"{properties['driver']}.{properties['property']}", properties["value"]
+        elif len(properties) == 1:
+            ((name, value),) = properties.items()
         else:
-            return self.left("-global")
+            return self.drop("-global")
         if (
             not is_key(name)
             or name.rpartition(".")[2] in _FILE_PROPERTIES
             or not _GLOBAL_VALUE.fullmatch(value)
         ):
-            return self.left(f"-global {name}")
-        return Option("global", joined(found))
+            return self.drop(f"-global {name}")
+        return Option("global", format_properties(properties))
 
     def _usb(self, option: Option) -> Option | None:
-        own = option.value in ("tablet", "mouse", "keyboard")
-        return option if own else self.left("-usbdevice")
+        is_emulated = option.value in ("tablet", "mouse", "keyboard")
+        return option if is_emulated else self.drop("-usbdevice")
 
     def _keyed(self, option: Option) -> Option:
-        first, keys = _KEYS[option.name]
-        kept = self.only(f"-{option.name}", option.parts(first), keys, free=option.name in _FREE)
-        return Option(option.name, joined(kept, first))
+        first, keys = _KEYED_OPTIONS[option.name]
+        safe = self.keep_keys(
+            f"-{option.name}", option.properties(first), keys, is_free_text=option.name in _FREE_TEXT_OPTIONS
+        )
+        return Option(option.name, format_properties(safe, first))
 
     def _file(self, option: Option) -> Option:
-        file = self.file(option.value or "", option.name)
+        file = self.require_file(option.value or "", option.name)
         if option.name == "pflash" and is_firmware(file):
-            return Option("drive", joined({"if": "pflash", "file": file, "format": "raw", "readonly": "on"}))
+            return Option(
+                "drive", format_properties({"if": "pflash", "file": file, "format": "raw", "readonly": "on"})
+            )
         return Option(option.name, file)
 
-    def file(self, path: str, otherwise: str) -> str:
+    def require_file(self, path: str, fallback: str) -> str:
         """Firmware lies where packages put it. All else has to be in the folder of the copy."""
-        found = path if is_firmware(path) else file_here(path, otherwise)
-        if found not in self._needed:
-            self._needed.add(found)
-            self._needs.append(found)
-        return found
+        name = path if is_firmware(path) else local_file_name(path, fallback)
+        if name not in self._needed:
+            self._needed.add(name)
+            self._prerequisites.append(name)
+        return name
 
-    def _own_file(self, option: Option) -> Option:
-        return Option(option.name, self._local(option.value or "", option.name))
+    def _output_file(self, option: Option) -> Option:
+        return Option(option.name, self._local_output(option.value or "", option.name))
 
-    def _local(self, path: str, otherwise: str, *, kind: str = "file") -> str:
+    def _local_output(self, path: str, fallback: str, *, kind: str = "file") -> str:
         """Return the file's name in the VM's directory. QEMU replaces that file unless it is a pipe."""
-        name = file_here(path, otherwise)
+        name = local_file_name(path, fallback)
         if not kind.endswith("pipe"):
-            self._writes.append(name)
+            self._created_files.append(name)
         return name
 
     def _port(self, option: Option) -> Option:
         """The ports keep their order, so one that can't be had says nothing."""
-        found = self._place(option)
-        if found is None:
-            self.left(f"-{option.name} {(option.value or '').partition(':')[0]}")
-        return Option(option.name, found or "null")
+        spec = self._chardev_spec(option)
+        if spec is None:
+            self.drop(f"-{option.name} {(option.value or '').partition(':')[0]}")
+        return Option(option.name, spec or "null")
 
     def _monitor(self, option: Option) -> Option | None:
-        found = self._place(option)
-        return self.left(f"-{option.name}") if found is None else Option(option.name, found)
+        spec = self._chardev_spec(option)
+        return self.drop(f"-{option.name}") if spec is None else Option(option.name, spec)
 
-    def _place(self, option: Option) -> str | None:
+    def _chardev_spec(self, option: Option) -> str | None:
         value = option.value or ""
-        if _PORTS.fullmatch(value):
+        if _PATHLESS_CHARDEV.fullmatch(value):
             return value
-        found = _PLACE.fullmatch(value)
-        if found is None:
+        match = _PATH_CHARDEV.fullmatch(value)
+        if match is None:
             return None
-        kept = [word for word in found["more"].split(",")[1:] if _OF_PLACES.fullmatch(word)]
-        name = self._local(found["path"], option.name, kind=found["kind"])
-        return ",".join([f"{found['kind']}:{name}", *kept])
+        flags = [flag for flag in match["more"].split(",")[1:] if _PATH_CHARDEV_FLAG.fullmatch(flag)]
+        name = self._local_output(match["path"], option.name, kind=match["kind"])
+        return ",".join([f"{match['kind']}:{name}", *flags])
 
     def _chardev(self, option: Option) -> Option:
         """Something may need it, so one that can't be had says nothing."""
-        found = option.parts("backend")
-        kind, own = plain(found.pop("backend", "")), {"id": plain(found.pop("id", ""))}
-        keys = _BACKENDS.get(kind)
-        if keys is None or ("path" in keys) != ("path" in found):
-            self.left(f"-chardev {kind}")
-            return Option("chardev", joined({"backend": "null"} | own, "backend"))
+        properties = option.properties("backend")
+        kind, id_property = (
+            format_value(properties.pop("backend", "")),
+            {"id": format_value(properties.pop("id", ""))},
+        )
+        keys = _CHARDEV_KEYS.get(kind)
+        if keys is None or ("path" in keys) != ("path" in properties):
+            self.drop(f"-chardev {kind}")
+            return Option("chardev", format_properties({"backend": "null"} | id_property, "backend"))
         path = (
-            {"path": self._local(plain(found["path"]), own["id"] or kind, kind=kind)}
-            if "path" in found
+            {
+                "path": self._local_output(
+                    format_value(properties["path"]), id_property["id"] or kind, kind=kind
+                )
+            }
+            if "path" in properties
             else {}
         )
-        kept = self.only(f"-chardev {kind}", found | path, keys.split())
-        return Option("chardev", joined({"backend": kind} | kept | own, "backend"))
+        safe = self.keep_keys(f"-chardev {kind}", properties | path, keys.split())
+        return Option("chardev", format_properties({"backend": kind} | safe | id_property, "backend"))
 
     def _device(self, option: Option) -> Option | None:
-        found = option.parts("driver")
-        driver = plain(found.get("driver", ""))
+        properties = option.properties("driver")
+        driver = format_value(properties.get("driver", ""))
         if not _DEVICES.fullmatch(driver):
-            return self.left(f"-device {driver}")
+            return self.drop(f"-device {driver}")
         # Each of them has dozens of properties. What they name lies in the machine, but for a file.
-        kept = self.only(
-            f"-device {driver}", found, {key for key in found if "." not in key} - _FILE_PROPERTIES
+        safe = self.keep_keys(
+            f"-device {driver}", properties, {key for key in properties if "." not in key} - _FILE_PROPERTIES
         )
-        if kept.get("share-rw") in ENABLED:
-            self.left(sharing_lost(kept.get("id") or kept.get("drive", driver)))
-        return Option("device", joined(kept, "driver"))
+        if safe.get("share-rw") in ENABLED:
+            self.drop(sharing_lost(safe.get("id") or safe.get("drive", driver)))
+        return Option("device", format_properties(safe, "driver"))
 
     def _network(self, option: Option) -> Option:
-        found = option.parts("type")
-        kind = plain(found.get("type", ""))
-        allowed = {"type", *NETWORKS[kind].split(), *CARD}
+        properties = option.properties("type")
+        kind = format_value(properties.get("type", ""))
+        allowed = {"type", *NETWORK_KEYS[kind].split(), *NIC_KEYS}
         # By another script than that of this host nothing is set up; "no" means that there is none.
-        allowed |= {key for key in ("script", "downscript") if kind == "tap" and found.get(key) == "no"}
-        return Option(option.name, joined(self.only(f"-{option.name} {kind}", found, allowed), "type"))
+        allowed |= {key for key in ("script", "downscript") if kind == "tap" and properties.get(key) == "no"}
+        return Option(
+            option.name,
+            format_properties(self.keep_keys(f"-{option.name} {kind}", properties, allowed), "type"),
+        )
 
     def _object(self, option: Option) -> Option | None:
-        found = option.parts("qom-type")
-        kind, own = plain(found.pop("qom-type", "")), {"id": plain(found.pop("id", ""))}
+        properties = option.properties("qom-type")
+        kind, base = (
+            format_value(properties.pop("qom-type", "")),
+            {"id": format_value(properties.pop("id", ""))},
+        )
         if kind.startswith("rng-"):
-            return Option("object", joined(_RANDOM | own, "qom-type"))
+            return Option("object", format_properties(_RANDOM | base, "qom-type"))
         if kind.startswith("memory-backend-"):
             # Files and huge pages were the old host's.
-            own |= {key: plain(value) for key, value in found.items() if key in ("size", "share")}
-            return Option("object", joined({"qom-type": "memory-backend-ram"} | own, "qom-type"))
-        if kind not in _OBJECTS:
-            return self.left(f"-object {kind}")
-        kept = self.only(f"-object {kind}", found, _OBJECTS[kind].split())
-        return Option("object", joined({"qom-type": kind} | own | kept, "qom-type"))
+            base |= {
+                key: format_value(value) for key, value in properties.items() if key in ("size", "share")
+            }
+            return Option("object", format_properties({"qom-type": "memory-backend-ram"} | base, "qom-type"))
+        if kind not in _OBJECT_KEYS:
+            return self.drop(f"-object {kind}")
+        safe = self.keep_keys(f"-object {kind}", properties, _OBJECT_KEYS[kind].split())
+        return Option("object", format_properties({"qom-type": kind} | base | safe, "qom-type"))
 
-    def _sound(self, option: Option) -> Option:
+    def _audiodev(self, option: Option) -> Option:
         """Cards need one, and nobody hears what it plays at another place."""
-        found = option.parts("driver")
-        kind = "spice" if found.get("driver") == "spice" else "none"
-        return Option("audiodev", joined({"driver": kind, "id": plain(found.get("id", ""))}, "driver"))
+        properties = option.properties("driver")
+        kind = "spice" if properties.get("driver") == "spice" else "none"
+        return Option(
+            "audiodev",
+            format_properties({"driver": kind, "id": format_value(properties.get("id", ""))}, "driver"),
+        )
 
     def _display(self, option: Option) -> Option | None:
-        found = option.parts("type")
-        if found.get("type") not in ("none", "gtk", "sdl", "curses"):
-            return self.left(f"-display {found.get('type')}")
-        return Option("display", joined(self.only("-display", found, ("type", "gl", "show-cursor")), "type"))
+        properties = option.properties("type")
+        if properties.get("type") not in ("none", "gtk", "sdl", "curses"):
+            return self.drop(f"-display {properties.get('type')}")
+        return Option(
+            "display",
+            format_properties(self.keep_keys("-display", properties, ("type", "gl", "show-cursor")), "type"),
+        )
 
     def _vnc(self, option: Option) -> Option | None:
         """Only this host reaches it, whoever did before."""
-        where = (option.value or "").partition(",")[0]
-        host, colon, number = where.rpartition(":")
-        if where == "none":
-            return Option("vnc", where)
-        if where.startswith("unix:"):
-            return Option("vnc", f"unix:{self._local(where, 'vnc')}")
+        address = (option.value or "").partition(",")[0]
+        host, colon, number = address.rpartition(":")
+        if address == "none":
+            return Option("vnc", address)
+        if address.startswith("unix:"):
+            return Option("vnc", f"unix:{self._local_output(address, 'vnc')}")
         if not colon or not number.isdecimal():
-            return self.left("-vnc")
-        if host not in (_HERE, "localhost"):
-            self.left("remote access to the graphical console (it now listens on localhost)")
+            return self.drop("-vnc")
+        if host not in (_LOOPBACK, "localhost"):
+            self.drop("remote access to the graphical console (it now listens on localhost)")
         password = f",password-secret={PASSWORD_FILE}" if self._display_password else ""
-        return Option("vnc", f"{_HERE}:{number}{password}")
+        return Option("vnc", f"{_LOOPBACK}:{number}{password}")
 
     def _spice(self, option: Option) -> Option | None:
-        found = option.parts()
-        if not plain(found.get("port", "")).isdecimal():
-            return self.left("-spice")
-        if found.get("addr") not in (_HERE, "localhost"):
-            self.left("remote access to the graphical console (it now listens on localhost)")
+        properties = option.properties()
+        if not format_value(properties.get("port", "")).isdecimal():
+            return self.drop("-spice")
+        if properties.get("addr") not in (_LOOPBACK, "localhost"):
+            self.drop("remote access to the graphical console (it now listens on localhost)")
         password = (
             {"password-secret": PASSWORD_FILE} if self._display_password else {"disable-ticketing": "on"}
         )
-        return Option("spice", joined({"port": found["port"], "addr": _HERE} | password))
+        return Option("spice", format_properties({"port": properties["port"], "addr": _LOOPBACK} | password))
 
 
-def kept_of_drive(found: Mapping[str, Any]) -> dict[str, str]:
+def allowed_drive_properties(properties: Mapping[str, Any]) -> dict[str, str]:
     """What a drive keeps, whatever is behind it."""
     return {
-        key: plain(value)
-        for key, value in found.items()
-        if (key in _DRIVE or key.startswith("throttling.")) and is_key(key) and "/" not in plain(value)
+        key: format_value(value)
+        for key, value in properties.items()
+        if (key in _DRIVE_KEYS or key.startswith("throttling."))
+        and is_key(key)
+        and "/" not in format_value(value)
     }

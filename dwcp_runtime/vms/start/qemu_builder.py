@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from dwcp_runtime.vms.hardware import NIC_MODELS, SCSI_CONTROLLERS, Hardware, Wishes
-from dwcp_runtime.vms.qemu_options import joined
+from dwcp_runtime.vms.hardware import NIC_MODELS, SCSI_CONTROLLERS, Hardware, StartOverrides
+from dwcp_runtime.vms.qemu_options import format_properties
 from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
@@ -32,64 +32,66 @@ _MAX_DEFAULT_DEVICE_ID: Final = 20
 
 
 @dataclass(frozen=True, kw_only=True)
-class Variables:
+class UefiVariables:
     """A file with a VM's UEFI variables."""
 
     file: str
     size: int
 
 
-def variables_in(record: Record, file: str) -> Variables | None:
+def find_uefi_variables(record: Record, file: str) -> UefiVariables | None:
     """Return the recovery point's variables as `file`, or None if no known firmware can read them."""
     sizes = [each.size for each in record.state if each.name == NVRAM and each.size in _BUILDS]
-    return Variables(file=file, size=sizes[0]) if sizes else None
+    return UefiVariables(file=file, size=sizes[0]) if sizes else None
 
 
-def needed_files(found: Hardware, variables: Variables | None = None) -> list[str]:
-    """Return the files that `machine_words` names and that are not in a recovery point."""
-    return [*_firmware_files(found, variables), *(found.boot.files if found.boot else [])]
+def needed_files(hardware: Hardware, variables: UefiVariables | None = None) -> list[str]:
+    """Return the files that `build_command` names and that are not in a recovery point."""
+    return [*_firmware_files(hardware, variables), *(hardware.boot.files if hardware.boot else [])]
 
 
-def _has_secure_boot(found: Hardware) -> bool:
-    return found.uefi and found.secure_boot and "q35" in found.chipset
+def _has_secure_boot(hardware: Hardware) -> bool:
+    return hardware.uefi and hardware.secure_boot and "q35" in hardware.chipset
 
 
-def _firmware_files(found: Hardware, variables: Variables | None) -> list[str]:
+def _firmware_files(hardware: Hardware, variables: UefiVariables | None) -> list[str]:
     """Return the firmware code, followed by a template for the variables if one is needed."""
-    if not found.uefi:
+    if not hardware.uefi:
         return []
-    code, template = (".secboot", ".ms") if _has_secure_boot(found) else ("", "")
+    code, template = (".secboot", ".ms") if _has_secure_boot(hardware) else ("", "")
     if variables is None:
         return [f"{_OVMF}_CODE_4M{code}.fd", f"{_OVMF}_VARS_4M{template}.fd"]
     return [f"{_OVMF}_CODE{_BUILDS[variables.size]}{code}.fd"]
 
 
-def _firmware(found: Hardware, variables: Variables | None) -> Iterator[list[str]]:
-    code, *templates = _firmware_files(found, variables)
+def _firmware(hardware: Hardware, variables: UefiVariables | None) -> Iterator[list[str]]:
+    code, *templates = _firmware_files(hardware, variables)
     flash = {"if": "pflash", "format": "raw"}
-    if _has_secure_boot(found):
+    if _has_secure_boot(hardware):
         yield ["-machine", "smm=on", "-global", "driver=cfi.pflash01,property=secure,value=on"]
-    yield ["-drive", joined(flash | {"readonly": "on", "file": code})]
+    yield ["-drive", format_properties(flash | {"readonly": "on", "file": code})]
     # With a snapshot, QEMU opens the template read-only and discards what the VM writes.
-    own = {"snapshot": "on", "file": templates[0]} if variables is None else {"file": variables.file}
-    yield ["-drive", joined(flash | own)]
+    variables_drive = (
+        {"snapshot": "on", "file": templates[0]} if variables is None else {"file": variables.file}
+    )
+    yield ["-drive", format_properties(flash | variables_drive)]
 
 
 def _downloaded_disk(disk: str, node: str) -> list[str]:
     file = {"driver": "qcow2", "node-name": node, "file.driver": "file"}
-    return ["-blockdev", joined(file | {"file.filename": thin_file(disk)})]
+    return ["-blockdev", format_properties(file | {"file.filename": thin_file(disk)})]
 
 
 def _bridge_or_user(bridge: str | None) -> dict[str, str]:
     return {"type": "user"} if bridge is None or bridge == "user" else {"type": "bridge", "br": bridge}
 
 
-def machine_words(
+def build_command(
     name: str,
-    found: Hardware,
-    wishes: Wishes,
+    hardware: Hardware,
+    overrides: StartOverrides,
     *,
-    variables: Variables | None = None,
+    variables: UefiVariables | None = None,
     drive: Callable[[str, str], list[str]] = _downloaded_disk,
     network: Callable[[int], dict[str, str]] | None = None,
 ) -> Iterator[list[str]]:
@@ -100,26 +102,26 @@ def machine_words(
         drive: Takes the name of a disk and a node name, and returns the options that open the disk.
         network: Takes the index of a network interface, and returns the keys of its `-netdev`.
     """
-    yield [f"qemu-system-{found.architecture}"]
-    yield ["-name", joined({"guest": name})]
-    yield ["-machine", found.chipset]
+    yield [f"qemu-system-{hardware.architecture}"]
+    yield ["-name", format_properties({"guest": name})]
+    yield ["-machine", hardware.chipset]
     # Emulation also where the host has nothing faster.
-    yield ["-accel", "tcg"] if found.emulated else ["-accel", "kvm", "-accel", "tcg"]
-    yield ["-cpu", wishes.processor or "max"]
-    yield ["-m", str(found.mebibytes), "-smp", str(found.processors)]
+    yield ["-accel", "tcg"] if hardware.emulated else ["-accel", "kvm", "-accel", "tcg"]
+    yield ["-cpu", overrides.cpu_model or "max"]
+    yield ["-m", str(hardware.memory_mib), "-smp", str(hardware.vcpus)]
     yield ["-nodefaults", "-display", "none", "-serial", "stdio"]
     # As under libvirt and Proxmox VE, the firmware tries only the devices in the boot order.
     yield ["-boot", "strict=on"]
-    if found.uefi:
-        yield from _firmware(found, variables)
-    if found.boot is not None:
-        first = [] if found.boot.first_files is None else ["-initrd", found.boot.first_files]
-        yield ["-kernel", found.boot.kernel, *first, "-append", found.boot.words]
-    for each in attachments(found.disks):
-        controller, device = _disk_devices(each, found.chipset)
-        if controller and each.port == 0:
-            yield ["-device", joined(controller, "driver")]
-        disk, node = each.disk, f"disk-{each.disk.name}"
+    if hardware.uefi:
+        yield from _firmware(hardware, variables)
+    if hardware.boot is not None:
+        initrd = [] if hardware.boot.initrd is None else ["-initrd", hardware.boot.initrd]
+        yield ["-kernel", hardware.boot.kernel, *initrd, "-append", hardware.boot.cmdline]
+    for attachment in attachments(hardware.disks):
+        controller, device = _disk_devices(attachment, hardware.chipset)
+        if controller and attachment.port == 0:
+            yield ["-device", format_properties(controller, "driver")]
+        disk, node = attachment.disk, f"disk-{attachment.disk.name}"
         if len(node) > _MAX_NODE_NAME:
             node = f"disk.{digest(disk.name)}"
         yield drive(disk.name, node)
@@ -127,14 +129,14 @@ def machine_words(
         ids = {"drive": node, "id": disk.name if disk.name[0].isalpha() else f"disk.{disk.name}"}
         serial = {} if disk.serial is None else {"serial": disk.serial}
         keys = {"driver": device["driver"]} | ids | device | serial | _boot_index(disk.boot_index)
-        yield ["-device", joined(keys, "driver")]
-    for number, nic in enumerate(found.nics):
-        backend = _bridge_or_user(wishes.network) if network is None else network(number)
-        model = nic.model_among({*NIC_MODELS, "virtio-net-device"})
-        card = {"driver": "virtio-net-pci" if model == "virtio" else model, "netdev": f"net{number}"}
+        yield ["-device", format_properties(keys, "driver")]
+    for number, nic in enumerate(hardware.nics):
+        backend = _bridge_or_user(overrides.network) if network is None else network(number)
+        model = nic.closest_model({*NIC_MODELS, "virtio-net-device"})
+        nic_device = {"driver": "virtio-net-pci" if model == "virtio" else model, "netdev": f"net{number}"}
         mac = {} if nic.mac is None else {"mac": nic.mac}
-        yield ["-netdev", joined(backend | {"id": f"net{number}"}, "type")]
-        yield ["-device", joined(card | mac | _boot_index(nic.boot_index), "driver")]
+        yield ["-netdev", format_properties(backend | {"id": f"net{number}"}, "type")]
+        yield ["-device", format_properties(nic_device | mac | _boot_index(nic.boot_index), "driver")]
 
 
 def _boot_index(index: int | None) -> dict[str, str]:

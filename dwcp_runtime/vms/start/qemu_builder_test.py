@@ -5,10 +5,10 @@ import subprocess
 
 import pytest
 
-from dwcp_runtime.vms.hardware import Wishes
+from dwcp_runtime.vms.hardware import StartOverrides
 from dwcp_runtime.vms.start.cross_hypervisor_test import source
-from dwcp_runtime.vms.start.targets import Place, recipe
-from dwcp_runtime.vms.start.targets_test import copy
+from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script
+from dwcp_runtime.vms.start.targets_test import remote_point
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("qemu-system-x86_64", "qemu-img")]
 
@@ -27,7 +27,7 @@ def kubevirt(bus):
     ]
     domain = {"memory": {"guest": "64Mi"}, "devices": {"disks": disks}}
     definition = json.dumps({"spec": {"template": {"spec": {"domain": domain}}}})
-    return copy(definition, LONG_NAME, "data", hypervisor="kubevirt")
+    return remote_point(definition, LONG_NAME, "data", hypervisor="kubevirt")
 
 
 CASES = {
@@ -46,15 +46,15 @@ def test_firmware_boots_the_second_disk_if_the_source_did(tmp_path, case):
         subprocess.run(
             ["qemu-img", "convert", "-O", "qcow2", "raw", f"{disk.name}.qcow2"], cwd=tmp_path, check=True
         )
-    script = "\n".join(recipe(Place.QEMU, CASES[case], Wishes()).commands)
+    script = "\n".join(generate_start_script(Hypervisor.QEMU, CASES[case], StartOverrides()).commands)
     command = script[script.rindex("\nqemu-") + 1 : script.rindex("\n)")]
     # Nested virtualization can run a BIOS far more slowly than emulation does.
     command = command.replace("-accel kvm ", "")
-    done = subprocess.run(
+    result = subprocess.run(
         ["sh", "-c", f"exec {command} -device isa-debug-exit,iobase=0xf4"],
         cwd=tmp_path,
         stdin=subprocess.DEVNULL,
         capture_output=True,
         timeout=120,
     )
-    assert done.returncode == 2 * 20 + 1, done.stderr
+    assert result.returncode == 2 * 20 + 1, result.stderr

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from dwcp_runtime.vms.config_limits import number
-from dwcp_runtime.vms.hardware import VARIABLES, DefinitionError, is_firmware
-from dwcp_runtime.vms.qemu_options import Option, is_key, joined, plain
+from dwcp_runtime.vms.config_limits import parse_number
+from dwcp_runtime.vms.hardware import NVRAM_FILE, DefinitionError, is_firmware
+from dwcp_runtime.vms.qemu_options import Option, format_properties, format_value, is_key
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
-from dwcp_runtime.vms.start.qemu_allowlist import BLOCK_NODE, Parts, kept_of_drive
+from dwcp_runtime.vms.start.qemu_allowlist import BLOCK_NODE_KEYS, OptionFilter, allowed_drive_properties
 
-_SHORT: Final = {"hda": 0, "hdb": 1, "hdc": 2, "hdd": 3, "": 0}
-_EMPTY: Final = frozenset({"ide-cd", "scsi-cd", "floppy"})
+_SHORTHAND_INDEXES: Final = {"hda": 0, "hdb": 1, "hdc": 2, "hdd": 3, "": 0}
+_REMOVABLE_DEVICES: Final = frozenset({"ide-cd", "scsi-cd", "floppy"})
 """Devices that can be without a medium."""
 
 _FLASH: Final = "pflash"
@@ -21,92 +21,113 @@ _MAX_LAYERS: Final = 16
 """Block nodes between a flash chip and its file. There are usually two."""
 
 
-def here(
-    options: Sequence[Option], disks: Sequence[str], parts: Parts, *, has_variables: bool
+def rewrite_drives(
+    options: Sequence[Option], disks: Sequence[str], option_filter: OptionFilter, *, has_variables: bool
 ) -> dict[int, Option | None]:
     """By its place in the command line, what each option that is about drives becomes. None: it is left out,
     and `parts` names it. `has_variables`: those of UEFI are here. DefinitionError."""
-    found: dict[int, Option | None] = dict(_copied(options, disks))
-    there = {None, *(name for name, at in _drives(options) if at in found)}
+    rewritten: dict[int, Option | None] = dict(_replicated_drives(options, disks))
+    available = {None, *(name for name, at in _named_drives(options) if at in rewritten)}
     flash = {
-        plain(node): key
+        format_value(node): key
         for option in options
         if option.name in ("machine", "M")
-        for key, node in option.parts("type").items()
+        for key, node in option.properties("type").items()
         if key.startswith(_FLASH)
     }
-    nodes = {plain(each.get("node-name")): each for each in _all(options, "blockdev")}
-    variables = max(_written_chips(options, flash), default=("", -1))[1] if has_variables else -1
+    nodes = {format_value(each.get("node-name")): each for each in _properties_of(options, "blockdev")}
+    variables_index = (
+        max(_writable_flash_devices(options, flash), default=("", -1))[1] if has_variables else -1
+    )
     for at, option in enumerate(options):
-        if option.name == "drive" and (invalid := [key for key in option.parts() if not is_key(key)]):
-            parts.left(f"-drive: {', '.join(invalid)}")
-        if at in found:
+        if option.name == "drive" and (invalid := [key for key in option.properties() if not is_key(key)]):
+            option_filter.drop(f"-drive: {', '.join(invalid)}")
+        if at in rewritten:
             continue
-        if option.name in _SHORT:
-            found[at] = parts.left(f"disk {option.value} (not replicated)")
+        if option.name in _SHORTHAND_INDEXES:
+            rewritten[at] = option_filter.drop(f"disk {option.value} (not replicated)")
         elif option.name == "blockdev":
-            given = option.parts("driver")
-            node = plain(given.get("node-name"))
-            found[at] = None
+            properties = option.properties("driver")
+            node = format_value(properties.get("node-name"))
+            rewritten[at] = None
             if node in flash:
-                file = VARIABLES if at == variables else parts.file(_file_behind(nodes, node), node)
+                file = (
+                    NVRAM_FILE
+                    if at == variables_index
+                    else option_filter.require_file(_resolve_file(nodes, node), node)
+                )
                 shared = {"read-only": "on"} if is_firmware(file) else {}
-                found[at] = _block(node, file, given | shared, kind="raw")
-        elif option.name == _FLASH and at == variables:
-            found[at] = Option(_FLASH, VARIABLES)
+                rewritten[at] = _blockdev(node, file, properties | shared, kind="raw")
+        elif option.name == _FLASH and at == variables_index:
+            rewritten[at] = Option(_FLASH, NVRAM_FILE)
         elif option.name == "drive":
-            given = option.parts()
-            kept = kept_of_drive(given)
-            if given.get("if") == _FLASH:
-                file = VARIABLES if at == variables else parts.file(given.get("file", ""), _FLASH)
-                kept |= {"file": file, "format": "raw"}
+            properties = option.properties()
+            allowed = allowed_drive_properties(properties)
+            if properties.get("if") == _FLASH:
+                file = (
+                    NVRAM_FILE
+                    if at == variables_index
+                    else option_filter.require_file(properties.get("file", ""), _FLASH)
+                )
+                allowed |= {"file": file, "format": "raw"}
                 if is_firmware(file):
                     # A guest must not write to the host's firmware files.
-                    kept.pop("read-only", None)
-                    kept["readonly"] = "on"
-            elif given.get("media") != "cdrom":
-                found[at] = parts.left(f"disk {given.get('id', '')} (not replicated)")
+                    allowed.pop("read-only", None)
+                    allowed["readonly"] = "on"
+            elif properties.get("media") != "cdrom":
+                rewritten[at] = option_filter.drop(f"disk {properties.get('id', '')} (not replicated)")
                 continue
-            elif "file" in given:
-                parts.left(f"the removable medium in {given.get('id', 'the CD drive')}")
-            there.add(given.get("id", ""))
-            found[at] = Option("drive", joined(kept))
+            elif "file" in properties:
+                option_filter.drop(f"the removable medium in {properties.get('id', 'the CD drive')}")
+            available.add(properties.get("id", ""))
+            rewritten[at] = Option("drive", format_properties(allowed))
     for at, option in enumerate(options):
-        if option.name == "device" and (given := option.parts("driver")).get("drive") not in there:
-            del given["drive"]
-            given.setdefault("driver", "")
-            empty = Option("device", joined(given, "driver")) if given["driver"] in _EMPTY else None
-            name = plain(given.get("id", given["driver"]))
-            found[at] = parts.taken(empty) if empty else parts.left(f"disk {name} (not replicated)")
-    return found
+        if (
+            option.name == "device"
+            and (properties := option.properties("driver")).get("drive") not in available
+        ):
+            del properties["drive"]
+            properties.setdefault("driver", "")
+            empty = (
+                Option("device", format_properties(properties, "driver"))
+                if properties["driver"] in _REMOVABLE_DEVICES
+                else None
+            )
+            name = format_value(properties.get("id", properties["driver"]))
+            rewritten[at] = (
+                option_filter.apply(empty) if empty else option_filter.drop(f"disk {name} (not replicated)")
+            )
+    return rewritten
 
 
-def _written_chips(options: Sequence[Option], flash: Mapping[str, str]) -> Iterator[tuple[str, int]]:
+def _writable_flash_devices(options: Sequence[Option], flash: Mapping[str, str]) -> Iterator[tuple[str, int]]:
     """Flash chips that the machine writes to, with their places in the command line: the last one has the
     variables of UEFI. `flash` has those that are block nodes."""
     count = 0
     for at, option in enumerate(options):
-        given = option.parts("driver") if option.name in ("drive", "blockdev") else {}
-        if option.name == _FLASH or given.get("if") == _FLASH:
-            chip = f"{_FLASH}{given.get('unit', count)}"
+        properties = option.properties("driver") if option.name in ("drive", "blockdev") else {}
+        if option.name == _FLASH or properties.get("if") == _FLASH:
+            chip = f"{_FLASH}{properties.get('unit', count)}"
             count += 1
-        elif option.name != "blockdev" or not (chip := flash.get(plain(given.get("node-name")), "")):
+        elif option.name != "blockdev" or not (
+            chip := flash.get(format_value(properties.get("node-name")), "")
+        ):
             continue
-        if "on" not in (plain(given.get(key)) for key in ("readonly", "read-only")):
+        if "on" not in (format_value(properties.get(key)) for key in ("readonly", "read-only")):
             yield chip, at
 
 
-def _all(options: Sequence[Option], name: str) -> Iterator[dict[str, str]]:
-    return (option.parts("driver") for option in options if option.name == name)
+def _properties_of(options: Sequence[Option], name: str) -> Iterator[dict[str, str]]:
+    return (option.properties("driver") for option in options if option.name == name)
 
 
 def locate(options: Sequence[Option], disks: Sequence[str]) -> dict[str, tuple[str, int]]:
     """Return the name and the position of each disk's drive. Disks that have none are omitted."""
-    drives = dict(_drives(options))
-    attached = [found for found in _all(options, "device") if "drive" in found]
-    devices = {found["id"]: found["drive"] for found in attached if "id" in found}
+    drives = dict(_named_drives(options))
+    attached = [device for device in _properties_of(options, "device") if "drive" in device]
+    devices = {device["id"]: device["drive"] for device in attached if "id" in device}
     taken = {devices.get(disk, disk) for disk in disks}
-    in_use = {found["drive"] for found in attached if found.get("driver") not in _EMPTY}
+    in_use = {device["drive"] for device in attached if device.get("driver") not in _REMOVABLE_DEVICES}
     free = (
         name
         for name, at in drives.items()
@@ -123,52 +144,57 @@ def locate(options: Sequence[Option], disks: Sequence[str]) -> dict[str, tuple[s
     return located
 
 
-def _copied(options: Sequence[Option], disks: Sequence[str]) -> Iterator[tuple[int, Option]]:
+def _replicated_drives(options: Sequence[Option], disks: Sequence[str]) -> Iterator[tuple[int, Option]]:
     """The options that had a disk, with that of the copy."""
-    located, seen = locate(options, disks), set()
+    located, used = locate(options, disks), set()
     for disk in disks:
-        if disk not in located or located[disk] in seen:
+        if disk not in located or located[disk] in used:
             raise DefinitionError(f"the VM configuration has no disk {disk}")
-        seen.add(located[disk])
+        used.add(located[disk])
         drive, at = located[disk]
-        given, file = options[at], thin_file(disk)
-        if given.name == "blockdev":
-            yield at, _block(drive, file, given.parts("driver"), kind="qcow2")
+        option, file = options[at], thin_file(disk)
+        if option.name == "blockdev":
+            yield at, _blockdev(drive, file, option.properties("driver"), kind="qcow2")
         else:
-            own = {"index": str(_SHORT.get(given.name, 0)), "media": "disk"}
-            kept = kept_of_drive(given.parts()) if given.name == "drive" else own
-            yield at, Option("drive", joined({"file": file, "format": "qcow2"} | kept))
+            defaults = {"index": str(_SHORTHAND_INDEXES.get(option.name, 0)), "media": "disk"}
+            allowed = allowed_drive_properties(option.properties()) if option.name == "drive" else defaults
+            yield at, Option("drive", format_properties({"file": file, "format": "qcow2"} | allowed))
 
 
-def _block(node: str, file: str, found: Mapping[str, Any], *, kind: str) -> Option:
-    new = {"driver": kind, "node-name": node, "file.driver": "file", "file.filename": file}
-    return Option("blockdev", joined(new | {key: found[key] for key in BLOCK_NODE if key in found}))
+def _blockdev(node: str, file: str, properties: Mapping[str, Any], *, kind: str) -> Option:
+    base = {"driver": kind, "node-name": node, "file.driver": "file", "file.filename": file}
+    return Option(
+        "blockdev",
+        format_properties(base | {key: properties[key] for key in BLOCK_NODE_KEYS if key in properties}),
+    )
 
 
-def _file_behind(nodes: Mapping[str, Mapping[str, str]], node: str) -> str:
+def _resolve_file(nodes: Mapping[str, Mapping[str, str]], node: str) -> str:
     """The file of a block node, whatever layers are between."""
     for _ in range(_MAX_LAYERS):
-        found = nodes.get(node, {})
-        if "file" not in found:
-            return found.get("filename") or found.get("file.filename", "")
-        node = found["file"]
+        properties = nodes.get(node, {})
+        if "file" not in properties:
+            return properties.get("filename") or properties.get("file.filename", "")
+        node = properties["file"]
     return ""
 
 
-def _drives(options: Sequence[Option]) -> Iterator[tuple[str, int]]:
+def _named_drives(options: Sequence[Option]) -> Iterator[tuple[str, int]]:
     """What is behind disks: by the name that QEMU gives it, where it stands."""
     numbers: dict[str, int] = {}
     for at, option in enumerate(options):
         if option.name == "blockdev":
-            yield plain(option.parts("driver").get("node-name", "")), at
-        elif option.name in _SHORT:
-            yield f"ide{_SHORT[option.name] // 2}-hd{_SHORT[option.name] % 2}", at
+            yield format_value(option.properties("driver").get("node-name", "")), at
+        elif option.name in _SHORTHAND_INDEXES:
+            yield f"ide{_SHORTHAND_INDEXES[option.name] // 2}-hd{_SHORTHAND_INDEXES[option.name] % 2}", at
         elif option.name == "drive":
-            found = option.parts()
-            if found.get("media") == "cdrom":
+            properties = option.properties()
+            if properties.get("media") == "cdrom":
                 continue
-            kind = found.get("if", "ide")
+            kind = properties.get("if", "ide")
             numbers[kind] = numbers.get(kind, -1) + 1
-            index = number(found.get("index", found.get("unit", str(numbers[kind]))))
-            own = f"{kind}{index // 2}-hd{index % 2}" if kind in ("ide", "scsi") else f"{kind}{index}"
-            yield found.get("id", own), at
+            index = parse_number(properties.get("index", properties.get("unit", str(numbers[kind]))))
+            default_name = (
+                f"{kind}{index // 2}-hd{index % 2}" if kind in ("ide", "scsi") else f"{kind}{index}"
+            )
+            yield properties.get("id", default_name), at

@@ -8,22 +8,22 @@ from dataclasses import replace
 from itertools import count, islice
 from typing import Final
 
-from dwcp_runtime.vms.config_limits import number
+from dwcp_runtime.vms.config_limits import parse_number
 from dwcp_runtime.vms.hardware import (
-    LENDS_PROCESSORS,
+    KVM_PROGRAMS,
     MAX_NICS,
     SCSI_CONTROLLERS,
     VIRTIO_SCSI,
-    Boot,
     DefinitionError,
     HardDisk,
     Hardware,
+    KernelBoot,
     Nic,
     architecture,
     qemu_program,
-    shortened,
+    shorten,
 )
-from dwcp_runtime.vms.qemu_options import ENABLED, Option, parts, read
+from dwcp_runtime.vms.qemu_options import ENABLED, Option, parse_command_line, parse_properties
 from dwcp_runtime.vms.start import qemu_drives
 
 DEFAULT_PROGRAM: Final = "qemu-system-x86_64"
@@ -40,57 +40,63 @@ _CONTROLLERS: Final = {name: name for name in (*SCSI_CONTROLLERS, "am53c974", "d
 _MEMORY: Final = re.compile(r"([0-9]{1,18})([kmgt]?)b?", re.IGNORECASE)
 
 
-def hardware(definition: str, disks: Sequence[str]) -> Hardware:
+def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
     """Raises DefinitionError."""
-    word, options = read(definition)
-    program = qemu_program(word) or DEFAULT_PROGRAM
-    given = {option.name: option.value or "" for option in options}
-    devices = [option.parts("driver") for option in options if option.name == "device"]
-    machine = _merged(options, "type", "machine", "M").get("type") or "pc"
-    chipset = "q35" if "q35" in machine else "pc" if machine.startswith("pc") else machine
-    found = _disks(options, devices, disks, chipset)
+    source_program, options = parse_command_line(definition)
+    program = qemu_program(source_program) or DEFAULT_PROGRAM
+    values = {option.name: option.value or "" for option in options}
+    devices = [option.properties("driver") for option in options if option.name == "device"]
+    machine_type = _merged(options, "type", "machine", "M").get("type") or "pc"
+    chipset = "q35" if "q35" in machine_type else "pc" if machine_type.startswith("pc") else machine_type
+    hard_disks = _disks(options, devices, disks, chipset)
     if _merged(options, "order", "boot").get("strict") not in ENABLED:
-        found = _with_fallback_boot(found, devices)
+        hard_disks = _with_fallback_boot(hard_disks, devices)
     return Hardware(
-        mebibytes=_mebibytes(parts(given.get("m", "128"), "size").get("size", "128")),
-        processors=_processors(parts(given.get("smp", "1"), "cpus")),
-        processor=given.get("cpu"),
+        memory_mib=_memory_mib(parse_properties(values.get("m", "128"), "size").get("size", "128")),
+        vcpus=_vcpus(parse_properties(values.get("smp", "1"), "cpus")),
+        cpu_model=values.get("cpu"),
         architecture=architecture(program),
         chipset=chipset,
         uefi=any(option.name == "pflash" or "pflash" in (option.value or "") for option in options)
-        or "OVMF" in given.get("bios", ""),
+        or "OVMF" in values.get("bios", ""),
         secure_boot=any(_locks_flash(option) for option in options),
-        disks=tuple(found),
+        disks=tuple(hard_disks),
         nics=tuple(islice(_nics(options, devices), MAX_NICS + 1)),
         # QEMU emulates unless it is told otherwise.
-        emulated=program.rpartition("/")[2] not in LENDS_PROCESSORS
+        emulated=program.rpartition("/")[2] not in KVM_PROGRAMS
         and not any(
             option.name == "enable-kvm"
             or (option.name in ("accel", "machine", "M") and "kvm" in (option.value or ""))
             for option in options
         ),
-        boot=boot(options),
+        boot=read_kernel_boot(options),
     )
 
 
-def boot(options: Sequence[Option]) -> Boot | None:
-    given = {option.name: option.value or "" for option in options}
-    if "kernel" not in given:
+def read_kernel_boot(options: Sequence[Option]) -> KernelBoot | None:
+    values = {option.name: option.value or "" for option in options}
+    if "kernel" not in values:
         return None
-    return Boot(kernel=given["kernel"], first_files=given.get("initrd"), words=given.get("append", ""))
+    return KernelBoot(kernel=values["kernel"], initrd=values.get("initrd"), cmdline=values.get("append", ""))
 
 
 def _merged(options: Sequence[Option], first: str, *names: str) -> dict[str, str]:
     """QEMU merges the keys of some options that are given more than once."""
-    return {key: value for each in options if each.name in names for key, value in each.parts(first).items()}
+    return {
+        key: value for each in options if each.name in names for key, value in each.properties(first).items()
+    }
 
 
 def _locks_flash(option: Option) -> bool:
     """Whether the option reserves the flash for System Management Mode, as Secure Boot firmware requires."""
     if option.name != "global":
         return False
-    found = option.parts()
-    value = found.get("value") if found.get("property") == "secure" else found.get("cfi.pflash01.secure")
+    properties = option.properties()
+    value = (
+        properties.get("value")
+        if properties.get("property") == "secure"
+        else properties.get("cfi.pflash01.secure")
+    )
     return value in ENABLED
 
 
@@ -108,7 +114,7 @@ def _disks(
         if at is not None:
             placed.append(((1, at), _device_disk(name, devices[at], controllers, chipset)))
         elif drive is not None:
-            placed.append(((0, position), _board_disk(name, options[position], chipset)))
+            placed.append(((0, position), _implicit_disk(name, options[position], chipset)))
         else:
             placed.append(((2, 0), HardDisk(name=name)))
     return [disk for _, disk in sorted(placed, key=lambda each: each[0])]
@@ -116,12 +122,12 @@ def _disks(
 
 def _scsi_controllers(devices: Sequence[Mapping[str, str]]) -> dict[str | None, str]:
     """Return the controller models by bus name. The key None is for disks that name no bus."""
-    found: dict[str | None, str] = {}
+    by_bus: dict[str | None, str] = {}
     for device in devices:
         driver = device.get("driver", "")
         if model := VIRTIO_SCSI if driver.startswith("virtio-scsi") else _CONTROLLERS.get(driver):
-            found[None] = found[f"{device.get('id', 'scsi')}.0"] = model
-    return found
+            by_bus[None] = by_bus[f"{device.get('id', 'scsi')}.0"] = model
+    return by_bus
 
 
 def _device_disk(
@@ -140,9 +146,9 @@ def _device_disk(
     )
 
 
-def _board_disk(name: str, drive: Option, chipset: str) -> HardDisk:
+def _implicit_disk(name: str, drive: Option, chipset: str) -> HardDisk:
     """Return a disk for which QEMU creates the device itself, as it does for `-hda`."""
-    interface = drive.parts().get("if", "ide") if drive.name == "drive" else "ide"
+    interface = drive.properties().get("if", "ide") if drive.name == "drive" else "ide"
     if interface == "scsi":
         return HardDisk(name=name, bus="scsi", scsi_controller=_LSI)
     buses = {"pc": "ide", "q35": "sata"} if interface == "ide" else {}
@@ -151,7 +157,7 @@ def _board_disk(name: str, drive: Option, chipset: str) -> HardDisk:
 
 def _boot_index(device: Mapping[str, str]) -> int | None:
     text = device.get("bootindex", "-1")
-    return None if text == "-1" else number(text)
+    return None if text == "-1" else parse_number(text)
 
 
 def _with_fallback_boot(disks: list[HardDisk], devices: Sequence[Mapping[str, str]]) -> list[HardDisk]:
@@ -162,36 +168,38 @@ def _with_fallback_boot(disks: list[HardDisk], devices: Sequence[Mapping[str, st
 
 
 def _nics(options: Sequence[Option], devices: Sequence[Mapping[str, str]]) -> Iterator[Nic]:
-    networks = [option.parts("type") for option in options if option.name == "netdev"]
-    behind = {found.get("id"): found for found in networks}
-    for found in devices:
-        if "netdev" in found:
-            yield _nic(behind.get(found["netdev"], {}), found, found.get("driver", ""))
+    networks = [option.properties("type") for option in options if option.name == "netdev"]
+    netdevs = {properties.get("id"): properties for properties in networks}
+    for properties in devices:
+        if "netdev" in properties:
+            yield _nic(netdevs.get(properties["netdev"], {}), properties, properties.get("driver", ""))
     for option in options:
         if option.name == "nic" and option.value != "none":
-            found = option.parts("type")
-            yield _nic(found, found, found.get("model", "e1000"))
+            properties = option.properties("type")
+            yield _nic(properties, properties, properties.get("model", "e1000"))
 
 
 def _nic(network: Mapping[str, str], device: Mapping[str, str], driver: str) -> Nic:
     return Nic(
-        network=" ".join(shortened(network[key]) for key in ("type", "br", "ifname") if key in network),
+        network=" ".join(shorten(network[key]) for key in ("type", "br", "ifname") if key in network),
         mac=device.get("mac"),
         model="virtio" if driver.startswith("virtio") else driver,
         boot_index=_boot_index(device),
     )
 
 
-def _mebibytes(size: str) -> int:
-    found = _MEMORY.fullmatch(size) if size.isascii() else None
-    if found is None:
+def _memory_mib(size: str) -> int:
+    match = _MEMORY.fullmatch(size) if size.isascii() else None
+    if match is None:
         raise DefinitionError(f"the VM configuration has an invalid memory size: {size!r}")
-    shift = {"k": 10, "": 20, "m": 20, "g": 30, "t": 40}[found[2].lower()]
-    return max(1, int(found[1]) << shift >> 20)
+    shift = {"k": 10, "": 20, "m": 20, "g": 30, "t": 40}[match[2].lower()]
+    return max(1, int(match[1]) << shift >> 20)
 
 
-def _processors(found: Mapping[str, str]) -> int:
-    if "cpus" in found:
-        return number(found["cpus"])
-    sockets, cores, threads = (number(found.get(key, "1")) for key in ("sockets", "cores", "threads"))
+def _vcpus(topology: Mapping[str, str]) -> int:
+    if "cpus" in topology:
+        return parse_number(topology["cpus"])
+    sockets, cores, threads = (
+        parse_number(topology.get(key, "1")) for key in ("sockets", "cores", "threads")
+    )
     return sockets * cores * threads

@@ -10,11 +10,11 @@ from typing import Final
 from urllib.parse import quote
 
 from charts_py.contract.access import http_paths
-from charts_py.contract.program.terminal import line
-from dwcp_runtime.vms.hardware import Difference, shortened
+from charts_py.contract.program.terminal import escape_line
+from dwcp_runtime.vms.hardware import Difference, shorten
 from dwcp_runtime.vms.recovery_points.record import Record, StateFile
-from dwcp_runtime.vms.recovery_points.store_layout import encoded, tag, thin_file
-from dwcp_runtime.vms.recovery_points.vm_config import Starts, uuid_of
+from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name, thin_disk_etag, thin_file
+from dwcp_runtime.vms.recovery_points.vm_config import FailoverIds, read_vm_uuid
 from dwcp_runtime.vms.start import ownership
 
 KERNEL_LOST: Final = "direct kernel boot (the VM boots from its disks)"
@@ -39,25 +39,25 @@ _DISK_DAMAGED: Final = (
 
 _REPLACE_UNVERIFIED: Final = "Replace an unverified download of another recovery point. No VM has used it."
 
-_END: Final = "END_OF_FILE"
+_HEREDOC_END: Final = "END_OF_FILE"
 
-ONLY_LOOKED: Final = '[ "${UNTIL-}" != looked ] || exit 0'
+EXIT_AFTER_CHECKS: Final = '[ "${UNTIL-}" != looked ] || exit 0'
 """Whoever sets `UNTIL=looked` learns what the host lacks, and nothing is fetched."""
 
-NOT_STARTED: Final = '[ "${UNTIL-}" != defined ] || exit 0'
+EXIT_BEFORE_START: Final = '[ "${UNTIL-}" != defined ] || exit 0'
 """With `UNTIL=defined` all is there afterwards, and the machine is off."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Copy:
+class RemotePoint:
     record: Record
     vm: str
     """What the paths of the API call the machine. Its host may have called it otherwise."""
     api: str
     """Where the API is reached, such as `https://api.example`."""
-    right: str
+    token: str
     """A token for this copy alone, of letters, digits, `.`, `_` and `-`."""
-    starts: Starts = ()
+    failover_ids: FailoverIds = ()
     """The marks that the machine gets, the new one at the end. None: it gets none."""
     stays_off: bool = False
     """Define the VM without starting it, because it was shut off at this recovery point."""
@@ -68,36 +68,36 @@ class Copy:
         return {each.name: each for each in self.record.state}
 
     @property
-    def short(self) -> str:
+    def directory_name(self) -> str:
         """The machine's name as that of a file, without a sign that anything takes for its own."""
-        return encoded(self.vm)
+        return encode_vm_name(self.vm)
 
     @property
     def identity(self) -> str:
         """The VM's UUID, or its name if it has none."""
-        return uuid_of(self.record) or self.vm
+        return read_vm_uuid(self.record) or self.vm
 
     @property
     def disk_files(self) -> list[str]:
         return [thin_file(disk.name) for disk in self.record.disks]
 
     @property
-    def path(self) -> str:
+    def api_path(self) -> str:
         return f"{http_paths.API_VMS}/{quote(self.vm, safe='')}"
 
-    def script(self, *lines: str) -> list[str]:
+    def wrap_script(self, *lines: str) -> list[str]:
         """All in one piece: the first command that fails is the last one, and the shell around it stays."""
         return [
             "(",
             "set -eu",
             *comment("This URL must reach the regional API from this host, over a trusted connection."),
             f"API={shlex.quote(self.api)}",
-            f'COPY="$API{self.path}/points/{self.record.place}"',
+            f'COPY="$API{self.api_path}/points/{self.record.point_name}"',
             *comment(
                 "This token gives access to this recovery point only, for 24 hours. curl reads it from "
                 "standard input because all users can see command lines."
             ),
-            f"RIGHT={self.right}",
+            f"RIGHT={self.token}",
             "ask() {",
             '  curl -g -K - "$@" <<END_OF_OPTIONS',
             'header = "Authorization: Bearer $RIGHT"',
@@ -107,24 +107,24 @@ class Copy:
             ")",
         ]
 
-    def enter_directory(self, folder: str) -> list[str]:
+    def enter_directory(self, directory: str) -> list[str]:
         """Create `folder` if necessary, change to it, and set up the VM's work directory in it."""
         # A name may begin with what programs take for an option.
-        place = shlex.quote(f"./{folder}" if folder.startswith("-") else folder)
-        own = f'find {place} -prune -type d -user "$(id -u)" ! -perm -020 ! -perm -002'
+        quoted = shlex.quote(f"./{directory}" if directory.startswith("-") else directory)
+        find_if_private = f'find {quoted} -prune -type d -user "$(id -u)" ! -perm -020 ! -perm -002'
         unsafe = (
-            f"{folder} is a symbolic link, belongs to another user, or is writable by other users. "
+            f"{directory} is a symbolic link, belongs to another user, or is writable by other users. "
             "Choose another directory."
         )
         return [
             *comment("Only this user may read the disks."),
             "umask 077",
-            f"mkdir -p -m 711 {place}",
-            f'[ -n "$({own})" ] || {{',
+            f"mkdir -p -m 711 {quoted}",
+            f'[ -n "$({find_if_private})" ] || {{',
             f"  echo {shlex.quote(unsafe)} >&2",
             "  exit 1",
             "}",
-            f"cd {place}",
+            f"cd {quoted}",
             *comment(
                 "The script builds its files in WORK and records each one that it moves into place. It never "
                 "replaces or deletes any other file in this directory."
@@ -163,7 +163,7 @@ class Copy:
             "  done",
             "  return 1",
             "}",
-            *(f"get {thin_file(disk.name)} {tag(disk)}" for disk in self.record.disks),
+            *(f"get {thin_file(disk.name)} {thin_disk_etag(disk)}" for disk in self.record.disks),
             'ask -fsS "$COPY/SHA256SUMS-qcow2.txt" | sha256sum -c || {',
             *(
                 f"  {each}"
@@ -176,39 +176,43 @@ class Copy:
             'rm -f -- "$WORK"/*.unverified',
         ]
 
-    def take_over(self, *, marked: bool = False) -> list[str]:
+    def commit_failover(self, *, has_failover_ids: bool = False) -> list[str]:
         """`marked` says whether the machine has its marks, by which its own copies are known."""
-        said = {"point": self.record.place} | ({"start": self.starts[-1]} if marked and self.starts else {})
+        body = {"point": self.record.point_name} | (
+            {"start": self.failover_ids[-1]} if has_failover_ids and self.failover_ids else {}
+        )
         return [
             *comment("Commit the failover, so that the source VM cannot replace any recovery points."),
-            f"""ask -fsS -d '{json.dumps(said)}' "$API{self.path}/takeover\"""",
+            f"""ask -fsS -d '{json.dumps(body)}' "$API{self.api_path}/takeover\"""",
         ]
 
 
 @dataclass(kw_only=True)
-class Recipe:
+class StartScript:
     """The commands that start a machine, and what is to be known before."""
 
     commands: Sequence[str] = ()
     differences: list[Difference] = field(default_factory=list)
-    needs: list[str] = field(default_factory=list)
+    prerequisites: list[str] = field(default_factory=list)
     """What has to be there and is no part of the copy."""
     lost: list[str] = field(default_factory=list)
     """What isn't taken over from the old host."""
-    writes: list[str] = field(default_factory=list)
+    created_files: list[str] = field(default_factory=list)
     """Logs, sockets and other files that a standalone QEMU creates in the VM's directory."""
 
-    def differs(self, what: str, *, was: str, now: str, change: str) -> None:
-        self.differences.append(Difference(what=what, was=shortened(was), now=shortened(now), change=change))
+    def add_difference(self, setting: str, *, source: str, target: str, hint: str) -> None:
+        self.differences.append(
+            Difference(what=setting, was=shorten(source), now=shorten(target), change=hint)
+        )
 
-    def text(self, first: str) -> str:
+    def render(self, precondition: str) -> str:
         """All of it as a script that explains itself. `first` has to be true before."""
-        lines = comment(f"BEFORE YOU RUN THIS SCRIPT: {first}")
-        if self.differences or self.needs or self.lost:
+        lines = comment(f"BEFORE YOU RUN THIS SCRIPT: {precondition}")
+        if self.differences or self.prerequisites or self.lost:
             lines += ["#", *comment("Also review the following:")]
-        for each in self.differences:
-            lines += comment(f"- {each}. To change it, add {each.change}.")
-        for need in self.needs:
+        for difference in self.differences:
+            lines += comment(f"- {difference}. To change it, add {difference.change}.")
+        for need in self.prerequisites:
             lines += comment(f"- Required on the target: {need}")
         for lost in self.lost:
             lines += comment(f"- Not restored: {lost}")
@@ -216,31 +220,31 @@ class Recipe:
 
 
 def comment(text: str, width: int = 110) -> list[str]:
-    words, lines = line(text).split(" "), ["#"]
-    for word in words:
-        if len(lines[-1]) + len(word) + 1 > width and lines[-1] != "#":
+    tokens, lines = escape_line(text).split(" "), ["#"]
+    for token in tokens:
+        if len(lines[-1]) + len(token) + 1 > width and lines[-1] != "#":
             lines.append("#")
-        lines[-1] += f" {word}"
+        lines[-1] += f" {token}"
     return [each.rstrip() for each in lines]
 
 
-def command(words: Iterable[Sequence[str]]) -> list[str]:
+def format_command(groups: Iterable[Sequence[str]]) -> list[str]:
     """One command: the first words, then each group on a line of its own."""
-    first, *more = [" ".join(map(shlex.quote, group)) for group in words]
+    first, *more = [" ".join(map(shlex.quote, group)) for group in groups]
     lines = [first, *(f"  {each}" for each in more)]
     return [*(f"{each} \\" for each in lines[:-1]), lines[-1]]
 
 
-def file(path: str, content: str) -> list[str]:
+def write_file(path: str, content: str) -> list[str]:
     """Write `content`, unexpanded, to `path`. The shell expands `path`, so the caller must quote it."""
-    end, lines = _END, content.splitlines()
+    end, lines = _HEREDOC_END, content.splitlines()
     taken = set(lines)
     while end in taken:
         end += "_"
     return [f"cat > {path} <<'{end}'", *lines, end]
 
 
-def found_first(needs: Sequence[str], checks: Iterable[str] = ()) -> list[str]:
+def check_prerequisites(files: Sequence[str], checks: Iterable[str] = ()) -> list[str]:
     """Look for files that the machine needs, and run `checks`, which say `lacks WORDS`. All that is missing
     is told at once, and then nothing is fetched."""
     return [
@@ -250,15 +254,15 @@ def found_first(needs: Sequence[str], checks: Iterable[str] = ()) -> list[str]:
         '  missing="$missing- $1',
         '"',
         "}",
-        *(f"""[ -e {shlex.quote(name)} ] || lacks {_place(name)}""" for name in needs),
+        *(f"""[ -e {shlex.quote(name)} ] || lacks {_quoted_path(name)}""" for name in files),
         *checks,
         '[ -z "$missing" ] || {',
         f"""  printf '{MISSING_HEADER}\\n%s' "$missing" >&2""",
         "  exit 1",
         "}",
-        ONLY_LOOKED,
+        EXIT_AFTER_CHECKS,
     ]
 
 
-def _place(name: str) -> str:
+def _quoted_path(name: str) -> str:
     return shlex.quote(name) if name.startswith("/") else f'"$PWD/"{shlex.quote(name)}'

@@ -6,10 +6,10 @@ from enum import StrEnum
 from typing import Final
 
 from dwcp_runtime.vms.config_limits import check_definition
-from dwcp_runtime.vms.hardware import DefinitionError, Hardware, Wishes, shortened
+from dwcp_runtime.vms.hardware import DefinitionError, Hardware, StartOverrides, shorten
 from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
-from dwcp_runtime.vms.recovery_points.vm_config import left_out
+from dwcp_runtime.vms.recovery_points.vm_config import excluded_disks
 from dwcp_runtime.vms.start import (
     domain,
     kubevirt,
@@ -20,61 +20,61 @@ from dwcp_runtime.vms.start import (
     qemu_builder,
     qemu_hardware,
 )
-from dwcp_runtime.vms.start.disks import fit
-from dwcp_runtime.vms.start.start_script import TPM_LOST, VARIABLES_LOST, Copy, Recipe
+from dwcp_runtime.vms.start.disks import fit_disks
+from dwcp_runtime.vms.start.start_script import TPM_LOST, VARIABLES_LOST, RemotePoint, StartScript
 
 
-class Place(StrEnum):
+class Hypervisor(StrEnum):
     LIBVIRT = "libvirt"
     QEMU = "qemu"
     KUBEVIRT = "kubevirt"
     PROXMOX = "proxmox"
 
 
-_READERS: Final = {
-    "qemu": qemu_hardware.hardware,
-    "proxmox": proxmox.hardware,
-    "kubevirt": kubevirt_hardware.hardware,
+_HARDWARE_READERS: Final = {
+    "qemu": qemu_hardware.read_hardware,
+    "proxmox": proxmox.read_hardware,
+    "kubevirt": kubevirt_hardware.read_hardware,
 }
-_LOST: Final = {NVRAM: VARIABLES_LOST, TPM: TPM_LOST}
+_STATE_LOST: Final = {NVRAM: VARIABLES_LOST, TPM: TPM_LOST}
 
 
-def recipe(place: Place, copy: Copy, wishes: Wishes) -> Recipe:
+def generate_start_script(target: Hypervisor, point: RemotePoint, overrides: StartOverrides) -> StartScript:
     """DefinitionError."""
-    check_definition(copy.record.hypervisor, copy.record.definition)
-    found = _written(place, copy, wishes)
-    if place is not Place.LIBVIRT:
+    check_definition(point.record.hypervisor, point.record.definition)
+    script = _generate(target, point, overrides)
+    if target is not Hypervisor.LIBVIRT:
         # There each part of the definition that is left is named.
-        found.lost += [f"disk {each} (not replicated)" for each in left_out(copy.record)]
-    if copy.record.hypervisor == Place.PROXMOX:
-        found.lost += proxmox.firewall_lost(copy.record)
-    found.lost = [shortened(each) for each in dict.fromkeys(found.lost)]
-    if any("\0" in line for line in found.commands):
+        script.lost += [f"disk {each} (not replicated)" for each in excluded_disks(point.record)]
+    if point.record.hypervisor == Hypervisor.PROXMOX:
+        script.lost += proxmox.firewall_lost(point.record)
+    script.lost = [shorten(each) for each in dict.fromkeys(script.lost)]
+    if any("\0" in line for line in script.commands):
         # A shell drops the character, so the script would not mean what was checked.
         raise DefinitionError("the VM configuration contains a NUL character")
-    return found
+    return script
 
 
-def _written(place: Place, copy: Copy, wishes: Wishes) -> Recipe:
+def _generate(target: Hypervisor, point: RemotePoint, overrides: StartOverrides) -> StartScript:
     # Where its definition is of the same kind, that is taken over.
-    other = None if copy.record.hypervisor == place else hardware(copy.record)
-    match place:
-        case Place.LIBVIRT:
-            return libvirt.write(copy, other, wishes)
-        case Place.QEMU:
-            return qemu.write(copy, other, wishes)
-        case Place.KUBEVIRT:
-            found = kubevirt.write(copy, hardware(copy.record), wishes)
-        case Place.PROXMOX:
-            return proxmox.write(copy, other, wishes)
-    found.lost += [words for name, words in _LOST.items() if name in copy.state]
-    return found
+    foreign_hardware = None if point.record.hypervisor == target else source_hardware(point.record)
+    match target:
+        case Hypervisor.LIBVIRT:
+            return libvirt.generate(point, foreign_hardware, overrides)
+        case Hypervisor.QEMU:
+            return qemu.generate(point, foreign_hardware, overrides)
+        case Hypervisor.KUBEVIRT:
+            script = kubevirt.generate(point, source_hardware(point.record), overrides)
+        case Hypervisor.PROXMOX:
+            return proxmox.generate(point, foreign_hardware, overrides)
+    script.lost += [message for name, message in _STATE_LOST.items() if name in point.state]
+    return script
 
 
-def hardware(record: Record) -> Hardware:
+def source_hardware(record: Record) -> Hardware:
     """What a machine is made of, whatever its definition is written for. DefinitionError."""
     check_definition(record.hypervisor, record.definition)
-    read = _READERS.get(record.hypervisor, domain.hardware)
+    read = _HARDWARE_READERS.get(record.hypervisor, domain.read_hardware)
     return read(record.definition, [disk.name for disk in record.disks])
 
 
@@ -83,4 +83,4 @@ def drill_hardware(record: Record) -> Hardware:
 
     Raises DefinitionError.
     """
-    return fit(libvirt.target_hardware(record, hardware(record)), qemu_builder.DISKS, [])
+    return fit_disks(libvirt.target_hardware(record, source_hardware(record)), qemu_builder.DISKS, [])

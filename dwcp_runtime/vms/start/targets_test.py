@@ -8,10 +8,10 @@ from xml.etree import ElementTree
 
 import pytest
 
-from dwcp_runtime.vms.hardware import DefinitionError, Wishes
+from dwcp_runtime.vms.hardware import DefinitionError, StartOverrides
 from dwcp_runtime.vms.recovery_points.record import Disk, Record, StateFile
-from dwcp_runtime.vms.start.start_script import VARIABLES_LOST, Copy, comment
-from dwcp_runtime.vms.start.targets import Place, hardware, recipe
+from dwcp_runtime.vms.start.start_script import VARIABLES_LOST, RemotePoint, comment
+from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script, source_hardware
 
 NIC = ["-netdev", "bridge,id=n,br=br0", "-device", "virtio-net-pci,netdev=n,mac=52:54:00:11:22:33"]
 QEMU = ["qemu-system-x86_64", "-accel", "kvm", "-m", "2G", "-smp", "cores=2,sockets=2", "-machine", "q35"]
@@ -75,12 +75,12 @@ KUBEVIRT = {
         }
     },
 }
-FIRST = {"proxmox": "scsi0", "kubevirt": "root"}
+FIRST_DISK = {"proxmox": "scsi0", "kubevirt": "root"}
 """What a first disk is called."""
 
 
-def copy(definition, *disks, hypervisor="qemu", vm="web-1"):
-    found = Record(
+def remote_point(definition, *disks, hypervisor="qemu", vm="web-1"):
+    record = Record(
         vm=vm,
         instant=datetime(2026, 12, 22, 6, 25, 37, 123000, UTC),
         host="host-1",
@@ -91,15 +91,19 @@ def copy(definition, *disks, hypervisor="qemu", vm="web-1"):
         autostart=False,
         disks=tuple(
             Disk(name=disk, size=4096, block_size=4096, root="0" * 64)
-            for disk in disks or [FIRST.get(hypervisor, "vda")]
+            for disk in disks or [FIRST_DISK.get(hypervisor, "vda")]
         ),
     )
-    return Copy(record=found, vm=vm, api="https://api.example", right="novacron.ann.copy-1")
+    return RemotePoint(record=record, vm=vm, api="https://api.example", token="novacron.ann.copy-1")
 
 
-def words(definition, *disks, **wishes):
+def qemu_argv(definition, *disks, **overrides):
     """The command line that starts it, as a shell reads it."""
-    text = "\n".join(recipe(Place.QEMU, copy(definition, *disks), Wishes(**wishes)).commands)
+    text = "\n".join(
+        generate_start_script(
+            Hypervisor.QEMU, remote_point(definition, *disks), StartOverrides(**overrides)
+        ).commands
+    )
     command = text[text.rindex("\nqemu-") + 1 : text.rindex("\n)")]
     printed = subprocess.run(["sh", "-c", f"printf '%s\\n' {command}"], capture_output=True, text=True)
     return printed.stdout.splitlines()
@@ -129,9 +133,9 @@ THIN = "driver=qcow2,node-name=a,file.driver=file,file.filename=vda.qcow2"
         ),
     ],
 )
-def test_the_disks_of_a_command_line_become_those_of_the_copy(before, after):
+def test_qemu_drives_are_rewritten_to_the_downloaded_disks(before, after):
     device = ["-device", "virtio-blk-pci,drive=a,id=vda"]
-    assert words([*QEMU, *before, *device]) == [*QEMU, *after, *device]
+    assert qemu_argv([*QEMU, *before, *device]) == [*QEMU, *after, *device]
 
 
 @pytest.mark.parametrize(
@@ -142,44 +146,48 @@ def test_the_disks_of_a_command_line_become_those_of_the_copy(before, after):
         (["-drive", "file=/x,if=virtio"], "virtio0", "file=virtio0.qcow2,format=qcow2,if=virtio"),
     ],
 )
-def test_a_disk_without_an_id_is_found_by_the_name_that_qemu_gives_it(before, disk, after):
-    assert words([*QEMU, *before], disk) == [*QEMU, "-drive", after]
+def test_qemu_disk_without_an_id_is_found_by_its_default_name(before, disk, after):
+    assert qemu_argv([*QEMU, *before], disk) == [*QEMU, "-drive", after]
 
 
-def test_what_belonged_to_the_old_host_lies_in_the_folder_of_the_copy_or_is_named():
+def test_qemu_host_paths_move_to_the_vm_directory_and_the_kernel_is_a_prerequisite():
     before = ["-qmp", "unix:/run/web.qmp,server=on", "-pidfile", "/run/web.pid", "-daemonize", "-S"]
     chardev = "socket,path=/run/agent,server=on,wait=off,id=agent"
     line = [*QEMU, "-hda", "/x", *before, "-chardev", chardev, "-kernel", "/boot/linux", "-append", "-x 'y'"]
-    assert words(line)[len(QEMU) + 2 :] == [
+    assert qemu_argv(line)[len(QEMU) + 2 :] == [
         *("-qmp", "unix:web.qmp,server=on", "-pidfile", "web.pid"),
         *("-chardev", "socket,path=agent,server=on,wait=off,id=agent"),
         *("-kernel", "linux", "-append", "-x 'y'"),
     ]
-    assert recipe(Place.QEMU, copy(line), Wishes()).needs == ["linux"]
+    assert generate_start_script(Hypervisor.QEMU, remote_point(line), StartOverrides()).prerequisites == [
+        "linux"
+    ]
 
 
-def test_network_and_cpu_model_are_told_of_and_changed_by_a_word():
+def test_qemu_network_and_cpu_model_are_reported_and_can_be_overridden():
     line = [*QEMU, "-hda", "/x", "-cpu", "Skylake-Server", *NIC]
-    found = recipe(Place.QEMU, copy(line), Wishes())
-    assert [(each.what, each.was, each.now) for each in found.differences] == [
+    script = generate_start_script(Hypervisor.QEMU, remote_point(line), StartOverrides())
+    assert [(each.what, each.was, each.now) for each in script.differences] == [
         ("CPU model", "Skylake-Server", "Skylake-Server"),
         ("network", "bridge br0", "the same"),
     ]
-    assert "bridge,id=n,br=br7" in words(line, network="br7")
-    changed = words(line, network="user", processor="max")
+    assert "bridge,id=n,br=br7" in qemu_argv(line, network="br7")
+    changed = qemu_argv(line, network="user", cpu_model="max")
     assert "user,id=n" in changed
     assert changed[changed.index("-cpu") + 1] == "max"
 
 
-def domain(definition=LIBVIRT, hypervisor="libvirt", **wishes):
-    found = recipe(Place.LIBVIRT, copy(definition, hypervisor=hypervisor), Wishes(**wishes))
-    lines = list(found.commands)
+def libvirt_domain(definition=LIBVIRT, hypervisor="libvirt", **overrides):
+    script = generate_start_script(
+        Hypervisor.LIBVIRT, remote_point(definition, hypervisor=hypervisor), StartOverrides(**overrides)
+    )
+    lines = list(script.commands)
     begin = next(at for at, line in enumerate(lines) if line.startswith("cat >"))
-    return found, ElementTree.fromstring("\n".join(lines[begin + 1 : lines.index("END_OF_FILE")]))
+    return script, ElementTree.fromstring("\n".join(lines[begin + 1 : lines.index("END_OF_FILE")]))
 
 
-def test_a_definition_of_libvirt_gets_the_disks_of_the_copy_and_loses_what_bound_it_to_its_host():
-    found, root = domain()
+def test_libvirt_domain_gets_the_downloaded_disks_and_loses_host_specific_parts():
+    script, root = libvirt_domain()
     disk, cd = root.findall("devices/disk")
     assert disk.get("type") == "file"
     assert disk.find("source").attrib == {"file": "/var/lib/libvirt/images/web-1/vda.qcow2"}
@@ -194,8 +202,8 @@ def test_a_definition_of_libvirt_gets_the_disks_of_the_copy_and_loses_what_bound
         tag for tag in ("devices/hostdev", "devices/emulator", "seclabel") if root.find(tag) is not None
     ]
     assert root.find("devices/channel/source") is None
-    assert [each.what for each in found.differences] == ["network", "CPU model"]
-    assert found.lost == [
+    assert [each.what for each in script.differences] == ["network", "CPU model"]
+    assert script.lost == [
         "disk vdz (not replicated)",
         "the removable medium in sda",
         "hostdev",
@@ -204,23 +212,25 @@ def test_a_definition_of_libvirt_gets_the_disks_of_the_copy_and_loses_what_bound
     ]
 
 
-@pytest.mark.parametrize("place", Place)
-def test_a_disk_that_was_left_out_is_named_wherever_the_machine_starts(place):
-    found = recipe(place, copy(LIBVIRT, hypervisor="libvirt"), Wishes(storage="fast"))
-    assert found.lost.count("disk vdz (not replicated)") == 1
+@pytest.mark.parametrize("target", Hypervisor)
+def test_unreplicated_disk_is_reported_once_on_every_target(target):
+    script = generate_start_script(
+        target, remote_point(LIBVIRT, hypervisor="libvirt"), StartOverrides(storage="fast")
+    )
+    assert script.lost.count("disk vdz (not replicated)") == 1
 
 
-def test_a_definition_of_libvirt_is_mapped_to_another_network_model_and_folder():
-    _, root = domain(network="lan", processor="Nehalem", folder="/srv/vms")
+def test_libvirt_network_cpu_model_and_directory_can_be_overridden():
+    _, root = libvirt_domain(network="lan", cpu_model="Nehalem", directory="/srv/vms")
     assert root.find("devices/interface").get("type") == "network"
     assert root.find("devices/interface/source").attrib == {"network": "lan"}
     assert root.findtext("cpu/model") == "Nehalem"
     assert root.find("devices/disk/source").get("file") == "/srv/vms/vda.qcow2"
-    _, root = domain(network="user")
+    _, root = libvirt_domain(network="user")
     assert root.find("devices/interface").get("type") == "user"
 
 
-MACHINES = {
+SOURCE_VMS = {
     "qemu": (
         [*QEMU, "-drive", "file=/x,if=none,id=a", "-device", "scsi-hd,drive=a,id=vda", *NIC],
         "bridge br0",
@@ -232,59 +242,74 @@ MACHINES = {
 }
 """The same machine under each hypervisor, with its network and its model of processor."""
 MAC = "52:54:00:11:22:33"
-SAYS = {
-    Place.QEMU: ("-m 2048 -smp 4", "-machine q35", "-device scsi-hd,drive=disk-", "-netdev user,id=net0"),
-    Place.LIBVIRT: ('<memory unit="MiB">2048<', "<vcpu>4<", 'machine="q35"', 'dev="sda" bus="scsi"'),
-    Place.KUBEVIRT: ('"guest": "2048Mi"', '"cores": 4', '"bus": "scsi"'),
-    Place.PROXMOX: ("--memory 2048", "--cores 4", "--machine q35", "--scsi0 local-lvm:0,import-from="),
+EXPECTED_TEXT = {
+    Hypervisor.QEMU: (
+        "-m 2048 -smp 4",
+        "-machine q35",
+        "-device scsi-hd,drive=disk-",
+        "-netdev user,id=net0",
+    ),
+    Hypervisor.LIBVIRT: ('<memory unit="MiB">2048<', "<vcpu>4<", 'machine="q35"', 'dev="sda" bus="scsi"'),
+    Hypervisor.KUBEVIRT: ('"guest": "2048Mi"', '"cores": 4', '"bus": "scsi"'),
+    Hypervisor.PROXMOX: ("--memory 2048", "--cores 4", "--machine q35", "--scsi0 local-lvm:0,import-from="),
 }
 
 
 @pytest.mark.parametrize(
-    ("hypervisor", "place"), [(each, place) for each in MACHINES for place in Place if each != place]
+    ("hypervisor", "target"),
+    [(each, target) for each in SOURCE_VMS for target in Hypervisor if each != target],
 )
-def test_a_machine_has_what_it_had_under_each_other_hypervisor(hypervisor, place):
-    definition, network, processor = MACHINES[hypervisor]
-    of = copy(definition, hypervisor=hypervisor)
-    found = recipe(place, of, Wishes())
-    text = found.text("")
+def test_failover_to_another_hypervisor_keeps_the_hardware(hypervisor, target):
+    definition, network, cpu_model = SOURCE_VMS[hypervisor]
+    point = remote_point(definition, hypervisor=hypervisor)
+    script = generate_start_script(target, point, StartOverrides())
+    text = script.render("")
     assert [
-        each for each in (MAC, f"{of.record.disks[0].name}.qcow2", *SAYS[place]) if each not in text
+        each
+        for each in (MAC, f"{point.record.disks[0].name}.qcow2", *EXPECTED_TEXT[target])
+        if each not in text
     ] == []
-    assert ("network", network) in [(each.what, each.was) for each in found.differences]
-    assert (hardware(of.record).processor, hardware(of.record).uefi) == (processor, hypervisor != "qemu")
+    assert ("network", network) in [(each.what, each.was) for each in script.differences]
+    assert (source_hardware(point.record).cpu_model, source_hardware(point.record).uefi) == (
+        cpu_model,
+        hypervisor != "qemu",
+    )
 
 
-def test_a_cluster_gets_a_volume_for_each_disk_and_a_machine_that_has_them():
-    of = copy(LIBVIRT, hypervisor="libvirt", vm="Web 1")
-    found = recipe(Place.KUBEVIRT, of, Wishes(storage="fast", network="lan"))
-    lines = list(found.commands)
+def test_kubevirt_gets_a_data_volume_for_each_disk_and_a_vm_that_uses_them():
+    point = remote_point(LIBVIRT, hypervisor="libvirt", vm="Web 1")
+    script = generate_start_script(Hypervisor.KUBEVIRT, point, StartOverrides(storage="fast", network="lan"))
+    lines = list(script.commands)
     begin = next(at for at, line in enumerate(lines) if line.startswith("cat > web-1.json"))
-    volume, machine = json.loads("\n".join(lines[begin + 1 : lines.index("END_OF_FILE")]))["items"]
+    volume, vm = json.loads("\n".join(lines[begin + 1 : lines.index("END_OF_FILE")]))["items"]
     source = volume["spec"]["source"]["http"]
     assert source["url"] == "@API@/v1/vms/Web%201/points/20261222T062537.123Z/vda.qcow2"
     assert volume["spec"]["storage"] == {
         "resources": {"requests": {"storage": "4096"}},
         "storageClassName": "fast",
     }
-    spec = machine["spec"]["template"]["spec"]
+    spec = vm["spec"]["template"]["spec"]
     assert spec["volumes"] == [{"name": "vda", "dataVolume": {"name": volume["metadata"]["name"]}}]
     assert spec["networks"] == [{"name": "net0", "multus": {"networkName": "lan"}}]
     assert spec["domain"]["memory"] == {"guest": "2048Mi"}
-    assert [each.what for each in found.differences] == ["storage class", "network", "CPU model"]
+    assert [each.what for each in script.differences] == ["storage class", "network", "CPU model"]
 
 
-def test_a_host_with_proxmox_gets_the_disks_into_its_storage():
-    found = recipe(Place.PROXMOX, copy(LIBVIRT, hypervisor="libvirt"), Wishes(storage="ceph"))
-    text = "\n".join(found.commands)
+def test_proxmox_imports_the_disks_into_the_chosen_storage():
+    script = generate_start_script(
+        Hypervisor.PROXMOX, remote_point(LIBVIRT, hypervisor="libvirt"), StartOverrides(storage="ceph")
+    )
+    text = "\n".join(script.commands)
     assert "--net0 virtio,macaddr=52:54:00:11:22:33,bridge=vmbr0" in text
     assert "--efidisk0 ceph:1,efitype=4m,pre-enrolled-keys=0" in text
     assert 'qm set "$number" --scsi0 ceph:0,import-from="$PWD/vda.qcow2"' in text
 
 
-def test_a_machine_of_proxmox_has_the_same_configuration_at_another_host_and_nothing_of_the_old_one():
-    found = recipe(Place.PROXMOX, copy(PROXMOX, hypervisor="proxmox"), Wishes())
-    text = "\n".join(found.commands).replace(" \\\n ", "")
+def test_proxmox_to_proxmox_keeps_the_configuration_except_host_specific_options():
+    script = generate_start_script(
+        Hypervisor.PROXMOX, remote_point(PROXMOX, hypervisor="proxmox"), StartOverrides()
+    )
+    text = "\n".join(script.commands).replace(" \\\n ", "")
     assert (
         "--agent 1 --bios ovmf --cores 2 --cpu x86-64-v3 --machine pc-q35-9.2+pve1 --memory 2048 --name web "
         "--net0 virtio=52:54:00:11:22:33,bridge=vmbr1,tag=5 --scsihw virtio-scsi-single "
@@ -293,27 +318,29 @@ def test_a_machine_of_proxmox_has_the_same_configuration_at_another_host_and_not
     assert 'local-lvm:0,import-from="$PWD/scsi0.qcow2",discard=on,iothread=1\n' in text
     assert "--boot 'order=scsi0;net0' " in text
     assert "the bridge vmbr1: create it" in text
-    assert [each.partition(":")[0] for each in found.lost] == ["args", "hostpci0", "ide2", "serial0"]
+    assert [each.partition(":")[0] for each in script.lost] == ["args", "hostpci0", "ide2", "serial0"]
 
 
 @pytest.mark.parametrize(
-    ("size", "gets", "lost"),
+    ("size", "expected", "lost"),
     [
         (540_672, """0,efitype=4m,pre-enrolled-keys=0,import-from="$PWD/nvram.state""", False),
         (131_072, """0,efitype=2m,pre-enrolled-keys=0,import-from="$PWD/nvram.state""", False),
         (4096, "1,efitype=4m,pre-enrolled-keys=0\n", True),
     ],
 )
-def test_uefi_under_proxmox_gets_the_variables_that_its_firmware_can_read(size, gets, lost):
-    of = copy(PROXMOX, hypervisor="proxmox")
+def test_proxmox_restores_uefi_variables_only_if_its_firmware_can_read_them(size, expected, lost):
+    point = remote_point(PROXMOX, hypervisor="proxmox")
     nvram = StateFile(name="nvram", size=size, sha256="0" * 64)
-    found = recipe(Place.PROXMOX, replace(of, record=replace(of.record, state=(nvram,))), Wishes())
-    assert f'qm set "$number" --efidisk0 local-lvm:{gets}' in "\n".join(found.commands)
-    assert (VARIABLES_LOST in found.lost) == lost
+    script = generate_start_script(
+        Hypervisor.PROXMOX, replace(point, record=replace(point.record, state=(nvram,))), StartOverrides()
+    )
+    assert f'qm set "$number" --efidisk0 local-lvm:{expected}' in "\n".join(script.commands)
+    assert (VARIABLES_LOST in script.lost) == lost
 
 
 @pytest.mark.parametrize(
-    ("model", "in_a_cluster", "with_proxmox"),
+    ("model", "on_kubevirt", "on_proxmox"),
     [
         ("virtio", "virtio", "virtio"),
         ("virtio-non-transitional", "virtio", "virtio"),
@@ -321,13 +348,19 @@ def test_uefi_under_proxmox_gets_the_variables_that_its_firmware_can_read(size, 
         ("vmxnet3", "e1000", "vmxnet3"),
     ],
 )
-def test_a_network_card_that_a_hypervisor_lacks_becomes_the_nearest_one(model, in_a_cluster, with_proxmox):
-    of = copy(LIBVIRT.replace("<model type='virtio'/>", f"<model type='{model}'/>"), hypervisor="libvirt")
-    assert f'"model": "{in_a_cluster}"' in "\n".join(recipe(Place.KUBEVIRT, of, Wishes()).commands)
-    assert f"--net0 {with_proxmox},mac" in "\n".join(recipe(Place.PROXMOX, of, Wishes()).commands)
+def test_unsupported_nic_model_becomes_the_closest_supported_one(model, on_kubevirt, on_proxmox):
+    point = remote_point(
+        LIBVIRT.replace("<model type='virtio'/>", f"<model type='{model}'/>"), hypervisor="libvirt"
+    )
+    assert f'"model": "{on_kubevirt}"' in "\n".join(
+        generate_start_script(Hypervisor.KUBEVIRT, point, StartOverrides()).commands
+    )
+    assert f"--net0 {on_proxmox},mac" in "\n".join(
+        generate_start_script(Hypervisor.PROXMOX, point, StartOverrides()).commands
+    )
 
 
-@pytest.mark.parametrize("place", list(Place))
+@pytest.mark.parametrize("target", list(Hypervisor))
 @pytest.mark.parametrize(
     ("hypervisor", "definition"),
     [
@@ -336,12 +369,14 @@ def test_a_network_card_that_a_hypervisor_lacks_becomes_the_nearest_one(model, i
         ("proxmox", PROXMOX.replace("ask ann", "it's $(id)")),
     ],
 )
-def test_every_script_can_be_read_by_a_shell_whatever_a_machine_is_called(place, hypervisor, definition):
+def test_script_is_valid_shell_for_any_vm_name(target, hypervisor, definition):
     vm = """it's "$(touch x)" `id` \\ !! %s END_OF_FILE"""
-    text = recipe(place, copy(definition, hypervisor=hypervisor, vm=vm), Wishes()).text("it must be off")
+    text = generate_start_script(
+        target, remote_point(definition, hypervisor=hypervisor, vm=vm), StartOverrides()
+    ).render("it must be off")
     for shell in filter(shutil.which, ("sh", "bash")):
-        done = subprocess.run([shell, "-n"], input=text, text=True, capture_output=True)
-        assert (done.returncode, done.stderr) == (0, "")
+        result = subprocess.run([shell, "-n"], input=text, text=True, capture_output=True)
+        assert (result.returncode, result.stderr) == (0, "")
 
 
 @pytest.mark.parametrize(
@@ -359,15 +394,15 @@ def test_every_script_can_be_read_by_a_shell_whatever_a_machine_is_called(place,
         ("kubevirt", '{"spec": {"template": {"spec": {"domain": {}}}}}'),
     ],
 )
-def test_a_definition_that_can_t_be_used_is_an_error_in_words(hypervisor, definition):
-    for place in Place:
+def test_unusable_configuration_is_refused_on_every_target(hypervisor, definition):
+    for target in Hypervisor:
         with pytest.raises(DefinitionError, match=r"^the VM configuration "):
-            recipe(place, copy(definition, hypervisor=hypervisor), Wishes())
+            generate_start_script(target, remote_point(definition, hypervisor=hypervisor), StartOverrides())
 
 
-def test_a_command_line_without_the_disk_is_an_error_in_words():
+def test_qemu_command_line_without_the_disk_is_refused():
     with pytest.raises(DefinitionError, match="has no disk vda"):
-        recipe(Place.QEMU, copy(QEMU), Wishes())
+        generate_start_script(Hypervisor.QEMU, remote_point(QEMU), StartOverrides())
 
 
 @pytest.mark.parametrize(
@@ -379,10 +414,10 @@ def test_a_command_line_without_the_disk_is_an_error_in_words():
     ],
 )
 def test_firmware_files_of_the_host_are_read_only(option):
-    (drive,) = (word for word in words([*QEMU, "-hda", "/x", *option]) if "OVMF_VARS" in word)
+    (drive,) = (argument for argument in qemu_argv([*QEMU, "-hda", "/x", *option]) if "OVMF_VARS" in argument)
     assert re.findall("read-?only=(\\w+)", drive) == ["on"]
 
 
-def test_a_comment_stays_one_whatever_is_in_it():
+def test_comment_escapes_control_characters_and_wraps_long_text():
     assert comment("a\nrm -r /\r\x1b[2J") == ["# a\\nrm -r /\\r\\x1b[2J"]
     assert comment("word " * 60)[1].startswith("# word")

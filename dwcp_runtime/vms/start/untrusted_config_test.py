@@ -12,12 +12,12 @@ from hypothesis import given, seed
 from hypothesis import strategies as st
 
 from dwcp_runtime.vms.config_limits import MAX_DEFINITION_BYTES, check_definition
-from dwcp_runtime.vms.hardware import DefinitionError, Wishes
-from dwcp_runtime.vms.qemu_options import joined, parts
+from dwcp_runtime.vms.hardware import DefinitionError, StartOverrides
+from dwcp_runtime.vms.qemu_options import format_properties, parse_properties
 from dwcp_runtime.vms.start import cross_hypervisor_test, targets_test
 from dwcp_runtime.vms.start.cross_hypervisor_test import SOURCES, source
 from dwcp_runtime.vms.start.qemu_test import HARMLESS, NODES
-from dwcp_runtime.vms.start.targets import Place, drill_hardware, recipe
+from dwcp_runtime.vms.start.targets import Hypervisor, drill_hardware, generate_start_script
 
 HOST_FILE = "/etc/host-file"
 
@@ -53,28 +53,28 @@ keys = st.sampled_from(KEYS.split()) | texts
 
 def change_properties(data, value, first):
     """Change one property of a `key=value,...` list, and write it in either of QEMU's syntaxes."""
-    found = {"": value}
+    properties = {"": value}
     with suppress(DefinitionError):
-        found = parts(value, first) or found
-    key = data.draw(st.sampled_from(sorted(found)) | keys)
+        properties = parse_properties(value, first) or properties
+    key = data.draw(st.sampled_from(sorted(properties)) | keys)
     match data.draw(st.sampled_from(["json", "plain", "remove", "replace"])):
         case "json":
-            return json.dumps(found | {key: data.draw(values)})
+            return json.dumps(properties | {key: data.draw(values)})
         case "plain":
-            found[key] = data.draw(texts)
+            properties[key] = data.draw(texts)
         case "remove":
-            found.pop(key, None)
+            properties.pop(key, None)
         case _:
             return data.draw(texts)
-    return ",".join(given if name == first else f"{name}={given}" for name, given in found.items())
+    return ",".join(given if name == first else f"{name}={given}" for name, given in properties.items())
 
 
 def change_qemu(data, definition):
-    words = json.loads(definition)
-    at = data.draw(st.sampled_from(range(len(words))))
-    first = {"-device": "driver", "-machine": "type", "-netdev": "type"}.get(words[at - 1], "")
-    words[at] = change_properties(data, words[at], first)
-    return json.dumps(words)
+    argv = json.loads(definition)
+    at = data.draw(st.sampled_from(range(len(argv))))
+    first = {"-device": "driver", "-machine": "type", "-netdev": "type"}.get(argv[at - 1], "")
+    argv[at] = change_properties(data, argv[at], first)
+    return json.dumps(argv)
 
 
 def change_proxmox(data, definition):
@@ -135,15 +135,15 @@ CHANGES = {
 }
 MORE_QEMU = [*(word for option in HARMLESS for word in option), *NODES, "-global", "ICH9-LPC.disable_s3=1"]
 EXAMPLES = {
-    "libvirt": [source("libvirt"), targets_test.copy(targets_test.LIBVIRT, hypervisor="libvirt")],
+    "libvirt": [source("libvirt"), targets_test.remote_point(targets_test.LIBVIRT, hypervisor="libvirt")],
     "qemu": [
         source("qemu"),
-        targets_test.copy([*cross_hypervisor_test.QEMU.split(), *MORE_QEMU], "root", "data"),
+        targets_test.remote_point([*cross_hypervisor_test.QEMU.split(), *MORE_QEMU], "root", "data"),
     ],
-    "proxmox": [source("proxmox"), targets_test.copy(targets_test.PROXMOX, hypervisor="proxmox")],
+    "proxmox": [source("proxmox"), targets_test.remote_point(targets_test.PROXMOX, hypervisor="proxmox")],
     "kubevirt": [
         source("kubevirt"),
-        targets_test.copy(json.dumps(targets_test.KUBEVIRT), hypervisor="kubevirt"),
+        targets_test.remote_point(json.dumps(targets_test.KUBEVIRT), hypervisor="kubevirt"),
     ],
 }
 
@@ -157,14 +157,17 @@ GUEST_TEXT = re.compile(
 
 def scripts(point):
     """Yield the script for each target that does not refuse the VM."""
-    for place, at_once in (*((place, False) for place in Place), (Place.LIBVIRT, True)):
+    for hypervisor, instant in (
+        *((hypervisor, False) for hypervisor in Hypervisor),
+        (Hypervisor.LIBVIRT, True),
+    ):
         try:
-            found = recipe(place, point, Wishes(at_once=at_once))
+            script = generate_start_script(hypervisor, point, StartOverrides(instant_recovery=instant))
         except DefinitionError as error:
             assert len(str(error).encode()) < 1500
         else:
-            assert len(found.text("").encode()) < 20_000 + 40 * len(point.record.definition)
-            yield "\n".join(found.commands)
+            assert len(script.render("").encode()) < 20_000 + 40 * len(point.record.definition)
+            yield "\n".join(script.commands)
     with suppress(DefinitionError):
         drill_hardware(point.record)
 
@@ -212,12 +215,12 @@ LARGE = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("what", LARGE)
-def test_time_grows_linearly_with_the_size_of_a_configuration(what):
+@pytest.mark.parametrize("case", LARGE)
+def test_time_grows_linearly_with_the_size_of_a_configuration(case):
     def seconds(size):
-        point, begun = filled(*LARGE[what], size), time.process_time()
+        point, started = filled(*LARGE[case], size), time.process_time()
         list(scripts(point))
-        return time.process_time() - begun
+        return time.process_time() - started
 
     # Quadratic growth would give a factor of 256.
     assert seconds(MAX_DEFINITION_BYTES // 2) < 50 * max(seconds(MAX_DEFINITION_BYTES // 32), 0.01)
@@ -277,6 +280,6 @@ def test_value_of_the_wrong_type_or_size_is_refused_for_every_target(point):
 def test_joined_properties_are_refused_or_read_back_unchanged(found):
     first = next(iter(found))
     with suppress(DefinitionError):
-        word = joined(found, first)
-        assert not word.startswith("{")
-        assert parts(word, first) == found
+        argument = format_properties(found, first)
+        assert not argument.startswith("{")
+        assert parse_properties(argument, first) == found

@@ -7,13 +7,13 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.kinds import CLUSTER_SCOPED, is_built_in
-from charts_py.tree.checks.accessors import at, mapping, mappings, text
+from charts_py.tree.checks.accessors import mapping, mappings, text, value_at
 from charts_py.tree.checks.cluster_view import ClusterView
-from charts_py.tree.checks.rule import Problem, nearest, rule
+from charts_py.tree.checks.rule import Problem, rule, suggest
 from charts_py.tree.checks.rules.network import service_port_problem
 
 ADMISSION: Final = "admissionregistration.k8s.io"
-DEFINITION: Final = "CustomResourceDefinition.apiextensions.k8s.io"
+CRD: Final = "CustomResourceDefinition.apiextensions.k8s.io"
 WEBHOOK_PORT: Final = 443
 
 
@@ -22,20 +22,26 @@ def namespace_missing(view: ClusterView) -> Iterator[Problem]:
     """Every namespace that an object is placed in is among the manifests or is listed under `existing`."""
     for identity, _ in view.objects:
         if identity.namespace:
-            yield from view.unresolved(identity, "metadata.namespace", "Namespace", "", identity.namespace)
+            yield from view.check_reference(
+                identity, "metadata.namespace", "Namespace", "", identity.namespace
+            )
 
 
 @rule("namespace-not-given")
 def namespace_not_given(view: ClusterView) -> Iterator[Problem]:
     """Every object of a namespaced kind has a namespace."""
-    defined = {text(group) for _, _, group in view.fields(DEFINITION, "spec.group")}
+    crd_groups = {text(group) for _, _, group in view.fields(CRD, "spec.group")}
     # Nothing here knows the scope of other projects' kinds, but objects of the same kind tell it.
-    seen = {(each.group, each.kind) for each, _ in view.objects if each.namespace and "." in each.group}
+    namespaced_kinds = {
+        (each.group, each.kind) for each, _ in view.objects if each.namespace and "." in each.group
+    }
     for identity, _ in view.objects:
-        if identity.namespace or identity.group in defined:
+        if identity.namespace or identity.group in crd_groups:
             continue
-        known = is_built_in(identity.group) and (identity.group, identity.kind) not in CLUSTER_SCOPED
-        if known or (identity.group, identity.kind) in seen:
+        is_namespaced_built_in = (
+            is_built_in(identity.group) and (identity.group, identity.kind) not in CLUSTER_SCOPED
+        )
+        if is_namespaced_built_in or (identity.group, identity.kind) in namespaced_kinds:
             message = (
                 f"{identity.kind} needs a namespace. Set metadata.namespace, or set a default for the whole "
                 "directory with `namespace: NAME` in a .novacron.yaml file next to the manifest."
@@ -47,33 +53,31 @@ def namespace_not_given(view: ClusterView) -> Iterator[Problem]:
 def custom_resource_undefined(view: ClusterView) -> Iterator[Problem]:
     """Every custom resource in NovaCron's API group, or in a group that has CRDs among the manifests, has a
     CRD with that version served and a matching scope."""
-    definitions = {
+    crds = {
         (text(manifest, "spec", "group"), text(manifest, "spec", "names", "kind")): manifest
-        for _, manifest in view.of(DEFINITION)
+        for _, manifest in view.of_kinds(CRD)
     }
-    defined_groups = {group for group, _ in definitions} | {names.API_GROUP}
+    defined_groups = {group for group, _ in crds} | {names.API_GROUP}
     for identity, manifest in view.objects:
         if identity.group not in defined_groups:
             continue
-        definition = definitions.get((identity.group, identity.kind))
+        crd = crds.get((identity.group, identity.kind))
         version = text(manifest, "apiVersion").rpartition("/")[2]
-        if definition is None:
-            kinds = sorted(kind for group, kind in definitions if group == identity.group)
+        if crd is None:
+            kinds = sorted(kind for group, kind in crds if group == identity.group)
             message = (
-                f"no CRD among the manifests defines {identity.kind}{nearest(identity.kind, kinds)}. Add "
+                f"no CRD among the manifests defines {identity.kind}{suggest(identity.kind, kinds)}. Add "
                 "the CRD."
             )
             yield identity, "kind", message
             continue
         served = [
-            text(entry, "name")
-            for entry in mappings(definition, "spec", "versions")
-            if entry.get("served") is True
+            text(entry, "name") for entry in mappings(crd, "spec", "versions") if entry.get("served") is True
         ]
         if version not in served:
-            message = f"version {version} is not served{nearest(version, served)}. Use a served version."
+            message = f"version {version} is not served{suggest(version, served)}. Use a served version."
             yield identity, "apiVersion", message
-        namespaced = at(definition, "spec", "scope") == "Namespaced"
+        namespaced = value_at(crd, "spec", "scope") == "Namespaced"
         if namespaced != bool(identity.namespace):
             scope = "needs a namespace" if namespaced else "is cluster-scoped and must not have a namespace"
             yield identity, "metadata.namespace", f"{identity.kind} {scope}."
@@ -83,8 +87,8 @@ def custom_resource_undefined(view: ClusterView) -> Iterator[Problem]:
 def webhook_service_missing(view: ClusterView) -> Iterator[Problem]:
     """Every admission webhook, conversion webhook and APIService points to an existing Service port."""
     for kinds, path in WEBHOOKS:
-        for owner, field, found in view.fields(kinds, path):
-            if service := mapping(found):
+        for owner, field, value in view.fields(kinds, path):
+            if service := mapping(value):
                 port = service.get("port", WEBHOOK_PORT)
                 message = service_port_problem(view, text(service, "namespace"), text(service, "name"), port)
                 if message:
@@ -94,7 +98,7 @@ def webhook_service_missing(view: ClusterView) -> Iterator[Problem]:
 WEBHOOKS: Final = (
     (f"ValidatingWebhookConfiguration.{ADMISSION}", "webhooks[].clientConfig.service"),
     (f"MutatingWebhookConfiguration.{ADMISSION}", "webhooks[].clientConfig.service"),
-    (DEFINITION, "spec.conversion.webhook.clientConfig.service"),
+    (CRD, "spec.conversion.webhook.clientConfig.service"),
     ("APIService.apiregistration.k8s.io", "spec.service"),
 )
 """What the API server asks, and where it says which Service answers."""
@@ -107,8 +111,8 @@ def admission_policy_missing(view: ClusterView) -> Iterator[Problem]:
         binding = kind.replace(".", "Binding.", 1)
         bound = list(view.fields(binding, "spec.policyName"))
         for identity, field, name in bound:
-            yield from view.unresolved(identity, field, kind, "", text(name))
-        for identity, _ in view.of(kind):
+            yield from view.check_reference(identity, field, kind, "", text(name))
+        for identity, _ in view.of_kinds(kind):
             if identity.name not in [name for _, _, name in bound]:
                 message = (
                     f"no {identity.kind}Binding refers to this policy, so it has no effect. Add a binding."

@@ -10,18 +10,18 @@ from charts_py.contract import names
 from charts_py.contract.kinds import is_built_in, is_sops_encrypted
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import GENERATED
-from charts_py.resources.argocd.projects import RIGHTS
-from charts_py.tree.argocd_project import allows, is_about
+from charts_py.resources.argocd.projects import ACCESS_OBJECTS
+from charts_py.tree.argocd_project import allows, entry_matches
 from charts_py.tree.checks import selectors
-from charts_py.tree.checks.accessors import at, entries, mapping, mappings, text, texts, walk
+from charts_py.tree.checks.accessors import entries, mapping, mappings, text, texts, value_at, walk
 from charts_py.tree.checks.argocd_view import Application, ArgoView
 from charts_py.tree.checks.credential_patterns import credential_fields
-from charts_py.tree.checks.rule import Problem, nearest, rule
-from charts_py.tree.checks.rules.credentials import source_advice
+from charts_py.tree.checks.rule import Problem, rule, suggest
+from charts_py.tree.checks.rules.credentials import source_credential_message
 
 
 @rule("argo-application-set-unreadable")
-def unreadable(view: ArgoView) -> Iterator[Problem]:
+def application_set_unreadable(view: ArgoView) -> Iterator[Problem]:
     """Every ApplicationSet can be evaluated offline, so that its Applications can be validated."""
     for owner, reason in view.unreadable:
         message = f"{reason}. Use list generators and plain fields."
@@ -36,7 +36,7 @@ def project_missing(view: ArgoView) -> Iterator[Problem]:
         if project not in view.projects and project not in view.foreign_projects:
             message = (
                 f"Application {application.name}: AppProject {project!r} does not "
-                f"exist{nearest(project, sorted(view.projects))}. Add it or correct the name."
+                f"exist{suggest(project, sorted(view.projects))}. Add it or correct the name."
             )
             yield application.owner, f"{application.field}.project", message
 
@@ -47,10 +47,10 @@ def path_missing(view: ArgoView) -> Iterator[Problem]:
     for application in view.applications:
         for field, source in application.sources():
             path = text(source, "path")
-            if path and not any(True for _ in view.held(source)):
+            if path and not any(True for _ in view.source_objects(source)):
                 message = (
                     f"Application {application.name}: {path} contains no "
-                    f"objects{nearest(path, sorted(view.directories))}, so automated pruning would delete "
+                    f"objects{suggest(path, sorted(view.directories))}, so automated pruning would delete "
                     "everything. Correct the path, or set directory.recurse if the files are in "
                     "subdirectories."
                 )
@@ -70,7 +70,7 @@ def destination_ambiguous(view: ArgoView) -> Iterator[Problem]:
             yield application.owner, f"{application.field}.destination", message
 
 
-def _projected(view: ArgoView) -> Iterator[tuple[Application, Mapping[str, Any]]]:
+def _applications_with_project(view: ArgoView) -> Iterator[tuple[Application, Mapping[str, Any]]]:
     for application in view.applications:
         if application.project in view.projects:
             yield application, mapping(view.projects[application.project][1], "spec")
@@ -79,7 +79,7 @@ def _projected(view: ArgoView) -> Iterator[tuple[Application, Mapping[str, Any]]
 @rule("argo-source-not-allowed")
 def source_not_allowed(view: ArgoView) -> Iterator[Problem]:
     """Every Application's repositories are among its project's sourceRepos."""
-    for application, project in _projected(view):
+    for application, project in _applications_with_project(view):
         allowed = texts(project, "sourceRepos")
         for field, source in application.sources():
             repo = text(source, "repoURL")
@@ -102,11 +102,14 @@ def destination_not_allowed(view: ArgoView) -> Iterator[Problem]:
         }
         for name, (_, manifest) in view.projects.items()
     }
-    for application, project in _projected(view):
+    for application, project in _applications_with_project(view):
         for namespace in sorted(view.namespaces(application)):
             if (*application.destination, namespace) in exact[application.project]:
                 continue
-            if not any(_covers(entry, application, namespace) for entry in mappings(project, "destinations")):
+            if not any(
+                _destination_matches(entry, application, namespace)
+                for entry in mappings(project, "destinations")
+            ):
                 kind, cluster = application.destination
                 message = (
                     f"Application {application.name}: project {application.project} has no destination with "
@@ -115,7 +118,7 @@ def destination_not_allowed(view: ArgoView) -> Iterator[Problem]:
                 yield application.owner, f"{application.field}.destination", message
 
 
-def _covers(entry: Mapping[str, Any], application: Application, namespace: str) -> bool:
+def _destination_matches(entry: Mapping[str, Any], application: Application, namespace: str) -> bool:
     kind, cluster = application.destination
     return fnmatchcase(cluster, text(entry, kind) or "\0") and fnmatchcase(
         namespace, text(entry, "namespace")
@@ -125,22 +128,22 @@ def _covers(entry: Mapping[str, Any], application: Application, namespace: str) 
 @rule("argo-kind-not-allowed")
 def kind_not_allowed(view: ArgoView) -> Iterator[Problem]:
     """Every kind that an Application syncs is allowed by its project."""
-    known: dict[tuple[str, ObjectId], bool] = {}
-    for application, project in _projected(view):
-        refused: set[ObjectId] = set()
-        for item in view.written(application):
-            key = (application.project, _essence(item))
-            if key not in known:
-                known[key] = allows(project, item)
-            if not known[key]:
-                refused.add(item)
-        for item in sorted(refused):
-            side = "namespaceResourceWhitelist" if item.namespace else "clusterResourceWhitelist"
+    is_allowed: dict[tuple[str, ObjectId], bool] = {}
+    for application, project in _applications_with_project(view):
+        denied: set[ObjectId] = set()
+        for item in view.written_objects(application):
+            key = (application.project, _project_key(item))
+            if key not in is_allowed:
+                is_allowed[key] = allows(project, item)
+            if not is_allowed[key]:
+                denied.add(item)
+        for item in sorted(denied):
+            whitelist = "namespaceResourceWhitelist" if item.namespace else "clusterResourceWhitelist"
             message = (
                 f"Application {application.name} syncs {item}, which the project does not allow. Add its "
-                f"kind to {side}."
+                f"kind to {whitelist}."
             )
-            yield view.projects[application.project][0], f"spec.{side}", message
+            yield view.projects[application.project][0], f"spec.{whitelist}", message
 
 
 @rule("appproject-too-wide")
@@ -148,25 +151,33 @@ def project_too_wide(view: ArgoView) -> Iterator[Problem]:
     """Every project allows only the kinds, destinations and repositories that its Applications need."""
     for name, (owner, manifest) in view.projects.items():
         project = mapping(manifest, "spec")
-        applications = view.of_project.get(name, [])
-        held = {_essence(item) for application in applications for item in view.written(application)}
-        charts = any("chart" in source for application in applications for _, source in application.sources())
-        for field, entry, needed in _grants(project, applications, held, view, charts=charts):
-            wide = any("*" in value for value in entry.values() if isinstance(value, str))
-            if wide or not needed:
-                spelt = ", ".join(f"{key} {value or '(core)'}" for key, value in entry.items())
-                reason = "is a wildcard" if wide else "is not needed by any of the project's Applications"
+        applications = view.by_project.get(name, [])
+        synced = {
+            _project_key(item) for application in applications for item in view.written_objects(application)
+        }
+        has_charts = any(
+            "chart" in source for application in applications for _, source in application.sources()
+        )
+        for field, entry, needed in _project_grants(
+            project, applications, synced, view, has_charts=has_charts
+        ):
+            is_wildcard = any("*" in value for value in entry.values() if isinstance(value, str))
+            if is_wildcard or not needed:
+                description = ", ".join(f"{key} {value or '(core)'}" for key, value in entry.items())
+                reason = (
+                    "is a wildcard" if is_wildcard else "is not needed by any of the project's Applications"
+                )
                 yield (
                     owner,
                     f"spec.{field}",
-                    f"{spelt} {reason}. Allow only what the generated manifests need.",
+                    f"{description} {reason}. Allow only what the generated manifests need.",
                 )
-        open_kinds = at(project, "namespaceResourceWhitelist") is None
-        closed = any(
+        no_whitelist = value_at(project, "namespaceResourceWhitelist") is None
+        denies_all = any(
             (text(entry, "group"), text(entry, "kind")) == ("*", "*")
             for entry in mappings(project, "namespaceResourceBlacklist")
         )
-        if open_kinds and not closed:
+        if no_whitelist and not denies_all:
             message = (
                 "without namespaceResourceWhitelist, the project allows every kind. List the kinds that "
                 "the generated manifests contain."
@@ -174,21 +185,21 @@ def project_too_wide(view: ArgoView) -> Iterator[Problem]:
             yield owner, "spec.namespaceResourceWhitelist", message
 
 
-def _grants(
+def _project_grants(
     project: Mapping[str, Any],
     applications: list[Application],
-    held: set[ObjectId],
+    synced: set[ObjectId],
     view: ArgoView,
     *,
-    charts: bool,
+    has_charts: bool,
 ) -> Iterator[tuple[str, Mapping[str, Any], bool]]:
     """Everything that a project allows, and whether something needs it. A chart's kinds are unknown."""
-    for side, namespaced in (("clusterResourceWhitelist", False), ("namespaceResourceWhitelist", True)):
-        for field, entry in entries(project, f"{side}[]"):
-            needed = any(bool(item.namespace) is namespaced and is_about(entry, item) for item in held)
-            needed |= not namespaced and tuple(map(entry.get, ("group", "kind", "name"))) in RIGHTS
-            yield field, entry, needed or charts
-    written = {
+    for whitelist, namespaced in (("clusterResourceWhitelist", False), ("namespaceResourceWhitelist", True)):
+        for field, entry in entries(project, f"{whitelist}[]"):
+            needed = any(bool(item.namespace) is namespaced and entry_matches(entry, item) for item in synced)
+            needed |= not namespaced and tuple(map(entry.get, ("group", "kind", "name"))) in ACCESS_OBJECTS
+            yield field, entry, needed or has_charts
+    destinations = {
         (*application.destination, namespace)
         for application in applications
         for namespace in view.namespaces(application)
@@ -196,15 +207,15 @@ def _grants(
     for field, entry in entries(project, "destinations[]"):
         exact = {(kind, text(entry, kind), text(entry, "namespace")) for kind in ("name", "server")}
         # Some charts put a role there, with which they ask the API server for its settings.
-        of_chart = charts and text(entry, "namespace") == names.KUBE_NAMESPACE
-        yield field, entry, of_chart or not written.isdisjoint(exact)
+        needed_by_chart = has_charts and text(entry, "namespace") == names.KUBE_NAMESPACE
+        yield field, entry, needed_by_chart or not destinations.isdisjoint(exact)
     repos = {text(source, "repoURL") for application in applications for _, source in application.sources()}
     for field, repo in walk(project, "sourceRepos[]"):
         if isinstance(repo, str):
-            yield field, {"repoURL": repo}, any(fnmatchcase(known, repo) for known in repos)
+            yield field, {"repoURL": repo}, any(fnmatchcase(used_repo, repo) for used_repo in repos)
 
 
-def _essence(item: ObjectId) -> ObjectId:
+def _project_key(item: ObjectId) -> ObjectId:
     """The part of an identity that a project looks at: the name only matters for cluster-scoped objects."""
     if not item.namespace:
         return item
@@ -216,7 +227,7 @@ def object_delivered_twice(view: ArgoView) -> Iterator[Problem]:
     """No object is synced by two Applications, because they would compete for its ownership."""
     first: dict[tuple[tuple[str, str], ObjectId], Application] = {}
     for application in view.applications:
-        for _, item, _ in view.delivered(application):
+        for _, item, _ in view.synced_objects(application):
             other = first.setdefault((application.destination, item), application)
             if other is not application:
                 message = (
@@ -235,11 +246,11 @@ def ignore_unmatched(view: ArgoView) -> Iterator[Problem]:
     for application in view.applications:
         if any("chart" in source for _, source in application.sources()):
             continue  # what a chart brings isn't in the tree
-        delivered = [item for _, item, _ in view.delivered(application)]
+        synced = [item for _, item, _ in view.synced_objects(application)]
         for field, entry in entries(application.spec, "ignoreDifferences[]", application.field):
             if any(
-                is_about(entry, item) and text(entry, "namespace") in ("", item.namespace)
-                for item in delivered
+                entry_matches(entry, item) and text(entry, "namespace") in ("", item.namespace)
+                for item in synced
             ):
                 matched.add((application.owner, field))
                 continue
@@ -248,25 +259,25 @@ def ignore_unmatched(view: ArgoView) -> Iterator[Problem]:
                 f"{text(entry, 'name')}. Remove or correct the entry."
             )
             unmatched.setdefault((application.owner, field), []).append((application.owner, field, message))
-    for place, problems in unmatched.items():
-        if place not in matched:
+    for location, problems in unmatched.items():
+        if location not in matched:
             yield from problems
 
 
 @rule("argo-rolling-step-empty")
 def rolling_step_empty(view: ArgoView) -> Iterator[Problem]:
     """Every RollingSync step selects Applications, and every Application is in a step."""
-    for owner, manifest, made in view.sets:
+    for owner, manifest, generated in view.application_sets:
         base = "spec.strategy.rollingSync.steps"
         steps = list(entries(manifest, f"{base}[]"))
         for field, step in steps:
-            if not any(selectors.matches(step, application.labels) for application in made):
+            if not any(selectors.matches(step, application.labels) for application in generated):
                 message = (
-                    f"the step selects no Application ({selectors.spell(step)}). Select labels that the "
+                    f"the step selects no Application ({selectors.render(step)}). Select labels that the "
                     "template sets."
                 )
                 yield owner, field, message
-        for application in made if steps else ():
+        for application in generated if steps else ():
             if not any(selectors.matches(step, application.labels) for _, step in steps):
                 message = (
                     f"no step selects Application {application.name}, so it is never synced. Add it to a "
@@ -284,7 +295,7 @@ def tree_undelivered(view: ArgoView) -> Iterator[Problem]:
         return
     if view.region:
         roots = {f"{GENERATED}/{view.region}"}
-    covered = {path for application in view.applications for path, _, _ in view.delivered(application)}
+    covered = {path for application in view.applications for path, _, _ in view.synced_objects(application)}
     for root in sorted(roots):
         for path, item, _ in view.directories.get(root, ()):
             if path not in covered:
@@ -302,7 +313,7 @@ def credential_in_plain_text(view: ArgoView) -> Iterator[Problem]:
     """No repository URL or add-on value under argocd/ looks like a credential."""
     for identity, manifest in view.objects:
         for field in credential_fields(manifest):
-            yield identity, field, source_advice(field)
+            yield identity, field, source_credential_message(field)
 
 
 @rule("argo-sops-not-decrypted")
@@ -313,6 +324,8 @@ def sops_not_decrypted(view: ArgoView) -> Iterator[Problem]:
         "Argo CD does not decrypt, so the sync would fail. Use an ExternalSecret, a SealedSecret or a "
         "SopsSecret, or deploy with Flux and set argocd.mode to none."
     )
-    delivered = (entry for application in view.applications for entry in view.delivered(application))
-    for item in {item for _, item, each in delivered if is_sops_encrypted(each) and is_built_in(item.group)}:
+    synced = (entry for application in view.applications for entry in view.synced_objects(application))
+    for item in {
+        item for _, item, manifest in synced if is_sops_encrypted(manifest) and is_built_in(item.group)
+    }:
         yield item, "sops", message

@@ -3,9 +3,9 @@ import copy
 import pytest
 import yaml
 
-from charts_py.tree.checks.argocd_view import UnreadableError, applications
-from charts_py.tree.checks.conftest import GONE, put
-from charts_py.tree.checks.registry import instances, run_argocd
+from charts_py.tree.checks.argocd_view import UnsupportedApplicationSetError, expand_application_set
+from charts_py.tree.checks.conftest import DELETE, set_field
+from charts_py.tree.checks.registry import argocd_instances, run_argocd
 
 HUB = """
 argocd/novacron-core.yaml:
@@ -73,34 +73,34 @@ FLEET = ("argocd/novacron-core.yaml", 1)
 PROJECT = ("argocd/applicationsets/core/project.yaml", 0)
 SET = ("argocd/applicationsets/core/production.yaml", 0)
 US, EU = ((f"generated/production/{region}/core/api/Deployment.yaml", 0) for region in ("us", "eu"))
-PROGRAM = "argocd/rollouts/production/core/applications.jsonnet"
+JSONNET_FILE = "argocd/rollouts/production/core/applications.jsonnet"
 CONFIG = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c", "namespace": "novacron"}}
 
 SPEC = "spec.template.spec"
 STEPS = "spec.strategy.rollingSync.steps"
-PATH, OF_REGION, IGNORED = f"{SPEC}.source.path", f"{SPEC}.destination", f"{SPEC}.ignoreDifferences[0]"
-SOURCE, TARGET, MADE_BY = "spec.source.repoURL", "spec.destination", "spec.generators"
+PATH, SET_DESTINATION, IGNORED = f"{SPEC}.source.path", f"{SPEC}.destination", f"{SPEC}.ignoreDifferences[0]"
+SOURCE, TARGET, GENERATORS = "spec.source.repoURL", "spec.destination", "spec.generators"
 REGIONS = f"{STEPS}[1].matchExpressions[0].values"
 CLUSTER_KINDS, KINDS = "spec.clusterResourceWhitelist", "spec.namespaceResourceWhitelist"
-FIRST = f"{CLUSTER_KINDS}[0]"
+FIRST_CLUSTER_KIND = f"{CLUSTER_KINDS}[0]"
 
 
 @pytest.fixture
 def files():
-    found = yaml.safe_load(HUB)
+    by_path = yaml.safe_load(HUB)
     for region in ("us", "eu"):
         for manifest in yaml.safe_load(REGION):
-            found[f"generated/production/{region}/core/api/{manifest['kind']}.yaml"] = [manifest]
-    return found
+            by_path[f"generated/production/{region}/core/api/{manifest['kind']}.yaml"] = [manifest]
+    return by_path
 
 
-def breaks(files, rule, *expected):
-    found = [finding for finding in run_argocd(files) if finding.rule == rule]
-    assert [(finding.object.name, finding.field) for finding in found] == list(expected)
-    return found
+def assert_findings(files, rule, *expected):
+    findings = [finding for finding in run_argocd(files) if finding.rule == rule]
+    assert [(finding.object.name, finding.field) for finding in findings] == list(expected)
+    return findings
 
 
-def test_a_hub_that_fits_its_tree_gives_no_finding(files):
+def test_consistent_hub_has_no_findings(files):
     assert run_argocd(files) == []
 
 
@@ -109,33 +109,55 @@ def test_a_hub_that_fits_its_tree_gives_no_finding(files):
     [
         ("argo-project-missing", FLEET, "spec.project", "flet", "novacron-core", "spec.project"),
         ("argo-path-missing", SET, PATH, "generated/x", "production", PATH, PATH),
-        ("argo-path-missing", SET, f"{SPEC}.source.directory", GONE, "production", PATH, PATH),
+        ("argo-path-missing", SET, f"{SPEC}.source.directory", DELETE, "production", PATH, PATH),
         ("argo-destination-ambiguous", FLEET, f"{TARGET}.name", "x", "novacron-core", TARGET),
         ("argo-source-not-allowed", FLEET, SOURCE, "x", "novacron-core", SOURCE),
-        ("argo-destination-not-allowed", PROJECT, "spec.destinations[1]", GONE, "production", OF_REGION),
-        ("argo-destination-not-allowed", US, "metadata.namespace", "other", "production", OF_REGION),
+        (
+            "argo-destination-not-allowed",
+            PROJECT,
+            "spec.destinations[1]",
+            DELETE,
+            "production",
+            SET_DESTINATION,
+        ),
+        ("argo-destination-not-allowed", US, "metadata.namespace", "other", "production", SET_DESTINATION),
         ("argo-kind-not-allowed", PROJECT, KINDS, [], "core", KINDS, KINDS),
         ("argo-kind-not-allowed", PROJECT, CLUSTER_KINDS, [], "core", CLUSTER_KINDS, CLUSTER_KINDS),
-        ("argo-kind-not-allowed", PROJECT, f"{FIRST}.name", "x", "core", CLUSTER_KINDS, CLUSTER_KINDS),
-        ("appproject-too-wide", PROJECT, f"{FIRST}.name", "x", "core", FIRST),
-        ("appproject-too-wide", PROJECT, KINDS, GONE, "core", KINDS),
+        (
+            "argo-kind-not-allowed",
+            PROJECT,
+            f"{FIRST_CLUSTER_KIND}.name",
+            "x",
+            "core",
+            CLUSTER_KINDS,
+            CLUSTER_KINDS,
+        ),
+        ("appproject-too-wide", PROJECT, f"{FIRST_CLUSTER_KIND}.name", "x", "core", FIRST_CLUSTER_KIND),
+        ("appproject-too-wide", PROJECT, KINDS, DELETE, "core", KINDS),
         ("argo-ignore-unmatched", SET, f"{IGNORED}.name", "x", "production", IGNORED, IGNORED),
         ("argo-ignore-unmatched", EU, "metadata.name", "other", ""),
         ("argo-rolling-step-empty", SET, REGIONS, ["x"], "production", STEPS, f"{STEPS}[1]"),
-        ("argo-application-set-unreadable", SET, MADE_BY, [{"clusters": {}}], "production", MADE_BY),
-        ("argo-application-set-unreadable", SET, f"{MADE_BY}[0].list.elements[1]", {}, "production", MADE_BY),
-        ("argo-application-set-unreadable", SET, "spec.templatePatch", "spec: {}", "production", MADE_BY),
+        ("argo-application-set-unreadable", SET, GENERATORS, [{"clusters": {}}], "production", GENERATORS),
+        (
+            "argo-application-set-unreadable",
+            SET,
+            f"{GENERATORS}[0].list.elements[1]",
+            {},
+            "production",
+            GENERATORS,
+        ),
+        ("argo-application-set-unreadable", SET, "spec.templatePatch", "spec: {}", "production", GENERATORS),
     ],
 )
-def test_what_breaks_a_rule_is_found_where_it_stands(files, case):
+def test_violation_is_reported_at_the_right_object_and_field(files, case):
     """Rule, document, field and its new value; then who is told of it, and at which fields."""
-    rule, (file, number), field, value, name, *found = case
-    put(files[file][number], field, value)
-    breaks(files, rule, *((name, each) for each in found))
+    rule, (file, index), field, value, name, *expected_fields = case
+    set_field(files[file][index], field, value)
+    assert_findings(files, rule, *((name, each) for each in expected_fields))
 
 
 @pytest.mark.parametrize(
-    ("side", "entry"),
+    ("field", "entry"),
     [
         (f"{KINDS}[1]", {"group": "", "kind": "Secret"}),
         (f"{CLUSTER_KINDS}[1]", {"group": "", "kind": "*"}),
@@ -145,57 +167,59 @@ def test_what_breaks_a_rule_is_found_where_it_stands(files, case):
         ("spec.sourceRepos[1]", "https://git.example/spare.git"),
     ],
 )
-def test_a_project_allows_nothing_that_its_applications_do_not_need(files, side, entry):
-    put(files[PROJECT[0]][0], side, entry)
-    breaks(files, "appproject-too-wide", ("core", side))
+def test_unneeded_or_wildcard_project_entry_is_reported(files, field, entry):
+    set_field(files[PROJECT[0]][0], field, entry)
+    assert_findings(files, "appproject-too-wide", ("core", field))
 
 
-def test_a_blacklist_of_everything_allows_no_namespaced_kind(files):
+def test_wildcard_blacklist_denies_every_namespaced_kind(files):
     project = files[PROJECT[0]][0]
-    put(project, KINDS, GONE)
-    put(project, "spec.namespaceResourceBlacklist", [{"group": "*", "kind": "*"}])
-    breaks(files, "appproject-too-wide")
-    breaks(files, "argo-kind-not-allowed", ("core", KINDS), ("core", KINDS))
+    set_field(project, KINDS, DELETE)
+    set_field(project, "spec.namespaceResourceBlacklist", [{"group": "*", "kind": "*"}])
+    assert_findings(files, "appproject-too-wide")
+    assert_findings(files, "argo-kind-not-allowed", ("core", KINDS), ("core", KINDS))
 
 
-def test_no_object_is_delivered_twice(files):
+def test_object_synced_by_two_applications_is_reported(files):
     second = copy.deepcopy(files[SET[0]][0])
     second["metadata"]["name"] = "second"
-    put(second, "spec.generators[0].list.elements[1]", GONE)
+    set_field(second, "spec.generators[0].list.elements[1]", DELETE)
     files["argocd/applicationsets/core/second.yaml"] = [second]
-    breaks(files, "argo-object-delivered-twice", ("second", f"{SPEC}.source"), ("second", f"{SPEC}.source"))
+    assert_findings(
+        files, "argo-object-delivered-twice", ("second", f"{SPEC}.source"), ("second", f"{SPEC}.source")
+    )
 
 
-def test_an_ignored_difference_may_be_of_what_a_chart_brings(files):
+def test_ignore_differences_is_not_checked_for_helm_charts(files):
     template = files[SET[0]][0]
-    put(template, f"{SPEC}.ignoreDifferences[0].name", "app")
-    put(
+    set_field(template, f"{SPEC}.ignoreDifferences[0].name", "app")
+    set_field(
         template,
         f"{SPEC}.source",
         {"repoURL": "https://charts.example", "chart": "app", "targetRevision": "1"},
     )
-    breaks(files, "argo-ignore-unmatched")
+    assert_findings(files, "argo-ignore-unmatched")
 
 
-def test_every_object_of_a_delivered_environment_is_delivered(files):
+def test_unsynced_object_is_reported_only_in_a_synced_environment(files):
     files["generated/example/laptop/core/c.yaml"] = [CONFIG]
-    breaks(files, "argo-tree-undelivered")
+    assert_findings(files, "argo-tree-undelivered")
     files["generated/production/eu/dwcp/c.yaml"] = [CONFIG]
-    breaks(files, "argo-tree-undelivered", ("c", ""))
+    assert_findings(files, "argo-tree-undelivered", ("c", ""))
 
 
 @pytest.fixture
-def rolled(files):
+def rollout_files(files):
     """The same hub, with regions that wait for each other."""
     spec = files[SET[0]][0]["spec"]
     del spec["strategy"]
     spec["generators"] = [{"list": {"elements": [{"path": "argocd/rollouts/production/core"}]}}]
-    files[PROGRAM] = []
+    files[JSONNET_FILE] = []
     for region in ("us", "eu"):
-        made = yaml.safe_load(yaml.safe_dump(spec["template"]).replace("{{.region}}", region))
-        made |= {"apiVersion": "argoproj.io/v1alpha1", "kind": "Application"}
-        made["metadata"]["namespace"] = "argocd"
-        files[PROGRAM].append(made)
+        application = yaml.safe_load(yaml.safe_dump(spec["template"]).replace("{{.region}}", region))
+        application |= {"apiVersion": "argoproj.io/v1alpha1", "kind": "Application"}
+        application["metadata"]["namespace"] = "argocd"
+        files[JSONNET_FILE].append(application)
     spec["template"] = {
         "metadata": {"name": "production-rollout"},
         "spec": {
@@ -211,33 +235,33 @@ def rolled(files):
     return files
 
 
-def test_applications_that_a_rollout_makes_deliver_the_tree(rolled):
-    assert run_argocd(rolled) == []
+def test_rollout_applications_sync_all_manifests(rollout_files):
+    assert run_argocd(rollout_files) == []
 
 
-def test_the_project_of_a_rollout_allows_the_applications_that_it_makes(rolled):
-    rolled["argocd/applicationsets/core/rollout.yaml"][0]["spec"]["namespaceResourceWhitelist"] = []
+def test_rollout_project_must_allow_the_application_kind(rollout_files):
+    rollout_files["argocd/applicationsets/core/rollout.yaml"][0]["spec"]["namespaceResourceWhitelist"] = []
     field = "spec.namespaceResourceWhitelist"
-    found = breaks(rolled, "argo-kind-not-allowed", ("rollout", field), ("rollout", field))
-    assert "production-us" in found[1].message
+    findings = assert_findings(rollout_files, "argo-kind-not-allowed", ("rollout", field), ("rollout", field))
+    assert "production-us" in findings[1].message
 
 
-def test_an_application_that_a_rollout_makes_is_checked_like_any_other(rolled):
-    rolled[PROGRAM][0]["spec"]["source"]["path"] = "generated/production/us/cor"
-    breaks(rolled, "argo-path-missing", ("production-us", "spec.source.path"))
+def test_rollout_application_is_validated_like_any_other(rollout_files):
+    rollout_files[JSONNET_FILE][0]["spec"]["source"]["path"] = "generated/production/us/cor"
+    assert_findings(rollout_files, "argo-path-missing", ("production-us", "spec.source.path"))
 
 
-def test_a_region_that_a_rollout_leaves_out_is_undelivered(rolled):
-    rolled[PROGRAM].pop()
-    breaks(rolled, "argo-tree-undelivered", ("novacron", ""), ("api", ""))
+def test_region_missing_from_rollout_is_reported_as_unsynced(rollout_files):
+    rollout_files[JSONNET_FILE].pop()
+    assert_findings(rollout_files, "argo-tree-undelivered", ("novacron", ""), ("api", ""))
 
 
-def test_a_rollout_whose_program_is_not_published_is_found(rolled):
-    del rolled[PROGRAM]
-    breaks(rolled, "argo-path-missing", ("production", "spec.template.spec.source.path"))
+def test_rollout_without_its_jsonnet_file_is_reported(rollout_files):
+    del rollout_files[JSONNET_FILE]
+    assert_findings(rollout_files, "argo-path-missing", ("production", "spec.template.spec.source.path"))
 
 
-def test_each_regions_own_argo_cd_is_checked_by_itself():
+def test_files_are_grouped_by_argo_cd_instance():
     files = {
         "argocd/novacron-core.yaml": [],
         "argocd/applicationsets/core/a.yaml": [],
@@ -246,44 +270,47 @@ def test_each_regions_own_argo_cd_is_checked_by_itself():
         "argocd/prod/eu/novacron-core.yaml": [],
         "generated/prod/us/core/x.yaml": [],
     }
-    assert {name: len(found) for name, found in instances(files).items()} == {
+    assert {name: len(instance_files) for name, instance_files in argocd_instances(files).items()} == {
         "argocd": 2,
         "prod/us": 2,
         "prod/eu": 1,
     }
 
 
-def own_argo_cd(region, part):
+def regional_application(region, layer):
     return {
         "apiVersion": "argoproj.io/v1alpha1",
         "kind": "Application",
-        "metadata": {"name": f"{region}-{part}", "namespace": "argocd"},
-        "spec": {"project": "p", "source": {"path": f"generated/prod/{region}/{part}"}},
+        "metadata": {"name": f"{region}-{layer}", "namespace": "argocd"},
+        "spec": {"project": "p", "source": {"path": f"generated/prod/{region}/{layer}"}},
     }
 
 
-def test_a_regions_own_argo_cd_answers_for_that_region_and_no_other():
-    files = {f"argocd/prod/{region}/core/app.yaml": [own_argo_cd(region, "core")] for region in ("us", "eu")}
+def test_regional_argo_cd_must_sync_only_its_own_region():
+    files = {
+        f"argocd/prod/{region}/core/app.yaml": [regional_application(region, "core")]
+        for region in ("us", "eu")
+    }
     files |= {f"generated/prod/{region}/core/c.yaml": [CONFIG] for region in ("us", "eu")}
-    undelivered = [found for found in run_argocd(files) if found.rule == "argo-tree-undelivered"]
-    assert undelivered == []
+    unsynced = [finding for finding in run_argocd(files) if finding.rule == "argo-tree-undelivered"]
+    assert unsynced == []
 
     files["generated/prod/us/dwcp/c.yaml"] = [CONFIG]
-    undelivered = [found for found in run_argocd(files) if found.rule == "argo-tree-undelivered"]
-    assert [found.cluster for found in undelivered] == ["prod/us"]
+    unsynced = [finding for finding in run_argocd(files) if finding.rule == "argo-tree-undelivered"]
+    assert [finding.cluster for finding in unsynced] == ["prod/us"]
 
 
-def made(element, name):
+def generated_names(element, name):
     template = {"metadata": {"name": name}}
     manifest = {"spec": {"generators": [{"list": {"elements": [element]}}], "template": template}}
-    return [item["metadata"]["name"] for item in applications(manifest)]
+    return [item["metadata"]["name"] for item in expand_application_set(manifest)]
 
 
-def test_a_field_is_filled_in_with_or_without_spaces_and_trimming():
-    assert made({"a": {"b": "x"}, "n": 1}, "{{.a.b}}-{{ .a.b }}-{{- .n -}}") == ["x-x-1"]
+def test_template_field_is_rendered_with_or_without_spaces_and_trim_markers():
+    assert generated_names({"a": {"b": "x"}, "n": 1}, "{{.a.b}}-{{ .a.b }}-{{- .n -}}") == ["x-x-1"]
 
 
 @pytest.mark.parametrize("expression", [".missing", ".a | upper", "", "if .a"])
-def test_an_expression_without_a_value_is_unreadable(expression):
-    with pytest.raises(UnreadableError, match="no value"):
-        made({"a": {}}, "{{" + expression + "}}")
+def test_template_expression_without_value_is_unsupported(expression):
+    with pytest.raises(UnsupportedApplicationSetError, match="no value"):
+        generated_names({"a": {}}, "{{" + expression + "}}")

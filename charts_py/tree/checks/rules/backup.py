@@ -19,32 +19,34 @@ BACKUPS: Final = {"Schedule.velero.io": "spec.template", "Backup.velero.io": "sp
 
 def _backups(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
     """Each with the field that says what it holds."""
-    return (found for kind, field in BACKUPS.items() for found in view.fields(kind, field))
+    return (backup for kind, field in BACKUPS.items() for backup in view.fields(kind, field))
 
 
 @rule("backup-namespace-missing")
 def backup_namespace_missing(view: ClusterView) -> Iterator[Problem]:
     """Every namespace that a backup or its hooks include or exclude exists."""
-    sides = "includedNamespaces|excludedNamespaces[]"
+    namespace_lists = "includedNamespaces|excludedNamespaces[]"
     for kind, field in BACKUPS.items():
-        for owner, place, name in view.texts(kind, f"{field}.{sides} {field}.hooks.resources[].{sides}"):
+        for owner, entry_field, name in view.texts(
+            kind, f"{field}.{namespace_lists} {field}.hooks.resources[].{namespace_lists}"
+        ):
             if "*" not in name:
-                yield from view.unresolved(owner, place, "Namespace", "", name)
+                yield from view.check_reference(owner, entry_field, "Namespace", "", name)
 
 
 @rule("backup-selects-nothing")
 def backup_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     """Every label selector of a backup matches objects or pods in the included namespaces."""
     for identity, base, spec in _backups(view):
-        namespaces = _namespaces(spec)
-        for field, found in walk(spec, "labelSelector orLabelSelectors[]", base):
-            selector = mapping(found)
+        namespaces = _included_namespaces(spec)
+        for field, value in walk(spec, "labelSelector orLabelSelectors[]", base):
+            selector = mapping(value)
             if selectors.is_empty(selector) or view.selects(selector, namespaces):
                 continue
-            if not any(_carries(selector, namespaces, item) for item in view.objects):
+            if not any(_object_matches(selector, namespaces, item) for item in view.objects):
                 message = (
                     f"no object in {', '.join(namespaces or ['any namespace'])} matches "
-                    f"{selectors.spell(selector)}, so the backup would be empty. Correct the selector."
+                    f"{selectors.render(selector)}, so the backup would be empty. Correct the selector."
                 )
                 yield identity, field, message
 
@@ -54,44 +56,48 @@ def backup_copies_members(view: ClusterView) -> Iterator[Problem]:
     """No backup includes the PVCs of consensus members, because snapshots taken at different times cannot be
     restored as one etcd cluster."""
     for identity, base, spec in _backups(view):
-        for owner, claim in _member_claims(view):
-            if _holds(spec, claim, owner.namespace):
+        for owner, pvc_labels in _member_pvcs(view):
+            if _includes_pvc(spec, pvc_labels, owner.namespace):
                 message = (
                     f"the backup includes the PVCs of {owner}. Their snapshots are taken at different "
                     "times and cannot be restored as one etcd cluster. Exclude them with the selector "
-                    f"{_WITHOUT_MEMBERS}."
+                    f"{_EXCLUDE_MEMBERS}."
                 )
                 yield identity, f"{base}.labelSelector", message
 
 
-_WITHOUT_MEMBERS: Final = f"{APP} notin ({names.CONSENSUS})"
+_EXCLUDE_MEMBERS: Final = f"{APP} notin ({names.CONSENSUS})"
 
 
-def _member_claims(view: ClusterView) -> Iterator[tuple[ObjectId, dict[str, str]]]:
+def _member_pvcs(view: ClusterView) -> Iterator[tuple[ObjectId, dict[str, str]]]:
     """Labels of the members' claims: those of the template, and those that its StatefulSet adds."""
-    for identity, manifest in view.of("StatefulSet.apps"):
+    for identity, manifest in view.of_kinds("StatefulSet.apps"):
         if identity.name == names.CONSENSUS:
-            selected = string_map(manifest, "spec", "selector", "matchLabels")
-            for claim in mappings(manifest, "spec", "volumeClaimTemplates"):
-                yield identity, {**string_map(claim, "metadata", "labels"), **selected}
+            selector_labels = string_map(manifest, "spec", "selector", "matchLabels")
+            for template in mappings(manifest, "spec", "volumeClaimTemplates"):
+                yield identity, {**string_map(template, "metadata", "labels"), **selector_labels}
 
 
-def _holds(spec: Mapping[str, Any], labels: Mapping[str, str], namespace: str) -> bool:
-    inside, outside = (set(texts(spec, f"{side}Namespaces")) for side in ("included", "excluded"))
-    wanted, unwanted = (set(texts(spec, f"{side}Resources")) for side in ("included", "excluded"))
-    either = mappings(spec, "orLabelSelectors")
+def _includes_pvc(spec: Mapping[str, Any], labels: Mapping[str, str], namespace: str) -> bool:
+    included_namespaces, excluded_namespaces = (
+        set(texts(spec, f"{prefix}Namespaces")) for prefix in ("included", "excluded")
+    )
+    included_resources, excluded_resources = (
+        set(texts(spec, f"{prefix}Resources")) for prefix in ("included", "excluded")
+    )
+    or_selectors = mappings(spec, "orLabelSelectors")
     return (
-        (not inside or bool(inside & {namespace, "*"}))
-        and namespace not in outside
-        and (not wanted or bool(wanted & {*_CLAIMS, "*"}))
-        and not unwanted & _CLAIMS
+        (not included_namespaces or bool(included_namespaces & {namespace, "*"}))
+        and namespace not in excluded_namespaces
+        and (not included_resources or bool(included_resources & {*_PVC_RESOURCE_NAMES, "*"}))
+        and not excluded_resources & _PVC_RESOURCE_NAMES
         and labels.get(NO_BACKUP) != "true"
         and selectors.matches(mapping(spec, "labelSelector"), labels)
-        and (not either or any(selectors.matches(found, labels) for found in either))
+        and (not or_selectors or any(selectors.matches(selector, labels) for selector in or_selectors))
     )
 
 
-_CLAIMS: Final = frozenset({"persistentvolumeclaims", "persistentvolumeclaim", "pvc"})
+_PVC_RESOURCE_NAMES: Final = frozenset({"persistentvolumeclaims", "persistentvolumeclaim", "pvc"})
 """What Velero takes for their kind."""
 
 
@@ -102,7 +108,7 @@ def backup_hook_selects_nothing(view: ClusterView) -> Iterator[Problem]:
         selector = mapping(hook, "labelSelector")
         if not view.selects(selector, namespaces):
             message = (
-                f"no pod matches {selectors.spell(selector)}, so the hook never runs. Correct the selector."
+                f"no pod matches {selectors.render(selector)}, so the hook never runs. Correct the selector."
             )
             yield identity, f"{field}.labelSelector", message
 
@@ -111,21 +117,21 @@ def backup_hook_selects_nothing(view: ClusterView) -> Iterator[Problem]:
 def backup_hook_container_missing(view: ClusterView) -> Iterator[Problem]:
     """Every container that a backup hook names exists in the selected pods."""
     for identity, base, hook, namespaces in _hooks(view):
-        pods = view.own_pods(mapping(hook, "labelSelector"), namespaces)
+        pods = view.matching_pods(mapping(hook, "labelSelector"), namespaces)
         for field, name in walk(hook, "pre|post[].exec.container", base):
             for pod in pods if text(name) else ():
-                if message := pod.lacks_container(name):
+                if message := pod.container_problem(name):
                     yield identity, field, message
 
 
 @rule("backup-minutes-collide")
 def backup_minutes_collide(view: ClusterView) -> Iterator[Problem]:
     """No two Schedules start in the same minute, because Velero would snapshot the same volumes twice."""
-    seen: list[tuple[ObjectId, frozenset[tuple[int, int]]]] = []
-    for identity, manifest in view.of("Schedule.velero.io"):
+    earlier: list[tuple[ObjectId, frozenset[tuple[int, int]]]] = []
+    for identity, manifest in view.of_kinds("Schedule.velero.io"):
         starts = start_times(text(manifest, "spec", "schedule"))
-        for other, taken in seen:
-            shared = sorted(starts & taken)
+        for other, other_starts in earlier:
+            shared = sorted(starts & other_starts)
             if shared:
                 hour, minute = shared[0]
                 message = (
@@ -133,7 +139,7 @@ def backup_minutes_collide(view: ClusterView) -> Iterator[Problem]:
                     "its own minute."
                 )
                 yield identity, "spec.schedule", message
-        seen.append((identity, starts))
+        earlier.append((identity, starts))
 
 
 def start_times(schedule: str) -> frozenset[tuple[int, int]]:
@@ -141,11 +147,11 @@ def start_times(schedule: str) -> frozenset[tuple[int, int]]:
     fields = schedule.split()
     if len(fields) != 5:
         return frozenset()
-    minutes, hours = _field(fields[0], 60), _field(fields[1], 24)
+    minutes, hours = _parse_cron_field(fields[0], 60), _parse_cron_field(fields[1], 24)
     return frozenset((hour, minute) for hour in hours for minute in minutes)
 
 
-def _field(field: str, size: int) -> set[int]:
+def _parse_cron_field(field: str, size: int) -> set[int]:
     values: set[int] = set()
     for part in field.split(","):
         span, _, step = part.partition("/")
@@ -167,15 +173,15 @@ def _hooks(view: ClusterView) -> Iterator[tuple[ObjectId, str, Mapping[str, Any]
     """Each hook with its owner and field, and the namespaces in which it runs."""
     for identity, base, spec in _backups(view):
         for field, hook in walk(spec, "hooks.resources[]", base):
-            yield identity, field, mapping(hook), _namespaces(hook) or _namespaces(spec)
+            yield identity, field, mapping(hook), _included_namespaces(hook) or _included_namespaces(spec)
 
 
-def _namespaces(place: object) -> list[str] | None:
-    included = texts(place, "includedNamespaces")
+def _included_namespaces(spec: object) -> list[str] | None:
+    included = texts(spec, "includedNamespaces")
     return included if included and "*" not in included else None
 
 
-def _carries(
+def _object_matches(
     selector: selectors.Selector, namespaces: list[str] | None, item: tuple[ObjectId, Manifest]
 ) -> bool:
     identity, manifest = item

@@ -15,5 +15,5 @@ from charts_py.tree.checks.rules.backup import start_times
         ("a 2 * * *", set()),
     ],
 )
-def test_a_cron_schedule_gives_its_start_times(schedule, starts: set[tuple[int, int]]):
+def test_cron_schedule_is_parsed_into_start_times(schedule, starts: set[tuple[int, int]]):
     assert start_times(schedule) == starts

@@ -8,13 +8,13 @@ from typing import Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.tree.checks.accessors import mapping, text, walk
-from charts_py.tree.checks.cluster_view import ClusterView, makers
+from charts_py.tree.checks.cluster_view import ClusterView, secret_producers
 from charts_py.tree.checks.pods import CONTAINERS, PodTemplate
-from charts_py.tree.checks.rule import Problem, nearest, rule
+from charts_py.tree.checks.rule import Problem, rule, suggest
 
 
 @dataclass(frozen=True, kw_only=True)
-class Use:
+class ConfigReference:
     """A pod's need of a ConfigMap or Secret, of one key or (key "") of the whole."""
 
     kind: str
@@ -23,7 +23,7 @@ class Use:
     field: str
 
 
-PLACES: Final = (
+REFERENCE_PATHS: Final = (
     ("ConfigMap", f"{CONTAINERS}.env[].valueFrom", "configMapKeyRef"),
     ("Secret", f"{CONTAINERS}.env[].valueFrom", "secretKeyRef"),
     ("ConfigMap", f"{CONTAINERS}.envFrom[]", "configMapRef"),
@@ -38,68 +38,68 @@ PLACES: Final = (
 """What pods refer to, where people are told of it, and the key below that holds the reference."""
 
 
-def uses(pod: PodTemplate) -> Iterator[Use]:
+def required_references(pod: PodTemplate) -> Iterator[ConfigReference]:
     """Everything that a pod reads, unless it is optional."""
-    for kind, path, key in PLACES:
-        for field, found in walk(pod.spec, path, pod.spec_field):
-            reference = mapping(found, key) if key else mapping(found)
+    for kind, path, key in REFERENCE_PATHS:
+        for field, value in walk(pod.spec, path, pod.spec_field):
+            reference = mapping(value, key) if key else mapping(value)
             name = text(reference, "name") or text(reference, "secretName")
             if name and reference.get("optional") is not True:
-                wanted = [text(reference, "key"), *(text(item) for _, item in walk(reference, "items[].key"))]
-                for each in list(filter(None, wanted)) or [""]:
-                    yield Use(kind=kind, name=name, key=each, field=field)
+                keys = [text(reference, "key"), *(text(item) for _, item in walk(reference, "items[].key"))]
+                for data_key in list(filter(None, keys)) or [""]:
+                    yield ConfigReference(kind=kind, name=name, key=data_key, field=field)
 
 
-def _missing(view: ClusterView, kind: str) -> Iterator[Problem]:
+def _missing_objects(view: ClusterView, kind: str) -> Iterator[Problem]:
     for pod in view.pods:
-        for use in uses(pod):
-            if use.kind == kind:
-                yield from view.unresolved(pod.owner, use.field, kind, pod.namespace, use.name)
+        for ref in required_references(pod):
+            if ref.kind == kind:
+                yield from view.check_reference(pod.owner, ref.field, kind, pod.namespace, ref.name)
 
 
 @rule("config-map-missing")
 def config_map_missing(view: ClusterView) -> Iterator[Problem]:
     """Every ConfigMap that a pod reads exists in the pod's namespace, unless the reference is optional."""
-    return _missing(view, "ConfigMap")
+    return _missing_objects(view, "ConfigMap")
 
 
 @rule("secret-missing")
 def secret_missing(view: ClusterView) -> Iterator[Problem]:
     """Every Secret that a pod reads exists or is created in the pod's namespace, unless the reference is
     optional."""
-    return _missing(view, "Secret")
+    return _missing_objects(view, "Secret")
 
 
 @rule("config-map-key-missing")
 def config_map_key_missing(view: ClusterView) -> Iterator[Problem]:
     """Every ConfigMap key that a pod reads exists."""
     for pod in view.pods:
-        for use in uses(pod):
-            found = view.get("ConfigMap", pod.namespace, use.name) if use.kind == "ConfigMap" else None
-            keys = [*mapping(found, "data"), *mapping(found, "binaryData")]
-            if found is not None and use.key and use.key not in keys:
+        for ref in required_references(pod):
+            config_map = view.get("ConfigMap", pod.namespace, ref.name) if ref.kind == "ConfigMap" else None
+            keys = [*mapping(config_map, "data"), *mapping(config_map, "binaryData")]
+            if config_map is not None and ref.key and ref.key not in keys:
                 message = (
-                    f"ConfigMap {use.name} has no key {use.key!r}{nearest(use.key, keys)}. Correct the key."
+                    f"ConfigMap {ref.name} has no key {ref.key!r}{suggest(ref.key, keys)}. Correct the key."
                 )
-                yield pod.owner, use.field, message
+                yield pod.owner, ref.field, message
 
 
 @rule("secret-key-missing")
 def secret_key_missing(view: ClusterView) -> Iterator[Problem]:
     """Every Secret key that a pod reads is written by the object that creates the Secret."""
     for pod in view.pods:
-        for use in uses(pod):
-            keys = view.secrets.get((pod.namespace, use.name)) if use.kind == "Secret" else None
-            if keys is not None and use.key and use.key not in keys:
-                there = nearest(use.key, sorted(keys))
-                message = f"Secret {use.name} will have no key {use.key!r}{there}. Correct the key."
-                yield pod.owner, use.field, message
+        for ref in required_references(pod):
+            keys = view.secrets.get((pod.namespace, ref.name)) if ref.kind == "Secret" else None
+            if keys is not None and ref.key and ref.key not in keys:
+                suggestion = suggest(ref.key, sorted(keys))
+                message = f"Secret {ref.name} will have no key {ref.key!r}{suggestion}. Correct the key."
+                yield pod.owner, ref.field, message
 
 
 CERT_MANAGER_NAMESPACE: Final = "cert-manager"
 """Where a ClusterIssuer looks for its Secrets: cert-manager's cluster resource namespace."""
 
-INJECT: Final = "cert-manager.io/inject-ca-from"
+INJECT_CA_ANNOTATION: Final = "cert-manager.io/inject-ca-from"
 
 
 @rule("issuer-secret-missing")
@@ -110,28 +110,28 @@ def issuer_secret_missing(view: ClusterView) -> Iterator[Problem]:
     for identity, field, name in view.texts(issuers, "spec.ca.secretName"):
         if name:
             namespace = identity.namespace or CERT_MANAGER_NAMESPACE
-            yield from view.unresolved(identity, field, "Secret", namespace, name)
+            yield from view.check_reference(identity, field, "Secret", namespace, name)
 
 
 @rule("secret-made-twice")
 def secret_made_twice(view: ClusterView) -> Iterator[Problem]:
     """Every Secret is created by only one object."""
     first: dict[tuple[str, str], ObjectId] = {}
-    for secret, maker, field, _ in makers(view.objects):
-        other = first.setdefault(secret, maker)
-        if other != maker:
+    for secret, producer, field, _ in secret_producers(view.objects):
+        other = first.setdefault(secret, producer)
+        if other != producer:
             message = (
                 f"Secret {secret[0]}/{secret[1]} is also created by {other}, so the two would overwrite "
                 "each other. Use different Secret names."
             )
-            yield maker, field, message
+            yield producer, field, message
 
 
 @rule("injected-certificate-missing")
 def injected_certificate_missing(view: ClusterView) -> Iterator[Problem]:
     """Every Certificate that a cert-manager.io/inject-ca-from annotation names exists."""
     for identity, manifest in view.objects:
-        if wanted := text(manifest, "metadata", "annotations", INJECT):
-            namespace, _, name = wanted.partition("/")
-            field = f"metadata.annotations[{INJECT}]"
-            yield from view.unresolved(identity, field, "Certificate.cert-manager.io", namespace, name)
+        if certificate := text(manifest, "metadata", "annotations", INJECT_CA_ANNOTATION):
+            namespace, _, name = certificate.partition("/")
+            field = f"metadata.annotations[{INJECT_CA_ANNOTATION}]"
+            yield from view.check_reference(identity, field, "Certificate.cert-manager.io", namespace, name)

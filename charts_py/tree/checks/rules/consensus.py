@@ -10,7 +10,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES, quorum
-from charts_py.tree.checks.accessors import at, mapping, number, walk
+from charts_py.tree.checks.accessors import mapping, number, value_at, walk
 from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.pods import PodTemplate
 from charts_py.tree.checks.rule import Problem, rule
@@ -50,15 +50,15 @@ def consensus_count_invalid(view: ClusterView) -> Iterator[Problem]:
 def quorum_size_wrong(view: ClusterView) -> Iterator[Problem]:
     """If quorumSize is set, it equals floor(nodes / 2) + 1."""
     for identity, field, settings in consensus_settings(view):
-        nodes, given = settings.get("nodes"), settings.get("quorumSize")
-        if isinstance(nodes, int) and given is not None and given != quorum(nodes):
+        nodes, size = settings.get("nodes"), settings.get("quorumSize")
+        if isinstance(nodes, int) and size is not None and size != quorum(nodes):
             message = (
-                f"the quorum of {nodes} nodes is {quorum(nodes)}, not {given}. Remove or correct quorumSize."
+                f"the quorum of {nodes} nodes is {quorum(nodes)}, not {size}. Remove or correct quorumSize."
             )
             yield identity, f"{field}.quorumSize", message
 
 
-def voters(view: ClusterView) -> int | None:
+def voter_count(view: ClusterView) -> int | None:
     """How many voters the cluster's NovaCronRegion asks for, None without one."""
     counts = (number(nodes) for _, _, nodes in view.fields(REGION, "spec.dwcp.acp.nodes"))
     return next((nodes for nodes in counts if nodes is not None), None)
@@ -67,7 +67,7 @@ def voters(view: ClusterView) -> int | None:
 @rule("consensus-count-unknown")
 def consensus_count_unknown(view: ClusterView) -> Iterator[Problem]:
     """Every cluster with a consensus StatefulSet has a NovaCronRegion that sets the number of voters."""
-    if voters(view) is None:
+    if voter_count(view) is None:
         for pod in view.pods:
             if is_consensus(pod):
                 message = (
@@ -80,8 +80,8 @@ def consensus_count_unknown(view: ClusterView) -> Iterator[Problem]:
 @rule("consensus-pdb-missing")
 def consensus_pdb_missing(view: ClusterView) -> Iterator[Problem]:
     """Every consensus StatefulSet with more than one voter has a PodDisruptionBudget."""
-    budgets = list(_consensus_budgets(view))
-    if budgets or (voters(view) or 0) < 2:
+    budgets = list(_consensus_pdb_limits(view))
+    if budgets or (voter_count(view) or 0) < 2:
         return
     for pod in view.pods:
         if is_consensus(pod):
@@ -95,11 +95,11 @@ def consensus_pdb_missing(view: ClusterView) -> Iterator[Problem]:
 @rule("pdb-below-quorum")
 def pdb_below_quorum(view: ClusterView) -> Iterator[Problem]:
     """No PodDisruptionBudget allows evictions that would take the etcd cluster below its quorum."""
-    total = voters(view)
+    total = voter_count(view)
     if total is None:
         return
-    for identity, field, value in _consensus_budgets(view):
-        count = _scaled(value, total)
+    for identity, field, value in _consensus_pdb_limits(view):
+        count = _pod_count(value, total)
         if count is None:
             yield identity, field, f"{value!r} is neither a count nor a percentage."
             continue
@@ -113,16 +113,16 @@ def pdb_below_quorum(view: ClusterView) -> Iterator[Problem]:
             yield identity, field, message
 
 
-def _consensus_budgets(view: ClusterView) -> Iterator[tuple[ObjectId, str, object]]:
-    for identity, manifest in view.of("PodDisruptionBudget.policy"):
-        pods = view.own_pods(mapping(manifest, "spec", "selector"), [identity.namespace])
+def _consensus_pdb_limits(view: ClusterView) -> Iterator[tuple[ObjectId, str, object]]:
+    for identity, manifest in view.of_kinds("PodDisruptionBudget.policy"):
+        pods = view.matching_pods(mapping(manifest, "spec", "selector"), [identity.namespace])
         if any(is_consensus(pod) for pod in pods):
             for field, value in walk(manifest, "spec.maxUnavailable|minAvailable"):
                 if value is not None:
                     yield identity, field, value
 
 
-def _scaled(value: object, total: int) -> int | None:
+def _pod_count(value: object, total: int) -> int | None:
     """The pods that `value` means; the disruption controller rounds a percentage up."""
     if isinstance(value, int):
         return value
@@ -134,9 +134,9 @@ def _scaled(value: object, total: int) -> int | None:
 def hpa_on_consensus(view: ClusterView) -> Iterator[Problem]:
     """No autoscaler scales or resizes the consensus pods, because changing the replica count does not change
     Raft membership."""
-    for identity, manifest in view.of(AUTOSCALERS):
+    for identity, manifest in view.of_kinds(AUTOSCALERS):
         target = scale_target(identity, manifest)
-        passive = at(manifest, "spec", "updatePolicy", "updateMode") == "Off"
+        passive = value_at(manifest, "spec", "updatePolicy", "updateMode") == "Off"
         if target.kind == STATEFUL_SET and target.name == names.CONSENSUS and not passive:
             message = (
                 f"the operator manages the members of {target}. An autoscaler would choose even replica "

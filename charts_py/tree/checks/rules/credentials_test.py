@@ -7,14 +7,14 @@ CLOUD_KEY = "AKIA" + "ABCDEFGHIJKLMNOP"
 
 
 @pytest.mark.parametrize("field", ["data", "stringData"])
-def test_a_secret_with_values_is_found(tree, field):
+def test_secret_with_plain_text_values_is_reported(baseline, field):
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s", "namespace": "novacron"}}
-    tree.objects.append({**secret, field: {"k": "djE="}})
-    assert tree.found("secret-in-plain-text") == [("Secret novacron/s", field)]
+    baseline.objects.append({**secret, field: {"k": "djE="}})
+    assert baseline.locations("secret-in-plain-text") == [("Secret novacron/s", field)]
 
 
 @pytest.mark.parametrize(
-    ("name", "value", "is_one"),
+    ("name", "value", "is_credential"),
     [
         ("DB_PASSWORD", "hunter2hunter2", True),
         ("apiKey", "0123456789", True),
@@ -32,18 +32,20 @@ def test_a_secret_with_values_is_found(tree, field):
         ("COMPASS", "north", False),
     ],
 )
-def test_a_credential_in_the_environment_is_found_and_nothing_like_it(tree, name, value, is_one):
-    tree.put(API, f"{CONTAINER}.env", [{"name": name, "value": value}])
-    assert tree.found("credential-in-container") == [(API, f"{CONTAINER}.env[0].value")] * is_one
+def test_credential_in_env_var_is_reported_but_lookalikes_are_not(baseline, name, value, is_credential):
+    baseline.put(API, f"{CONTAINER}.env", [{"name": name, "value": value}])
+    assert (
+        baseline.locations("credential-in-container") == [(API, f"{CONTAINER}.env[0].value")] * is_credential
+    )
 
 
-def test_a_credential_in_an_argument_is_found(tree):
-    tree.put(API, f"{CONTAINER}.args", ["--listen=:8080", "--db-password=hunter2hunter2"])
-    assert tree.found("credential-in-container") == [(API, f"{CONTAINER}.args[1]")]
+def test_credential_in_container_argument_is_reported(baseline):
+    baseline.put(API, f"{CONTAINER}.args", ["--listen=:8080", "--db-password=hunter2hunter2"])
+    assert baseline.locations("credential-in-container") == [(API, f"{CONTAINER}.args[1]")]
 
 
 @pytest.mark.parametrize(
-    ("key", "value", "is_one"),
+    ("key", "value", "is_credential"),
     [
         ("password", "hunter2hunter2", True),
         ("redis.conf", "maxmemory 1gb\nrequirepass: x\nmasterauth_token: hunter2\n", True),
@@ -59,8 +61,11 @@ def test_a_credential_in_an_argument_is_found(tree):
         ("app.yaml", "url: https://example.com:443/path@x\n", False),
     ],
 )
-def test_a_credential_in_a_config_map_is_found_and_settings_about_them_are_not(tree, key, value, is_one):
-    tree.put("ConfigMap novacron/settings", f"data[{key}]", value)
+def test_credential_in_config_map_is_reported_but_related_settings_are_not(
+    baseline, key, value, is_credential
+):
+    baseline.put("ConfigMap novacron/settings", f"data[{key}]", value)
     assert (
-        tree.found("credential-in-config-map") == [("ConfigMap novacron/settings", f"data[{key}]")] * is_one
+        baseline.locations("credential-in-config-map")
+        == [("ConfigMap novacron/settings", f"data[{key}]")] * is_credential
     )

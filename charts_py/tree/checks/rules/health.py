@@ -11,10 +11,10 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.schema import quantity
 from charts_py.tree.checks import selectors
 from charts_py.tree.checks.accessors import mapping, number, text, texts
-from charts_py.tree.checks.cluster_view import ClusterView, called
+from charts_py.tree.checks.cluster_view import ClusterView, object_id
 from charts_py.tree.checks.pods import Container, PodTemplate
 from charts_py.tree.checks.rule import Problem, rule
-from charts_py.tree.checks.rules.consensus import is_consensus, voters
+from charts_py.tree.checks.rules.consensus import is_consensus, voter_count
 from charts_py.tree.checks.rules.network import service_selector
 from charts_py.tree.checks.rules.scaling import HPA, scale_target, template_owner
 
@@ -24,27 +24,27 @@ DEFAULT_GRACE_SECONDS: Final = 30
 SLEEP: Final = re.compile(r"\bsleep\s+(\d{1,6})\b")
 
 
-def _probeless(view: ClusterView, probe: str, why: str) -> Iterator[Problem]:
+def _missing_probes(view: ClusterView, probe: str, impact: str) -> Iterator[Problem]:
     for pod in view.pods:
         if text(pod.spec, "priorityClassName") == names.SPARE_ROOM:
             # It does nothing that could hang or be asked.
             continue
         for container in pod.containers if pod.long_running else ():
             if container.role == "main" and not mapping(container.spec, probe):
-                message = f"container {container.name} has no {probe}, so {why}. Add the probe."
+                message = f"container {container.name} has no {probe}, so {impact}. Add the probe."
                 yield pod.owner, f"{container.field}.{probe}", message
 
 
 @rule("liveness-probe-missing")
 def liveness_probe_missing(view: ClusterView) -> Iterator[Problem]:
     """Every container of a long-running workload has a livenessProbe."""
-    return _probeless(view, "livenessProbe", "a hung process would never be restarted")
+    return _missing_probes(view, "livenessProbe", "a hung process would never be restarted")
 
 
 @rule("readiness-probe-missing")
 def readiness_probe_missing(view: ClusterView) -> Iterator[Problem]:
     """Every container of a long-running workload has a readinessProbe."""
-    return _probeless(view, "readinessProbe", "it would receive requests before it is ready")
+    return _missing_probes(view, "readinessProbe", "it would receive requests before it is ready")
 
 
 def image_tag(image: str) -> str:
@@ -78,7 +78,7 @@ def image_latest(view: ClusterView) -> Iterator[Problem]:
 def update_loses_capacity(view: ClusterView) -> Iterator[Problem]:
     """The API's rolling update starts a new pod before it stops an old one: maxUnavailable is 0 and maxSurge
     is at least 1."""
-    owner = called("Deployment.apps", names.NAMESPACE, names.API)
+    owner = object_id("Deployment.apps", names.NAMESPACE, names.API)
     manifest = view.by_id.get(owner)
     if manifest is None:
         return
@@ -88,25 +88,27 @@ def update_loses_capacity(view: ClusterView) -> Iterator[Problem]:
         yield owner, "spec.strategy.type", message
         return
     rolling = mapping(strategy, "rollingUpdate")
-    for side, zero_wanted in (("maxUnavailable", True), ("maxSurge", False)):
-        value = rolling.get(side, "25%")
-        if (value in (0, "0%")) is not zero_wanted:
-            wanted = "0" if zero_wanted else "at least 1"
-            message = f"{side} is {value}, so an update would reduce capacity. It must be {wanted}."
-            yield owner, f"spec.strategy.rollingUpdate.{side}", message
+    for key, must_be_zero in (("maxUnavailable", True), ("maxSurge", False)):
+        value = rolling.get(key, "25%")
+        if (value in (0, "0%")) is not must_be_zero:
+            expected = "0" if must_be_zero else "at least 1"
+            message = f"{key} is {value}, so an update would reduce capacity. It must be {expected}."
+            yield owner, f"spec.strategy.rollingUpdate.{key}", message
 
 
 @rule("pre-stop-missing")
 def pre_stop_missing(view: ClusterView) -> Iterator[Problem]:
     """Every Deployment behind a Service has a preStop hook, so that a pod keeps serving until its endpoint is
     removed."""
-    chosen = [(item.namespace, service_selector(found)) for item, found in view.of("Service")]
+    service_selectors = [
+        (item.namespace, service_selector(service)) for item, service in view.of_kinds("Service")
+    ]
     for pod in view.pods:
-        if pod.owner.kind not in ("Deployment", "Rollout") or not _served(pod, chosen):
+        if pod.owner.kind not in ("Deployment", "Rollout") or not _is_behind_service(pod, service_selectors):
             continue
         for container in pod.containers:
-            waits = mapping(container.spec, "lifecycle", "preStop")
-            if container.role == "main" and container.ports and not waits:
+            pre_stop = mapping(container.spec, "lifecycle", "preStop")
+            if container.role == "main" and container.ports and not pre_stop:
                 message = (
                     "the container has no preStop hook, but requests keep arriving after SIGTERM until "
                     "every node has removed the endpoint. Add a preStop sleep of a few seconds."
@@ -114,12 +116,12 @@ def pre_stop_missing(view: ClusterView) -> Iterator[Problem]:
                 yield pod.owner, f"{container.field}.lifecycle.preStop", message
 
 
-def _served(pod: PodTemplate, chosen: list[tuple[str, selectors.Selector]]) -> bool:
+def _is_behind_service(pod: PodTemplate, service_selectors: list[tuple[str, selectors.Selector]]) -> bool:
     return any(
         namespace == pod.namespace
         and not selectors.is_empty(selector)
         and selectors.matches(selector, pod.labels)
-        for namespace, selector in chosen
+        for namespace, selector in service_selectors
     )
 
 
@@ -130,8 +132,8 @@ def pre_stop_seconds(container: Container) -> int | None:
     if native is not None:
         return native
     command = " ".join(part for part in texts(hook, "exec", "command"))
-    slept = [int(seconds) for seconds in SLEEP.findall(command)]
-    return sum(slept) if slept else None
+    durations = [int(seconds) for seconds in SLEEP.findall(command)]
+    return sum(durations) if durations else None
 
 
 @rule("grace-shorter-than-pre-stop")
@@ -142,17 +144,17 @@ def grace_shorter_than_pre_stop(view: ClusterView) -> Iterator[Problem]:
         grace = number(pod.spec, "terminationGracePeriodSeconds")
         grace = DEFAULT_GRACE_SECONDS if grace is None else grace
         for container in pod.containers:
-            slept = pre_stop_seconds(container)
-            if slept is not None and slept >= grace:
+            seconds = pre_stop_seconds(container)
+            if seconds is not None and seconds >= grace:
                 message = (
-                    f"the preStop hook of {container.name} sleeps for {slept} s, which uses up the grace "
+                    f"the preStop hook of {container.name} sleeps for {seconds} s, which uses up the grace "
                     f"period of {grace} s, so the process would be killed during a request. Raise the "
                     "grace period to cover the sleep and the time to finish requests."
                 )
                 yield pod.owner, f"{pod.spec_field}.terminationGracePeriodSeconds", message
 
 
-NEEDED: Final = ("cpu", "memory")
+REQUIRED_RESOURCES: Final = ("cpu", "memory")
 NANO: Final = 10**9
 
 
@@ -161,7 +163,7 @@ def requests_missing(view: ClusterView) -> Iterator[Problem]:
     """Every container requests CPU and memory, which the scheduler and the HPA depend on."""
     for pod, container in view.containers():
         requests = mapping(container.spec, "resources", "requests")
-        for resource in NEEDED:
+        for resource in REQUIRED_RESOURCES:
             if resource not in requests and container.role != "ephemeral":
                 message = f"container {container.name} has no {resource} request. Set one."
                 yield pod.owner, f"{container.field}.resources.requests.{resource}", message
@@ -182,10 +184,10 @@ def limit_below_request(view: ClusterView) -> Iterator[Problem]:
     """No container's limit is less than its request."""
     for pod, container in view.containers():
         limits = mapping(container.spec, "resources", "limits")
-        for resource, wanted in mapping(container.spec, "resources", "requests").items():
-            low, high = _nano(wanted), _nano(limits.get(resource))
-            if low is not None and high is not None and high < low:
-                message = f"the limit {limits[resource]} is below the request {wanted}. Raise the limit."
+        for resource, requested in mapping(container.spec, "resources", "requests").items():
+            request_nano, limit_nano = _parse_nano(requested), _parse_nano(limits.get(resource))
+            if request_nano is not None and limit_nano is not None and limit_nano < request_nano:
+                message = f"the limit {limits[resource]} is below the request {requested}. Raise the limit."
                 yield pod.owner, f"{container.field}.resources.limits.{resource}", message
 
 
@@ -193,26 +195,26 @@ def limit_below_request(view: ClusterView) -> Iterator[Problem]:
 def quota_too_small(view: ClusterView) -> Iterator[Problem]:
     """Every ResourceQuota has capacity for its namespace's pods at their HPAs' maxReplicas, plus one pod for
     each rolling update."""
-    counts = _counts(view)
-    for identity, manifest in view.of("ResourceQuota"):
+    counts = _max_pod_counts(view)
+    for identity, manifest in view.of_kinds("ResourceQuota"):
         hard = mapping(manifest, "spec", "hard")
         if mapping(manifest, "spec", "scopeSelector") or "scopes" in mapping(manifest, "spec"):
             continue
         pods = [pod for pod in view.pods if pod.namespace == identity.namespace]
         for name, allowed in hard.items():
-            most = _nano(allowed)
-            needed = _needed(name, pods, counts)
-            if most is not None and needed is not None and needed > most:
-                wanted = quantity.Quantity(nano=needed, binary=name.endswith("memory")).rounded_up()
+            quota_nano = _parse_nano(allowed)
+            demand_nano = _quota_demand(name, pods, counts)
+            if quota_nano is not None and demand_nano is not None and demand_nano > quota_nano:
+                demand = quantity.Quantity(nano=demand_nano, binary=name.endswith("memory")).rounded_up()
                 message = (
-                    f"the quota of {allowed} is less than the {wanted} that the namespace's workloads need "
+                    f"the quota of {allowed} is less than the {demand} that the namespace's workloads need "
                     "at their maximum scale, so some pods would be rejected. Raise the quota, or lower the "
                     "HPA's maxReplicas."
                 )
                 yield identity, f"spec.hard[{name}]", message
 
 
-def _counts(view: ClusterView) -> dict[ObjectId, int]:
+def _max_pod_counts(view: ClusterView) -> dict[ObjectId, int]:
     counts: dict[ObjectId, int] = {}
     for pod in view.pods:
         if pod.owner.kind in ("Deployment", "StatefulSet", "ReplicaSet", "Rollout"):
@@ -221,8 +223,8 @@ def _counts(view: ClusterView) -> dict[ObjectId, int]:
         elif not pod.long_running:
             counts[pod.owner] = 1
         if is_consensus(pod):
-            counts[pod.owner] = voters(view) or counts[pod.owner]
-    for identity, manifest in view.of(HPA):
+            counts[pod.owner] = voter_count(view) or counts[pod.owner]
+    for identity, manifest in view.of_kinds(HPA):
         target = template_owner(view, scale_target(identity, manifest))
         if target in counts:
             counts[target] = number(manifest, "spec", "maxReplicas") or counts[target]
@@ -232,28 +234,28 @@ def _counts(view: ClusterView) -> dict[ObjectId, int]:
     return counts
 
 
-def _needed(name: str, pods: list[PodTemplate], counts: dict[ObjectId, int]) -> int | None:
+def _quota_demand(name: str, pods: list[PodTemplate], counts: dict[ObjectId, int]) -> int | None:
     if name in ("pods", "count/pods"):
         return NANO * sum(counts.get(pod.owner, 0) for pod in pods)
-    side, _, resource = name.rpartition(".")
-    side = side or "requests"
-    if side not in ("requests", "limits") or resource not in NEEDED:
+    section, _, resource = name.rpartition(".")
+    section = section or "requests"
+    if section not in ("requests", "limits") or resource not in REQUIRED_RESOURCES:
         return None
-    return sum(counts.get(pod.owner, 0) * _of_pod(pod, side, resource) for pod in pods)
+    return sum(counts.get(pod.owner, 0) * _pod_demand(pod, section, resource) for pod in pods)
 
 
-def _of_pod(pod: PodTemplate, side: str, resource: str) -> int:
-    running = started = 0
+def _pod_demand(pod: PodTemplate, section: str, resource: str) -> int:
+    running_total = init_max = 0
     for container in pod.containers:
-        amount = _nano(mapping(container.spec, "resources", side).get(resource)) or 0
+        amount = _parse_nano(mapping(container.spec, "resources", section).get(resource)) or 0
         if container.role in ("main", "sidecar"):
-            running += amount
+            running_total += amount
         elif container.role == "init":
-            started = max(started, amount)
-    return max(running, started)
+            init_max = max(init_max, amount)
+    return max(running_total, init_max)
 
 
-def _nano(value: object) -> int | None:
+def _parse_nano(value: object) -> int | None:
     """The amount in billionths, None if it is no quantity."""
     try:
         return quantity.parse(str(value)).nano

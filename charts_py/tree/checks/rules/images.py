@@ -22,26 +22,26 @@ _PINNED: Final = re.compile(r"@sha256:[0-9a-f]{64}$")
 def image_not_allowed(view: ClusterView) -> Iterator[Problem]:
     """If imagePolicy is set, every container image in NovaCron's namespaces is pinned by digest and comes
     from an allowed registry."""
-    registries = _registries(view)
+    registries = _allowed_registries(view)
     if registries is None:
         return
-    for owner, field, image, pin in (*_of_our_pods(view), *_of_operators(view)):
+    for owner, field, image, pin in (*_pod_images(view), *_operator_images(view)):
         if owner.namespace not in NAMESPACES:
             continue
         if not _PINNED.search(image):
-            why = f"{image or 'the default image'} has no digest, so imagePolicy rejects it; {pin}"
+            message = f"{image or 'the default image'} has no digest, so imagePolicy rejects it; {pin}"
         elif not image.startswith(tuple(f"{registry}/" for registry in registries)):
-            why = f"{image} is not from any registry in imagePolicy.registries: {', '.join(registries)}"
+            message = f"{image} is not from any registry in imagePolicy.registries: {', '.join(registries)}"
         else:
             continue
-        yield owner, field, why
+        yield owner, field, message
 
 
-_Image = tuple[ObjectId, str, str, str]
+_ImageReference = tuple[ObjectId, str, str, str]
 """The object and its field that name an image, the image, and how it gets a digest."""
 
 
-def _of_our_pods(view: ClusterView) -> Iterator[_Image]:
+def _pod_images(view: ClusterView) -> Iterator[_ImageReference]:
     for owner, field, image in view.fields(POD, f"{CONTAINERS}.image"):
         yield (
             owner,
@@ -59,7 +59,7 @@ def _of_our_pods(view: ClusterView) -> Iterator[_Image]:
             )
 
 
-def _of_operators(view: ClusterView) -> Iterator[_Image]:
+def _operator_images(view: ClusterView) -> Iterator[_ImageReference]:
     """Of the pods that operators make of the tree's objects. Without an image they take one of their own."""
     redis = "RedisCluster.redis.redis.opstreelabs.in"
     for kind, path, pin in (
@@ -73,19 +73,19 @@ def _of_operators(view: ClusterView) -> Iterator[_Image]:
                 yield owner, field, text(image), f"pin it in {pin or f'patches.{owner.kind}/{owner.name}'}"
 
 
-def _registries(view: ClusterView) -> list[str] | None:
+def _allowed_registries(view: ClusterView) -> list[str] | None:
     """What the policy in the tree allows; None without one."""
     policy = view.get("ValidatingAdmissionPolicy.admissionregistration.k8s.io", "", names.IMAGE_POLICY)
     for variable in mappings(policy, "spec", "variables"):
         if variable.get("name") == "registries":
-            return _listed(text(variable, "expression"))
+            return _parse_cel_list(text(variable, "expression"))
     return None
 
 
-def _listed(expression: str) -> list[str] | None:
+def _parse_cel_list(expression: str) -> list[str] | None:
     """A list of CEL that is JSON, too. None for what a patch of the fleet made of it."""
     try:
-        found = json.loads(expression)
+        value = json.loads(expression)
     except ValueError:
         return None
-    return found if isinstance(found, list) else None
+    return value if isinstance(value, list) else None

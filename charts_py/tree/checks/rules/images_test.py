@@ -17,64 +17,67 @@ PIN = ImagePin(digest="sha256:" + "a" * 64)
 
 def lab(registries, **settings):
     policy = ImagePolicy(registries=registries) if registries else None
-    named = {"environment": "lab", "name": "lab-1", "cluster": "lab-1", "version": "3.0.0"}
-    return Region(**named, image_policy=policy, **settings)
+    identity = {"environment": "lab", "name": "lab-1", "cluster": "lab-1", "version": "3.0.0"}
+    return Region(**identity, image_policy=policy, **settings)
 
 
-def messages(*, images, registries, changed=None):
+def messages(*, images, registries, patched_expression=None):
     """Of this rule, for a region that has only an API and its policy."""
     region = lab(registries, images=images)
-    made = [*api.manifests(region), *image_policy.manifests(region)]
-    if changed is not None:
-        made[-2]["spec"]["variables"][0]["expression"] = changed
-    return [each.message for each in run(region.path, made) if each.rule == "image-not-allowed"]
+    manifests = [*api.manifests(region), *image_policy.manifests(region)]
+    if patched_expression is not None:
+        manifests[-2]["spec"]["variables"][0]["expression"] = patched_expression
+    return [each.message for each in run(region.path, manifests) if each.rule == "image-not-allowed"]
 
 
-def test_without_a_policy_any_image_goes():
+def test_any_image_is_accepted_without_a_policy():
     assert messages(images=Images(), registries=None) == []
 
 
-def test_a_pinned_image_of_a_named_registry_goes():
+def test_pinned_image_from_allowed_registry_is_accepted():
     images = Images(registry="ghcr.io/novacron", api=PIN)
     assert messages(images=images, registries=("quay.io/other", "ghcr.io/novacron")) == []
 
 
 @pytest.mark.parametrize(
-    ("images", "said"),
+    ("images", "expected"),
     [
         (Images(registry="ghcr.io/novacron"), "has no digest"),
         (Images(registry="ghcr.io/novacrons", api=PIN), "is not from any registry in imagePolicy.registries"),
     ],
 )
-def test_any_other_image_is_told_before_the_cluster_refuses_it(images, said):
+def test_unpinned_image_or_other_registry_is_reported(images, expected):
     (message,) = messages(images=images, registries=("ghcr.io/novacron",))
-    assert said in message
+    assert expected in message
 
 
-def test_a_volume_that_is_made_of_an_image_is_held_to_the_same():
+def test_image_policy_applies_to_image_volumes():
     region = lab(("ghcr.io/novacron",), images=Images(registry="ghcr.io/novacron", api=PIN))
-    made = [*api.manifests(region), *image_policy.manifests(region)]
-    (deployment,) = (each for each in made if each["kind"] == "Deployment")
+    manifests = [*api.manifests(region), *image_policy.manifests(region)]
+    (deployment,) = (each for each in manifests if each["kind"] == "Deployment")
     volumes = deployment["spec"]["template"]["spec"]["volumes"]
     volumes.append({"name": "data", "image": {"reference": "ghcr.io/novacron/data:1"}})
-    (found,) = (each for each in run(region.path, made) if each.rule == "image-not-allowed")
-    assert found.field == f"spec.template.spec.volumes[{len(volumes) - 1}].image.reference"
+    (finding,) = (each for each in run(region.path, manifests) if each.rule == "image-not-allowed")
+    assert finding.field == f"spec.template.spec.volumes[{len(volumes) - 1}].image.reference"
 
 
-def test_a_policy_that_the_fleet_has_patched_is_left_to_the_api_server():
-    assert messages(images=Images(), registries=("ghcr.io/novacron",), changed="params.registries") == []
+def test_patched_image_policy_is_not_evaluated():
+    assert (
+        messages(images=Images(), registries=("ghcr.io/novacron",), patched_expression="params.registries")
+        == []
+    )
 
 
-def test_the_images_of_what_operators_run_are_told_too():
+def test_unpinned_images_of_third_party_operators_are_reported():
     region = lab(
         ("quay.io/opstree", "ghcr.io"),
         monitoring=Monitoring(prometheus=True),
         postgresql=Postgresql(image="ghcr.io/cloudnative-pg/postgresql:18.6"),
         redis=Redis(image=f"quay.io/opstree/redis:v7@{PIN.digest}"),
     )
-    made = [*image_policy.manifests(region), *postgresql.manifests(region), *redis.manifests(region)]
-    found = [each for each in run(region.path, made) if each.rule == "image-not-allowed"]
-    assert {(each.object.kind, each.field): each.message.rpartition("; ")[2] for each in found} == {
+    manifests = [*image_policy.manifests(region), *postgresql.manifests(region), *redis.manifests(region)]
+    findings = [each for each in run(region.path, manifests) if each.rule == "image-not-allowed"]
+    assert {(each.object.kind, each.field): each.message.rpartition("; ")[2] for each in findings} == {
         ("Cluster", "spec.imageName"): "pin it in postgresql.image",
         (
             "Pooler",
@@ -84,7 +87,7 @@ def test_the_images_of_what_operators_run_are_told_too():
     }
 
 
-def test_the_docs_name_both_images_that_istio_puts_into_a_pod():
+def test_docs_name_both_images_that_istio_injects():
     # The sidecar, and before it the container that checks the redirection of the CNI plugin.
     page = (Path(__file__).parents[4] / "docs/concepts/security-model.md").read_text()
     assert {"`global.proxy.image`", "`global.proxy_init.image`"} <= set(re.findall(r"`[^`\n]+`", page))

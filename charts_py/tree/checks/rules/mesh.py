@@ -10,7 +10,6 @@ from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.tree.checks import selectors
 from charts_py.tree.checks.accessors import (
-    at,
     entries,
     mapping,
     mappings,
@@ -18,20 +17,24 @@ from charts_py.tree.checks.accessors import (
     string_map,
     text,
     texts,
+    value_at,
     walk,
 )
-from charts_py.tree.checks.cluster_view import ClusterView, called
-from charts_py.tree.checks.rule import Problem, nearest, rule
+from charts_py.tree.checks.cluster_view import ClusterView, object_id
+from charts_py.tree.checks.rule import Problem, rule, suggest
 from charts_py.tree.checks.rules.network import service_port_problem, service_selector
 
 VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
 DESTINATION_RULE: Final = "DestinationRule.networking.istio.io"
 GATEWAY: Final = "Gateway.networking.istio.io"
-PEERS, POLICY = "PeerAuthentication.security.istio.io", "AuthorizationPolicy.security.istio.io"
-WORKLOADS: Final = {
-    PEERS: "spec.selector.matchLabels",
+PEER_AUTHENTICATION, AUTHORIZATION_POLICY = (
+    "PeerAuthentication.security.istio.io",
+    "AuthorizationPolicy.security.istio.io",
+)
+WORKLOAD_SELECTOR_PATHS: Final = {
+    PEER_AUTHENTICATION: "spec.selector.matchLabels",
     "RequestAuthentication.security.istio.io": "spec.selector.matchLabels",
-    POLICY: "spec.selector.matchLabels",
+    AUTHORIZATION_POLICY: "spec.selector.matchLabels",
     "Telemetry.telemetry.istio.io": "spec.selector.matchLabels",
     "WasmPlugin.extensions.istio.io": "spec.selector.matchLabels",
     GATEWAY: "spec.selector",
@@ -46,17 +49,17 @@ MESH: Final = "mesh"
 """The reserved gateway name that means every sidecar."""
 
 
-def _selecting(
+def _workload_selectors(
     view: ClusterView, *kinds: str
 ) -> Iterator[tuple[ObjectId, str, selectors.Selector, list[str] | None]]:
     """Who selects workloads, at which field, by which labels, and in which namespaces (None: in all)."""
     for kind in kinds:
-        for identity, field, found in view.fields(kind, WORKLOADS[kind]):
-            if wanted := string_map(found):
-                yield identity, field, selectors.of_labels(wanted), _reach(identity)
+        for identity, field, value in view.fields(kind, WORKLOAD_SELECTOR_PATHS[kind]):
+            if match_labels := string_map(value):
+                yield identity, field, selectors.from_labels(match_labels), _selector_scope(identity)
 
 
-def _reach(identity: ObjectId) -> list[str] | None:
+def _selector_scope(identity: ObjectId) -> list[str] | None:
     """Where an object looks for workloads. None: everywhere, as a Gateway or the root namespace does."""
     everywhere = identity.kind == "Gateway" or identity.namespace == names.ISTIO_NAMESPACE
     return None if everywhere else [identity.namespace]
@@ -66,11 +69,11 @@ def _reach(identity: ObjectId) -> list[str] | None:
 def mesh_policy_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     """Every workload selector of an Istio object matches pods in its namespace or, for a Gateway or an object
     in the root namespace, in any namespace."""
-    for identity, field, selector, reach in _selecting(view, *WORKLOADS):
-        if not view.selects(selector, reach):
-            where = "any namespace" if reach is None else ", ".join(reach)
+    for identity, field, selector, namespaces in _workload_selectors(view, *WORKLOAD_SELECTOR_PATHS):
+        if not view.selects(selector, namespaces):
+            scope = "any namespace" if namespaces is None else ", ".join(namespaces)
             message = (
-                f"no pod in {where} matches {selectors.spell(selector)}. Correct the selector, or list the "
+                f"no pod in {scope} matches {selectors.render(selector)}. Correct the selector, or list the "
                 "workload under `existing`."
             )
             yield identity, field, message
@@ -79,15 +82,17 @@ def mesh_policy_selects_nothing(view: ClusterView) -> Iterator[Problem]:
 @rule("mesh-policy-port-missing")
 def mesh_policy_port_missing(view: ClusterView) -> Iterator[Problem]:
     """Every port that a PeerAuthentication or AuthorizationPolicy names is declared by the selected pods."""
-    for identity, _, selector, reach in _selecting(view, PEERS, POLICY):
-        pods = view.own_pods(selector, reach)
-        if not pods or view.external_pods(selector, reach):
+    for identity, _, selector, namespaces in _workload_selectors(
+        view, PEER_AUTHENTICATION, AUTHORIZATION_POLICY
+    ):
+        pods = view.matching_pods(selector, namespaces)
+        if not pods or view.external_pods(selector, namespaces):
             continue
         for field, port in _policy_ports(view.by_id[identity]):
             if not any(pod.has_port(port) for pod in pods):
-                known = "; ".join(f"{pod.owner}: {pod.spell_ports()}" for pod in pods)
+                declared = "; ".join(f"{pod.owner}: {pod.port_list()}" for pod in pods)
                 message = (
-                    f"no selected pod declares port {port}; the declared ports are {known}. Istio expects "
+                    f"no selected pod declares port {port}; the declared ports are {declared}. Istio expects "
                     "a container port here, not a Service port."
                 )
                 yield identity, field, message
@@ -104,23 +109,25 @@ def _policy_ports(manifest: Manifest) -> Iterator[tuple[str, int]]:
 def mesh_principal_missing(view: ClusterView) -> Iterator[Problem]:
     """Every principal, service account and namespace that an AuthorizationPolicy names exists."""
     source = "spec.rules[].from[].source"
-    named: list[tuple[ObjectId, str, str, str]] = []
-    for policy, field, principal in view.texts(POLICY, f"{source}.principals|notPrincipals[]"):
+    accounts: list[tuple[ObjectId, str, str, str]] = []
+    for policy, field, principal in view.texts(AUTHORIZATION_POLICY, f"{source}.principals|notPrincipals[]"):
         parts = principal.split("/")
         if len(parts) == 5 and parts[1] == "ns" and parts[3] == "sa":
-            named.append((policy, field, parts[2], parts[4]))
+            accounts.append((policy, field, parts[2], parts[4]))
         elif "*" not in principal:
             message = (
                 f"{principal!r} is not a valid principal. Use the format <trust "
                 "domain>/ns/<namespace>/sa/<service account>."
             )
             yield policy, field, message
-    for policy, field, account in view.texts(POLICY, f"{source}.serviceAccounts|notServiceAccounts[]"):
+    for policy, field, account in view.texts(
+        AUTHORIZATION_POLICY, f"{source}.serviceAccounts|notServiceAccounts[]"
+    ):
         namespace, _, name = account.rpartition("/")
-        named.append((policy, field, namespace or policy.namespace, name))
-    for policy, field, namespace in view.texts(POLICY, f"{source}.namespaces|notNamespaces[]"):
-        named.append((policy, field, namespace, "*"))
-    for policy, field, namespace, name in named:
+        accounts.append((policy, field, namespace or policy.namespace, name))
+    for policy, field, namespace in view.texts(AUTHORIZATION_POLICY, f"{source}.namespaces|notNamespaces[]"):
+        accounts.append((policy, field, namespace, "*"))
+    for policy, field, namespace, name in accounts:
         if "*" in namespace:
             continue
         message = view.reference_problem("Namespace", "", namespace)
@@ -133,13 +140,15 @@ def mesh_principal_missing(view: ClusterView) -> Iterator[Problem]:
 @rule("gateway-secret-missing")
 def gateway_secret_missing(view: ClusterView) -> Iterator[Problem]:
     """Every TLS Secret of an Istio Gateway exists in the namespace of the gateway's pods."""
-    for identity, manifest in view.of(GATEWAY):
-        selector = selectors.of_labels(string_map(manifest, "spec", "selector"))
-        served = {pod.namespace for pod in view.own_pods(selector)}
-        served |= {item.namespace for item in view.external_pods(selector) if item.labels}
+    for identity, manifest in view.of_kinds(GATEWAY):
+        selector = selectors.from_labels(string_map(manifest, "spec", "selector"))
+        pod_namespaces = {pod.namespace for pod in view.matching_pods(selector)}
+        pod_namespaces |= {item.namespace for item in view.external_pods(selector) if item.labels}
         for field, credential in walk(manifest, "spec.servers[].tls.credentialName"):
-            where, _, name = text(credential).rpartition("://")[2].rpartition("/")
-            for namespace in [where] if where else sorted(served or {identity.namespace}):
+            secret_namespace, _, name = text(credential).rpartition("://")[2].rpartition("/")
+            for namespace in (
+                [secret_namespace] if secret_namespace else sorted(pod_namespaces or {identity.namespace})
+            ):
                 if name and (problem := view.reference_problem("Secret", namespace, name)):
                     yield (
                         identity,
@@ -161,9 +170,9 @@ def _gateways(
 @rule("virtual-service-gateway-missing")
 def virtual_service_gateway_missing(view: ClusterView) -> Iterator[Problem]:
     """Every Gateway that a VirtualService names exists."""
-    for identity, manifest in view.of(VIRTUAL_SERVICE):
+    for identity, manifest in view.of_kinds(VIRTUAL_SERVICE):
         for field, namespace, name, _ in _gateways(view, identity, manifest):
-            yield from view.unresolved(identity, field, GATEWAY, namespace, name)
+            yield from view.check_reference(identity, field, GATEWAY, namespace, name)
 
 
 @rule("virtual-service-host-unserved")
@@ -173,19 +182,19 @@ def virtual_service_host_unserved(view: ClusterView) -> Iterator[Problem]:
         manifest = view.by_id[identity]
         gateways = list(_gateways(view, identity, manifest))
         bound = texts(manifest, "spec", "gateways")
-        inside = resolve(view, host, identity.namespace) is not None
-        if not inside and (not bound or bound == [MESH]):
-            yield identity, field, advice(host, identity.namespace)
+        in_mesh = resolve_host(view, host, identity.namespace) is not None
+        if not in_mesh and (not bound or bound == [MESH]):
+            yield identity, field, unresolved_host_message(host, identity.namespace)
         # What a Gateway of others serves is not known here.
-        known = [gateway for _, _, _, gateway in gateways if gateway is not None]
-        hosts = [each for gateway in known for _, each in walk(gateway, "spec.servers[].hosts[]")]
+        defined = [gateway for _, _, _, gateway in gateways if gateway is not None]
+        hosts = [each for gateway in defined for _, each in walk(gateway, "spec.servers[].hosts[]")]
         served = sorted({text(each).rpartition("/")[2] for each in hosts})
-        if inside or not gateways or len(known) < len(gateways):
+        if in_mesh or not gateways or len(defined) < len(gateways):
             continue
-        if not any(covers(each, host) for each in served):
-            which = ", ".join(f"{namespace}/{name}" for _, namespace, name, _ in gateways)
+        if not any(host_matches(each, host) for each in served):
+            listing = ", ".join(f"{namespace}/{name}" for _, namespace, name, _ in gateways)
             message = (
-                f"Gateway {which} serves {', '.join(served) or 'no host'}, not {host}. Add the host to a "
+                f"Gateway {listing} serves {', '.join(served) or 'no host'}, not {host}. Add the host to a "
                 "gateway or remove it here."
             )
             yield identity, field, message
@@ -205,88 +214,95 @@ class _Destination:
 def _destinations(view: ClusterView) -> Iterator[_Destination]:
     routes = "spec.http|tls|tcp[]"
     paths = f"{routes}.route[].destination {routes}.mirror {routes}.mirrors[].destination"
-    for owner, field, found in view.fields(VIRTUAL_SERVICE, paths):
-        if found or not field.endswith(".mirror"):
+    for owner, field, destination in view.fields(VIRTUAL_SERVICE, paths):
+        if destination or not field.endswith(".mirror"):
             yield _Destination(
                 owner=owner,
                 field=field,
-                host=text(found, "host"),
-                port=number(found, "port", "number"),
-                subset=text(found, "subset"),
+                host=text(destination, "host"),
+                port=number(destination, "port", "number"),
+                subset=text(destination, "subset"),
             )
 
 
 @rule("virtual-service-destination-missing")
 def virtual_service_destination_missing(view: ClusterView) -> Iterator[Problem]:
     """Every destination of a VirtualService is a Service or ServiceEntry that exists."""
-    for found in _destinations(view):
-        if resolve(view, found.host, found.owner.namespace) is None:
-            yield found.owner, f"{found.field}.host", advice(found.host, found.owner.namespace)
+    for destination in _destinations(view):
+        if resolve_host(view, destination.host, destination.owner.namespace) is None:
+            yield (
+                destination.owner,
+                f"{destination.field}.host",
+                unresolved_host_message(destination.host, destination.owner.namespace),
+            )
 
 
 @rule("virtual-service-port-missing")
 def virtual_service_port_missing(view: ClusterView) -> Iterator[Problem]:
     """Every destination port of a VirtualService exists on its Service, and is specified if the Service has
     several ports."""
-    for found in _destinations(view):
-        host = resolve(view, found.host, found.owner.namespace)
+    for destination in _destinations(view):
+        host = resolve_host(view, destination.host, destination.owner.namespace)
         if host is None or host.service is None:
             continue
         service = view.get("Service", *host.service)
-        message = service_port_problem(view, *host.service, found.port)
-        if found.port is None and service and len(list(mappings(service, "spec", "ports"))) > 1:
+        message = service_port_problem(view, *host.service, destination.port)
+        if destination.port is None and service and len(list(mappings(service, "spec", "ports"))) > 1:
             message = f"Service {'/'.join(host.service)} has several ports. Select one with port.number."
         if message:
-            yield found.owner, f"{found.field}.port", message
+            yield destination.owner, f"{destination.field}.port", message
 
 
 @rule("virtual-service-subset-missing")
 def virtual_service_subset_missing(view: ClusterView) -> Iterator[Problem]:
     """Every subset that a VirtualService names is defined by a DestinationRule for the same host."""
     defined: dict[tuple[str, str], list[str]] = {}
-    for identity, manifest in view.of(DESTINATION_RULE):
-        host = resolve(view, text(manifest, "spec", "host"), identity.namespace)
+    for identity, manifest in view.of_kinds(DESTINATION_RULE):
+        host = resolve_host(view, text(manifest, "spec", "host"), identity.namespace)
         if host and host.service:
             subsets = [text(name) for _, name in walk(manifest, "spec.subsets[].name")]
             defined.setdefault(host.service, []).extend(subsets)
-    for found in _destinations(view):
-        host = resolve(view, found.host, found.owner.namespace)
-        if not found.subset or host is None or host.service is None:
+    for route in _destinations(view):
+        host = resolve_host(view, route.host, route.owner.namespace)
+        if not route.subset or host is None or host.service is None:
             continue
         known = defined.get(host.service, [])
-        if found.subset not in known:
+        if route.subset not in known:
             message = (
-                f"no DestinationRule for {found.host} defines subset "
-                f"{found.subset!r}{nearest(found.subset, known)}, so requests would fail with status 503. "
+                f"no DestinationRule for {route.host} defines subset "
+                f"{route.subset!r}{suggest(route.subset, known)}, so requests would fail with status 503. "
                 "Define the subset or correct the name."
             )
-            yield found.owner, f"{found.field}.subset", message
+            yield route.owner, f"{route.field}.subset", message
 
 
 @rule("destination-rule-host-missing")
 def destination_rule_host_missing(view: ClusterView) -> Iterator[Problem]:
     """Every DestinationRule is for a Service or ServiceEntry that exists."""
-    for identity, manifest in view.of(DESTINATION_RULE):
+    for identity, manifest in view.of_kinds(DESTINATION_RULE):
         host = text(manifest, "spec", "host")
-        if resolve(view, host, identity.namespace) is None:
-            yield identity, "spec.host", advice(host, identity.namespace)
+        if resolve_host(view, host, identity.namespace) is None:
+            yield identity, "spec.host", unresolved_host_message(host, identity.namespace)
 
 
 @rule("destination-rule-subset-selects-nothing")
 def destination_rule_subset_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     """Every subset of a DestinationRule selects pods of its Service."""
-    for identity, manifest in view.of(DESTINATION_RULE):
-        host = resolve(view, text(manifest, "spec", "host"), identity.namespace)
+    for identity, manifest in view.of_kinds(DESTINATION_RULE):
+        host = resolve_host(view, text(manifest, "spec", "host"), identity.namespace)
         service = view.get("Service", *host.service) if host and host.service else None
-        if host is None or host.service is None or service is None or at(service, "spec", "selector") is None:
+        if (
+            host is None
+            or host.service is None
+            or service is None
+            or value_at(service, "spec", "selector") is None
+        ):
             continue
         base = service_selector(service)
         for field, subset in entries(manifest, "spec.subsets[]"):
-            wanted = selectors.of_labels({**mapping(base, "matchLabels"), **mapping(subset, "labels")})
-            if not view.selects(wanted, [host.service[0]]):
-                message = (
-                    f"no pod of the Service matches {selectors.spell(wanted)}. Correct the subset's labels."
-                )
+            selector = selectors.from_labels({**mapping(base, "matchLabels"), **mapping(subset, "labels")})
+            if not view.selects(selector, [host.service[0]]):
+                message = f"no pod of the Service matches {selectors.render(selector)}. Correct the subset's labels."
                 yield identity, f"{field}.labels", message
 
 
@@ -294,7 +310,7 @@ def destination_rule_subset_selects_nothing(view: ClusterView) -> Iterator[Probl
 def destination_rule_failover_without_outlier_detection(view: ClusterView) -> Iterator[Problem]:
     """Every traffic policy with locality failover sets outlierDetection, without which Istio never fails
     over."""
-    for identity, manifest in view.of(DESTINATION_RULE):
+    for identity, manifest in view.of_kinds(DESTINATION_RULE):
         policy = mapping(manifest, "spec", "trafficPolicy")
         locality = mapping(policy, "loadBalancer", "localityLbSetting")
         if locality and locality.get("enabled") is not False and "outlierDetection" not in policy:
@@ -309,41 +325,43 @@ CLUSTER_DOMAIN: Final = "svc.cluster.local"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Host:
+class ResolvedHost:
     """What a host stands for. `service` is its namespace and name, None for a ServiceEntry or wildcard."""
 
     service: tuple[str, str] | None
 
 
-def resolve(view: ClusterView, host: str, namespace: str) -> Host | None:
+def resolve_host(view: ClusterView, host: str, namespace: str) -> ResolvedHost | None:
     """What `host`, written in an object of `namespace`, stands for; None for nothing in this cluster.
 
     Istio completes a short name by its namespace, and takes one with a dot as it is.
     """
-    for _, _, known in view.texts("ServiceEntry.networking.istio.io", "spec.hosts[]"):
-        if covers(known, host):
-            return Host(service=None)
+    for _, _, entry_host in view.texts("ServiceEntry.networking.istio.io", "spec.hosts[]"):
+        if host_matches(entry_host, host):
+            return ResolvedHost(service=None)
     if "." not in host:
         service = (namespace, host)
     elif host.endswith(f".{CLUSTER_DOMAIN}"):
-        name, _, where = host.removesuffix(f".{CLUSTER_DOMAIN}").rpartition(".")
-        if "*" in (name, where):
-            there = where in ("", "*") or view.exists(called("Namespace", "", where))
-            return Host(service=None) if there else None
-        service = (where, name)
+        name, _, host_namespace = host.removesuffix(f".{CLUSTER_DOMAIN}").rpartition(".")
+        if "*" in (name, host_namespace):
+            namespace_exists = host_namespace in ("", "*") or view.exists(
+                object_id("Namespace", "", host_namespace)
+            )
+            return ResolvedHost(service=None) if namespace_exists else None
+        service = (host_namespace, name)
     else:
         return None
-    return Host(service=service) if view.exists(called("Service", *service)) else None
+    return ResolvedHost(service=service) if view.exists(object_id("Service", *service)) else None
 
 
-def covers(pattern: str, host: str) -> bool:
+def host_matches(pattern: str, host: str) -> bool:
     """Whether a gateway's or entry's host `pattern` (`*`, `*.example.com`, or a full name) serves `host`."""
     if pattern in ("*", host):
         return True
     return pattern.startswith("*.") and host.removeprefix("*").endswith(pattern[1:])
 
 
-def advice(host: str, namespace: str) -> str:
+def unresolved_host_message(host: str, namespace: str) -> str:
     if "." in host and not host.endswith(CLUSTER_DOMAIN):
         return (
             f"host {host} does not match a Service, because Istio only expands names without dots. Use "

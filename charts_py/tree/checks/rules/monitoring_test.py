@@ -1,16 +1,16 @@
 import pytest
 
-from charts_py.tree.checks.rules.monitoring import metrics_of
+from charts_py.tree.checks.rules.monitoring import metric_names
 
-BOARD = "ConfigMap monitoring/novacron-dashboard-api"
+DASHBOARD = "ConfigMap monitoring/novacron-dashboard-api"
 
 
-def test_dashboards_of_the_fleets_own_read_what_they_like(tree):
+def test_user_dashboard_may_query_unknown_metrics(baseline):
     panels = '{"panels": [{"targets": [{"expr": "orders_total"}]}]}'
-    tree.put(BOARD, "data[novacron-api.json]", panels)
-    assert tree.found("dashboard-metric-unknown") == [(BOARD, "data[novacron-api.json]")]
-    tree.put(BOARD, "metadata.labels", {})
-    assert tree.found("dashboard-metric-unknown") == []
+    baseline.put(DASHBOARD, "data[novacron-api.json]", panels)
+    assert baseline.locations("dashboard-metric-unknown") == [(DASHBOARD, "data[novacron-api.json]")]
+    baseline.put(DASHBOARD, "metadata.labels", {})
+    assert baseline.locations("dashboard-metric-unknown") == []
 
 
 @pytest.mark.parametrize(
@@ -28,5 +28,5 @@ def test_dashboards_of_the_fleets_own_read_what_they_like(tree):
         ("", set()),
     ],
 )
-def test_metrics_are_told_from_labels_functions_and_words(expression, metrics: set[str]):
-    assert metrics_of(expression) == metrics
+def test_metric_names_exclude_labels_functions_and_keywords(expression, metrics: set[str]):
+    assert metric_names(expression) == metrics

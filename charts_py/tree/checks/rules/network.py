@@ -8,10 +8,10 @@ from typing import Any, Final
 from charts_py.contract import labels
 from charts_py.contract.manifest import ObjectId
 from charts_py.tree.checks import selectors
-from charts_py.tree.checks.accessors import at, entries, mapping, mappings, number, text, walk
+from charts_py.tree.checks.accessors import entries, mapping, mappings, number, text, value_at, walk
 from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.pods import PodTemplate
-from charts_py.tree.checks.rule import Problem, nearest, rule
+from charts_py.tree.checks.rule import Problem, rule, suggest
 
 NETWORK_POLICY: Final = "NetworkPolicy.networking.k8s.io"
 SIDECAR_PORTS: Final = range(15000, 15100)
@@ -20,33 +20,33 @@ SIDECAR_PORTS: Final = range(15000, 15100)
 
 def service_selector(service: Mapping[str, Any]) -> selectors.Selector:
     """A Service's selector; empty for one whose endpoints are made by hand."""
-    return selectors.of_labels(mapping(service, "spec", "selector"))
+    return selectors.from_labels(mapping(service, "spec", "selector"))
 
 
 @rule("service-selects-nothing")
 def service_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     """Every Service with a selector matches pods in its namespace."""
-    for identity, manifest in view.of("Service"):
+    for identity, manifest in view.of_kinds("Service"):
         selector = service_selector(manifest)
         if not selectors.is_empty(selector) and not view.selects(selector, [identity.namespace]):
-            yield identity, "spec.selector", _nothing(view, selector, identity.namespace)
+            yield identity, "spec.selector", _no_match(view, selector, identity.namespace)
 
 
 @rule("service-target-port-missing")
 def service_target_port_missing(view: ClusterView) -> Iterator[Problem]:
     """Every target port of a Service is declared by each workload that the Service selects."""
-    for identity, manifest in view.of("Service"):
+    for identity, manifest in view.of_kinds("Service"):
         selector = service_selector(manifest)
         if selectors.is_empty(selector):
             continue
-        pods = view.own_pods(selector, [identity.namespace])
+        pods = view.matching_pods(selector, [identity.namespace])
         for field, port in entries(manifest, "spec.ports[]"):
             target = port.get("targetPort", port.get("port"))
             protocol = text(port, "protocol") or "TCP"
             for pod in pods:
                 if not pod.has_port(target if isinstance(target, int) else str(target), protocol):
                     message = (
-                        f"{pod.owner} declares no {protocol} port {target}; it declares {pod.spell_ports()}. "
+                        f"{pod.owner} declares no {protocol} port {target}; it declares {pod.port_list()}. "
                         "Use the name of a declared container port."
                     )
                     yield identity, f"{field}.targetPort", message
@@ -55,23 +55,23 @@ def service_target_port_missing(view: ClusterView) -> Iterator[Problem]:
 @rule("pdb-selects-nothing")
 def pdb_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     """Every PodDisruptionBudget matches pods in its namespace."""
-    for identity, manifest in view.of("PodDisruptionBudget.policy"):
+    for identity, manifest in view.of_kinds("PodDisruptionBudget.policy"):
         selector = mapping(manifest, "spec", "selector")
         if selectors.is_empty(selector) or not view.selects(selector, [identity.namespace]):
-            yield identity, "spec.selector", _nothing(view, selector, identity.namespace)
+            yield identity, "spec.selector", _no_match(view, selector, identity.namespace)
 
 
 @rule("network-policy-selects-nothing")
 def network_policy_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     """Every NetworkPolicy matches pods, unless it selects its whole namespace or has the annotation
     novacron.io/selects-nothing."""
-    for identity, manifest in view.of(NETWORK_POLICY):
+    for identity, manifest in view.of_kinds(NETWORK_POLICY):
         selector = mapping(manifest, "spec", "podSelector")
-        if selectors.is_empty(selector) or _excused(manifest):
+        if selectors.is_empty(selector) or _may_select_nothing(manifest):
             continue
         if not view.selects(selector, [identity.namespace]):
             message = (
-                f"{_nothing(view, selector, identity.namespace)} If the policy is meant to select nothing, "
+                f"{_no_match(view, selector, identity.namespace)} If the policy is meant to select nothing, "
                 f"give the reason in the annotation {labels.SELECTS_NOTHING}."
             )
             yield identity, "spec.podSelector", message
@@ -80,25 +80,25 @@ def network_policy_selects_nothing(view: ClusterView) -> Iterator[Problem]:
 @rule("network-policy-peer-selects-nothing")
 def network_policy_peer_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     """Every peer of a NetworkPolicy is an IP block or matches existing pods and namespaces."""
-    for identity, manifest in view.of(NETWORK_POLICY):
-        if _excused(manifest):
+    for identity, manifest in view.of_kinds(NETWORK_POLICY):
+        if _may_select_nothing(manifest):
             continue
-        for field, found in walk(manifest, "spec.ingress[].from[] spec.egress[].to[]"):
-            peer = mapping(found)
+        for field, value in walk(manifest, "spec.ingress[].from[] spec.egress[].to[]"):
+            peer = mapping(value)
             if "ipBlock" in peer:
                 continue
             namespaces = _peer_namespaces(view, identity, peer)
             selector = mapping(peer, "podSelector")
             if not namespaces:
-                spelt = selectors.spell(mapping(peer, "namespaceSelector"))
+                summary = selectors.render(mapping(peer, "namespaceSelector"))
                 message = (
-                    f"no namespace matches {spelt}. Select namespaces by the label "
+                    f"no namespace matches {summary}. Select namespaces by the label "
                     f"{labels.NAMESPACE_NAME}, and list any that are created elsewhere under `existing`."
                 )
                 yield identity, f"{field}.namespaceSelector", message
             elif not selectors.is_empty(selector) and not view.selects(selector, namespaces):
                 message = (
-                    f"no pod in {', '.join(namespaces)} matches {selectors.spell(selector)}. Correct the "
+                    f"no pod in {', '.join(namespaces)} matches {selectors.render(selector)}. Correct the "
                     "selector, or list the workload under `existing`."
                 )
                 yield identity, f"{field}.podSelector", message
@@ -107,24 +107,26 @@ def network_policy_peer_selects_nothing(view: ClusterView) -> Iterator[Problem]:
 @rule("network-policy-port-missing")
 def network_policy_port_missing(view: ClusterView) -> Iterator[Problem]:
     """Every port that a NetworkPolicy allows is declared by the destination pods."""
-    for identity, manifest in view.of(NETWORK_POLICY):
-        own = mapping(manifest, "spec", "podSelector")
-        here = [identity.namespace]
+    for identity, manifest in view.of_kinds(NETWORK_POLICY):
+        selector = mapping(manifest, "spec", "podSelector")
+        policy_namespaces = [identity.namespace]
         for field, rule_ in walk(manifest, "spec.ingress[]"):
-            if not view.external_pods(own, here):
-                yield from _closed(identity, field, rule_, view.own_pods(own, here))
+            if not view.external_pods(selector, policy_namespaces):
+                yield from _undeclared_ports(
+                    identity, field, rule_, view.matching_pods(selector, policy_namespaces)
+                )
         for field, rule_ in walk(manifest, "spec.egress[]"):
             peers = mappings(rule_, "to")
             if not peers or any("ipBlock" in peer for peer in peers):
                 continue
             receivers: list[PodTemplate] = []
-            foreign = False
+            has_external = False
             for peer in peers:
                 namespaces = _peer_namespaces(view, identity, peer)
-                receivers += view.own_pods(mapping(peer, "podSelector"), namespaces)
-                foreign |= bool(view.external_pods(mapping(peer, "podSelector"), namespaces))
-            if not foreign:
-                yield from _closed(identity, field, rule_, receivers)
+                receivers += view.matching_pods(mapping(peer, "podSelector"), namespaces)
+                has_external |= bool(view.external_pods(mapping(peer, "podSelector"), namespaces))
+            if not has_external:
+                yield from _undeclared_ports(identity, field, rule_, receivers)
 
 
 @rule("ingress-backend-missing")
@@ -134,13 +136,13 @@ def ingress_backend_missing(view: ClusterView) -> Iterator[Problem]:
     backends = "spec.defaultBackend.service spec.rules[].http.paths[].backend.service"
     for identity, field, service in view.fields(ingress, backends):
         if name := text(service, "name"):
-            port = at(service, "port", "name") or at(service, "port", "number")
+            port = value_at(service, "port", "name") or value_at(service, "port", "number")
             if message := service_port_problem(view, identity.namespace, name, port):
                 yield identity, field, message
     for identity, field, secret in view.texts(ingress, "spec.tls[].secretName"):
         annotations = mapping(view.by_id[identity], "metadata", "annotations")
         if secret and not any("cert-manager.io" in key for key in annotations):
-            yield from view.unresolved(identity, field, "Secret", identity.namespace, secret)
+            yield from view.check_reference(identity, field, "Secret", identity.namespace, secret)
 
 
 def service_port_problem(view: ClusterView, namespace: str, name: str, port: object) -> str:
@@ -148,29 +150,31 @@ def service_port_problem(view: ClusterView, namespace: str, name: str, port: obj
     service = view.get("Service", namespace, name)
     if service is None or port is None:
         return view.reference_problem("Service", namespace, name)
-    known = [(text(entry, "name"), number(entry, "port")) for entry in mappings(service, "spec", "ports")]
-    if any(port in pair for pair in known):
+    ports = [(text(entry, "name"), number(entry, "port")) for entry in mappings(service, "spec", "ports")]
+    if any(port in pair for pair in ports):
         return ""
-    spelt = ", ".join(f"{number_} ({name_})" if name_ else str(number_) for name_, number_ in known) or "none"
-    return f"Service {namespace}/{name} has no port {port}; it has {spelt}. Use one of these."
+    summary = (
+        ", ".join(f"{number_} ({name_})" if name_ else str(number_) for name_, number_ in ports) or "none"
+    )
+    return f"Service {namespace}/{name} has no port {port}; it has {summary}. Use one of these."
 
 
-def _nothing(view: ClusterView, selector: selectors.Selector, namespace: str) -> str:
-    there = sorted(
+def _no_match(view: ClusterView, selector: selectors.Selector, namespace: str) -> str:
+    apps = sorted(
         {
             f"{labels.APP}={pod.labels[labels.APP]}"
             for pod in view.pods
             if pod.namespace == namespace and labels.APP in pod.labels
         }
     )
-    spelt = selectors.spell(selector)
+    query = selectors.render(selector)
     return (
-        f"no pod in {namespace} matches {spelt}{nearest(spelt, there)}. Correct the selector, or list the "
+        f"no pod in {namespace} matches {query}{suggest(query, apps)}. Correct the selector, or list the "
         "workload under `existing`."
     )
 
 
-def _excused(manifest: Mapping[str, Any]) -> bool:
+def _may_select_nothing(manifest: Mapping[str, Any]) -> bool:
     return bool(text(manifest, "metadata", "annotations", labels.SELECTS_NOTHING).strip())
 
 
@@ -180,31 +184,31 @@ def _peer_namespaces(view: ClusterView, policy: ObjectId, peer: Mapping[str, Any
     return view.namespaces_matching(mapping(peer, "namespaceSelector"))
 
 
-def _closed(
+def _undeclared_ports(
     policy: ObjectId, field: str, entry: Mapping[str, Any], receivers: Sequence[PodTemplate]
 ) -> Iterator[Problem]:
     if not receivers:
         return
-    for place, port in entries(entry, "ports[]", field):
-        wanted = port.get("port")
+    for port_field, port in entries(entry, "ports[]", field):
+        allowed = port.get("port")
         protocol = text(port, "protocol") or "TCP"
-        if wanted is None:
+        if allowed is None:
             continue
-        last = number(port, "endPort") or wanted
-        if isinstance(wanted, int) and isinstance(last, int):
-            sidecar = wanted in SIDECAR_PORTS and last in SIDECAR_PORTS
+        last = number(port, "endPort") or allowed
+        if isinstance(allowed, int) and isinstance(last, int):
+            sidecar = allowed in SIDECAR_PORTS and last in SIDECAR_PORTS
             is_declared = any(
-                wanted <= declared <= last and spoken == protocol
+                allowed <= declared <= last and port_protocol == protocol
                 for pod in receivers
-                for _, declared, spoken in pod.ports
+                for _, declared, port_protocol in pod.ports
             )
         else:
             sidecar = False
-            is_declared = all(pod.has_port(str(wanted), protocol) for pod in receivers)
+            is_declared = all(pod.has_port(str(allowed), protocol) for pod in receivers)
         if not is_declared and not sidecar:
-            known = "; ".join(f"{pod.owner}: {pod.spell_ports()}" for pod in receivers)
+            pod_ports = "; ".join(f"{pod.owner}: {pod.port_list()}" for pod in receivers)
             message = (
-                f"the destination pods declare no {protocol} port {wanted}; the declared ports are "
-                f"{known}. Allow only ports that the pods listen on."
+                f"the destination pods declare no {protocol} port {allowed}; the declared ports are "
+                f"{pod_ports}. Allow only ports that the pods listen on."
             )
-            yield policy, f"{place}.port", message
+            yield policy, f"{port_field}.port", message

@@ -14,24 +14,26 @@ from charts_py.tree.checks.pods import PodTemplate
 from charts_py.tree.checks.rule import Problem, rule
 from charts_py.tree.checks.rules.consensus import is_consensus
 
-POOL: Final = "NodePool.karpenter.sh"
+NODE_POOL: Final = "NodePool.karpenter.sh"
 REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
 @rule("node-autoscalers-fight")
 def node_autoscalers_fight(view: ClusterView) -> Iterator[Problem]:
     """No cluster runs both the Cluster Autoscaler and Karpenter, or two Cluster Autoscalers."""
-    found = [pod.owner for pod in view.pods if any(_scales_nodes(each.spec) for each in pod.containers)]
-    others: list[ObjectId] = [identity for identity, _ in view.of(POOL)][:1] + found[1:]
-    for other in others if found else ():
+    scalers = [
+        pod.owner for pod in view.pods if any(_is_cluster_autoscaler(each.spec) for each in pod.containers)
+    ]
+    others: list[ObjectId] = [identity for identity, _ in view.of_kinds(NODE_POOL)][:1] + scalers[1:]
+    for other in others if scalers else ():
         message = (
-            f"{found[0]} also scales the cluster's nodes, so the two autoscalers would conflict. Remove "
+            f"{scalers[0]} also scales the cluster's nodes, so the two autoscalers would conflict. Remove "
             "one of them."
         )
         yield other, "", message
 
 
-def _scales_nodes(container: Mapping[str, Any]) -> bool:
+def _is_cluster_autoscaler(container: Mapping[str, Any]) -> bool:
     image = text(container, "image").partition("@")[0].rpartition("/")[2]
     return image.partition(":")[0] == names.NODE_AUTOSCALER
 
@@ -40,11 +42,11 @@ def _scales_nodes(container: Mapping[str, Any]) -> bool:
 def consensus_on_spot_nodes(view: ClusterView) -> Iterator[Problem]:
     """No consensus member can be scheduled on a Karpenter spot node."""
     for pod in view.pods:
-        if not is_consensus(pod) or _refuses_spot(pod):
+        if not is_consensus(pod) or _affinity_excludes_spot(pod):
             continue
-        for identity, manifest in view.of(POOL):
+        for identity, manifest in view.of_kinds(NODE_POOL):
             node = mapping(manifest, "spec", "template", "spec")
-            if _may_be_spot(node) and not _is_kept_off(pod, node):
+            if _may_be_spot(node) and not _has_untolerated_taint(pod, node):
                 message = (
                     "the pool can provision spot nodes, which can be reclaimed with two minutes' notice, "
                     f"and {pod.owner} can be scheduled on them. Add `nodes` to the region's settings, or "
@@ -61,20 +63,20 @@ def _may_be_spot(node: Mapping[str, Any]) -> bool:
     return True
 
 
-def _refuses_spot(pod: PodTemplate) -> bool:
+def _affinity_excludes_spot(pod: PodTemplate) -> bool:
     terms = mappings(pod.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")
     return bool(terms) and all(
         any(
-            text(each, "key") == KARPENTER_SPOT.key
-            and each.get("operator") == "NotIn"
-            and KARPENTER_SPOT.value in texts(each, "values")
-            for each in mappings(term, "matchExpressions")
+            text(expression, "key") == KARPENTER_SPOT.key
+            and expression.get("operator") == "NotIn"
+            and KARPENTER_SPOT.value in texts(expression, "values")
+            for expression in mappings(term, "matchExpressions")
         )
         for term in terms
     )
 
 
-def _is_kept_off(pod: PodTemplate, node: Mapping[str, Any]) -> bool:
+def _has_untolerated_taint(pod: PodTemplate, node: Mapping[str, Any]) -> bool:
     """Whether a taint of the nodes keeps the pod away. A toleration of the same key is taken to fit."""
     tolerated = [text(each, "key") for each in mappings(pod.spec, "tolerations")]
     return "" not in tolerated and any(

@@ -19,57 +19,57 @@ spec:
       nodeClassRef: {group: karpenter.k8s.aws, kind: EC2NodeClass, name: default}
       requirements: [{key: karpenter.sh/capacity-type, operator: In, values: [spot, on-demand]}]
 """
-NAME = "NodePool.karpenter.sh cheap"
+POOL_ID = "NodePool.karpenter.sh cheap"
 TAINTS = "spec.template.spec.taints"
 
 
 NODE = "spec.template.spec"
 VOTERS = "StatefulSet.apps novacron/novacron-consensus"
-FIGHT, SPOT = "node-autoscalers-fight", "consensus-on-spot-nodes"
+CONFLICT, SPOT = "node-autoscalers-fight", "consensus-on-spot-nodes"
 
 
 @pytest.fixture
-def pooled(tree):
-    tree.external.append(external("EC2NodeClass.karpenter.k8s.aws default"))
-    tree.add(POOL)
-    return tree
+def with_node_pool(baseline):
+    baseline.external.append(external("EC2NodeClass.karpenter.k8s.aws default"))
+    baseline.add(POOL)
+    return baseline
 
 
-def test_karpenter_and_the_cluster_autoscaler_are_never_in_one_cluster(pooled):
-    assert pooled.found(FIGHT) == []
-    pooled.add(AUTOSCALER % "cluster-autoscaler")
-    assert pooled.found(FIGHT) == [(NAME, "")]
+def test_karpenter_with_cluster_autoscaler_is_reported(with_node_pool):
+    assert with_node_pool.locations(CONFLICT) == []
+    with_node_pool.add(AUTOSCALER % "cluster-autoscaler")
+    assert with_node_pool.locations(CONFLICT) == [(POOL_ID, "")]
 
 
-def test_there_is_one_cluster_autoscaler(tree):
-    tree.add(AUTOSCALER % "cluster-autoscaler")
-    assert tree.found(FIGHT) == []
-    tree.add(AUTOSCALER % "another")
-    assert tree.found(FIGHT) == [("Deployment.apps kube-system/another", "")]
+def test_second_cluster_autoscaler_is_reported(baseline):
+    baseline.add(AUTOSCALER % "cluster-autoscaler")
+    assert baseline.locations(CONFLICT) == []
+    baseline.add(AUTOSCALER % "another")
+    assert baseline.locations(CONFLICT) == [("Deployment.apps kube-system/another", "")]
 
 
-def test_what_a_pools_nodes_are_is_said_somewhere(pooled):
-    pooled.external.pop()
-    assert pooled.found("node-class-missing") == [(NAME, f"{NODE}.nodeClassRef")]
+def test_node_pool_with_missing_node_class_is_reported(with_node_pool):
+    with_node_pool.external.pop()
+    assert with_node_pool.locations("node-class-missing") == [(POOL_ID, f"{NODE}.nodeClassRef")]
 
 
-def test_a_taint_keeps_consensus_off_spot_nodes(pooled):
-    assert pooled.found(SPOT) == [(NAME, TAINTS)]
+def test_untolerated_taint_keeps_consensus_off_spot_nodes(with_node_pool):
+    assert with_node_pool.locations(SPOT) == [(POOL_ID, TAINTS)]
     taint = {"key": "karpenter.sh/capacity-type", "value": "spot", "effect": "NoSchedule"}
-    pooled.put(NAME, TAINTS, [taint])
-    assert pooled.found(SPOT) == []
-    pooled.put(VOTERS, f"{NODE}.tolerations", [{"operator": "Exists"}])
-    assert pooled.found(SPOT) == [(NAME, TAINTS)]
+    with_node_pool.put(POOL_ID, TAINTS, [taint])
+    assert with_node_pool.locations(SPOT) == []
+    with_node_pool.put(VOTERS, f"{NODE}.tolerations", [{"operator": "Exists"}])
+    assert with_node_pool.locations(SPOT) == [(POOL_ID, TAINTS)]
 
 
-def test_consensus_may_refuse_spot_nodes_itself(pooled):
-    refuses = {"key": "karpenter.sh/capacity-type", "operator": "NotIn", "values": ["spot"]}
-    required = {"nodeSelectorTerms": [{"matchExpressions": [refuses]}]}
+def test_node_affinity_keeps_consensus_off_spot_nodes(with_node_pool):
+    not_spot = {"key": "karpenter.sh/capacity-type", "operator": "NotIn", "values": ["spot"]}
+    required = {"nodeSelectorTerms": [{"matchExpressions": [not_spot]}]}
     affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": required}}
-    pooled.put(VOTERS, f"{NODE}.affinity", affinity)
-    assert pooled.found(SPOT) == []
+    with_node_pool.put(VOTERS, f"{NODE}.affinity", affinity)
+    assert with_node_pool.locations(SPOT) == []
 
 
-def test_nodes_that_are_never_spot_are_for_everybody(pooled):
-    pooled.put(NAME, f"{NODE}.requirements[0].values", ["on-demand"])
-    assert pooled.found(SPOT) == []
+def test_on_demand_node_pool_needs_no_taint(with_node_pool):
+    with_node_pool.put(POOL_ID, f"{NODE}.requirements[0].values", ["on-demand"])
+    assert with_node_pool.locations(SPOT) == []

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Literal
 
-from charts_py.tree.checks.accessors import at, entries, number, text, walk
+from charts_py.tree.checks.accessors import entries, number, text, value_at, walk
 from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.pods import CONTAINERS, PodTemplate
 from charts_py.tree.checks.rule import Problem, rule
@@ -19,13 +19,13 @@ def _problems(view: ClusterView, level: Level) -> Iterator[Problem]:
     for pod in view.pods:
         namespace = view.namespace_labels.get(pod.namespace, {})
         if namespace.get(ENFORCE) == level:
-            found = violations(pod.spec, pod.annotations, level, minor=enforced_minor(namespace))
-            for field, message in found:
+            pod_violations = violations(pod.spec, pod.annotations, level, minor=enforced_minor(namespace))
+            for field, message in pod_violations:
                 message = (
                     f"{message}: namespace {pod.namespace} enforces the {level} Pod Security Standard, so "
                     "the pods would be rejected."
                 )
-                yield pod.owner, _full(pod, field), message
+                yield pod.owner, _workload_field(pod, field), message
 
 
 def enforced_minor(namespace: Mapping[str, str]) -> int:
@@ -34,7 +34,7 @@ def enforced_minor(namespace: Mapping[str, str]) -> int:
     return int(version) if version.isdecimal() else LATEST
 
 
-def _full(pod: PodTemplate, field: str) -> str:
+def _workload_field(pod: PodTemplate, field: str) -> str:
     if field.startswith("metadata."):
         return f"{pod.field}.{field}" if pod.field else field
     return f"{pod.spec_field}.{field}"
@@ -59,7 +59,7 @@ def pod_security_level_missing(view: ClusterView) -> Iterator[Problem]:
     If only other people's pods run in a namespace, the level is theirs to choose.
     """
     occupied = {pod.namespace for pod in view.pods}
-    for identity, manifest in view.of("Namespace"):
+    for identity, manifest in view.of_kinds("Namespace"):
         if identity.name in occupied and not text(manifest, "metadata", "labels", ENFORCE):
             message = (
                 f"the namespace enforces no Pod Security level. Set the label to one of {', '.join(LEVELS)}; "
@@ -71,7 +71,7 @@ def pod_security_level_missing(view: ClusterView) -> Iterator[Problem]:
 @rule("pod-security-level-invalid")
 def pod_security_level_invalid(view: ClusterView) -> Iterator[Problem]:
     """Every Pod Security level that a Namespace enforces is one that the API server knows."""
-    for identity, manifest in view.of("Namespace"):
+    for identity, manifest in view.of_kinds("Namespace"):
         level = text(manifest, "metadata", "labels", ENFORCE)
         if level and level not in LEVELS:
             message = f"{level!r} is not a valid Pod Security level. Use one of {', '.join(LEVELS)}."
@@ -113,10 +113,10 @@ APPARMOR_ANNOTATION: Final = "container.apparmor.security.beta.kubernetes.io/"
 class Control:
     fields: str
     """Paths from the pod spec on (see `walk`)."""
-    refuses: Callable[[Any], bool]
+    is_violation: Callable[[Any], bool]
     """Whether a field may not have this value; None is one that isn't there."""
     message: str
-    excused: str = ""
+    exemption: str = ""
     """Pods that it doesn't concern: of WINDOWS, or with a USER_NAMESPACE."""
 
 
@@ -125,13 +125,13 @@ USER_NAMESPACE: Final = "user namespace"
 """Root in the pod is another user on the node."""
 
 
-def _contexts(field: str) -> str:
+def _security_context_paths(field: str) -> str:
     return f"securityContext.{field} {CONTAINERS}.securityContext.{field}"
 
 
-def _one_of(fields: str, words: Sequence[str], *, or_empty: bool = True) -> Control:
-    allowed = {*words, ""} if or_empty else words
-    message = f"{{}} is not one of {', '.join(words)}"
+def _one_of(fields: str, values: Sequence[str], *, or_empty: bool = True) -> Control:
+    allowed = {*values, ""} if or_empty else values
+    message = f"{{}} is not one of {', '.join(values)}"
     return Control(fields, lambda value: isinstance(value, str) and value not in allowed, message)
 
 
@@ -139,56 +139,62 @@ def _is_true(value: Any) -> bool:
     return value is True
 
 
-def _is_text(value: Any) -> bool:
+def _is_nonempty_string(value: Any) -> bool:
     return isinstance(value, str) and value != ""
 
 
 _CAPABILITIES: Final = f"{CONTAINERS}.securityContext.capabilities"
-_PROC: Final = Control(
+_PROC_MOUNT: Final = Control(
     f"{CONTAINERS}.securityContext.procMount",
-    lambda mount: _is_text(mount) and mount != "Default",
+    lambda mount: _is_nonempty_string(mount) and mount != "Default",
     "{} is not allowed; leave it unset or Default",
 )
 _HANDLERS: Final = "httpGet|tcpSocket.host"
 
-BOTH: Final = (
+COMMON_CONTROLS: Final = (
     Control("hostNetwork|hostPID|hostIPC", _is_true, "must not be true"),
-    Control(_contexts("windowsOptions.hostProcess"), _is_true, "must not be true"),
+    Control(_security_context_paths("windowsOptions.hostProcess"), _is_true, "must not be true"),
     Control(f"{CONTAINERS}.securityContext.privileged", _is_true, "must not be true"),
     Control(f"{CONTAINERS}.ports[].hostPort", lambda port: bool(number(port)), "must be unset or 0"),
     # Probes and lifecycle handlers ask the pod itself, never another host.
-    Control(f"{CONTAINERS}.livenessProbe|readinessProbe|startupProbe.{_HANDLERS}", _is_text, "must be unset"),
-    Control(f"{CONTAINERS}.lifecycle.postStart|preStop.{_HANDLERS}", _is_text, "must be unset"),
-    _one_of(_contexts("appArmorProfile.type"), ("RuntimeDefault", "Localhost")),
-    _one_of(_contexts("seccompProfile.type"), ("RuntimeDefault", "Localhost")),
-    _one_of(_contexts("seLinuxOptions.type"), SELINUX_TYPES),
-    Control(_contexts("seLinuxOptions.user|role"), _is_text, "must be unset"),
+    Control(
+        f"{CONTAINERS}.livenessProbe|readinessProbe|startupProbe.{_HANDLERS}",
+        _is_nonempty_string,
+        "must be unset",
+    ),
+    Control(f"{CONTAINERS}.lifecycle.postStart|preStop.{_HANDLERS}", _is_nonempty_string, "must be unset"),
+    _one_of(_security_context_paths("appArmorProfile.type"), ("RuntimeDefault", "Localhost")),
+    _one_of(_security_context_paths("seccompProfile.type"), ("RuntimeDefault", "Localhost")),
+    _one_of(_security_context_paths("seLinuxOptions.type"), SELINUX_TYPES),
+    Control(_security_context_paths("seLinuxOptions.user|role"), _is_nonempty_string, "must be unset"),
 )
-BASELINE: Final = (
-    *BOTH,
+BASELINE_CONTROLS: Final = (
+    *COMMON_CONTROLS,
     _one_of(f"{_CAPABILITIES}.add[]", BASELINE_CAPABILITIES, or_empty=False),
     Control("volumes[].hostPath", lambda path: path is not None, "hostPath volumes are not allowed"),
-    replace(_PROC, excused=USER_NAMESPACE),
+    replace(_PROC_MOUNT, exemption=USER_NAMESPACE),
 )
-RESTRICTED: Final = (
-    *BOTH,
-    _PROC,
+RESTRICTED_CONTROLS: Final = (
+    *COMMON_CONTROLS,
+    _PROC_MOUNT,
     Control(
         f"{CONTAINERS}.securityContext.allowPrivilegeEscalation",
         lambda value: value is not False,
         "must be false",
         WINDOWS,
     ),
-    Control(_contexts("runAsUser"), lambda user: number(user) == 0, "must not be 0", USER_NAMESPACE),
+    Control(
+        _security_context_paths("runAsUser"), lambda user: number(user) == 0, "must not be 0", USER_NAMESPACE
+    ),
     Control(
         f"{_CAPABILITIES}.drop",
-        lambda found: not isinstance(found, list) or "ALL" not in found,
+        lambda dropped: not isinstance(dropped, list) or "ALL" not in dropped,
         "must contain ALL",
         WINDOWS,
     ),
     Control(
         f"{_CAPABILITIES}.add[]",
-        lambda found: isinstance(found, str) and found != "NET_BIND_SERVICE",
+        lambda added: isinstance(added, str) and added != "NET_BIND_SERVICE",
         "{} is not NET_BIND_SERVICE",
         WINDOWS,
     ),
@@ -201,17 +207,17 @@ def violations(
     """minor: the minor version of Kubernetes 1 whose standards the namespace enforces."""
     if level == "privileged":
         return
-    excuses = set()
+    exemptions = set()
     if text(spec, "os", "name") == "windows":
-        excuses.add(WINDOWS)
+        exemptions.add(WINDOWS)
     if spec.get("hostUsers") is False:
-        excuses.add(USER_NAMESPACE)
+        exemptions.add(USER_NAMESPACE)
     sysctls = sorted(SAFE_SYSCTLS | (SAFE_SYSCTLS_SINCE_37 if minor >= 37 else frozenset()))
-    controls = BASELINE if level == "baseline" else RESTRICTED
+    controls = BASELINE_CONTROLS if level == "baseline" else RESTRICTED_CONTROLS
     for control in (*controls, _one_of("securityContext.sysctls[].name", sysctls, or_empty=False)):
-        if control.excused not in excuses:
+        if control.exemption not in exemptions:
             for field, value in walk(spec, control.fields):
-                if control.refuses(value):
+                if control.is_violation(value):
                     yield field, control.message.format(value)
     for key, value in annotations.items():
         allowed = value in ("", "runtime/default") or value.startswith("localhost/")
@@ -219,9 +225,9 @@ def violations(
             yield f"metadata.annotations[{key}]", f"{value} is not runtime/default or localhost/*"
     if level == "restricted":
         yield from _restricted_volumes(spec)
-        if USER_NAMESPACE not in excuses:
+        if USER_NAMESPACE not in exemptions:
             yield from _run_as_non_root(spec)
-        if WINDOWS not in excuses and not text(spec, "securityContext", "seccompProfile", "type"):
+        if WINDOWS not in exemptions and not text(spec, "securityContext", "seccompProfile", "type"):
             for field, profile in walk(spec, f"{CONTAINERS}.securityContext.seccompProfile.type"):
                 if not text(profile):
                     yield field, "must be RuntimeDefault or Localhost"
@@ -239,9 +245,9 @@ def _restricted_volumes(spec: Mapping[str, Any]) -> Iterator[Violation]:
 
 def _run_as_non_root(spec: Mapping[str, Any]) -> Iterator[Violation]:
     """Containers run as a user other than root, by their own word or the pod's."""
-    of_pod = at(spec, "securityContext", "runAsNonRoot")
-    if of_pod is False:
+    pod_value = value_at(spec, "securityContext", "runAsNonRoot")
+    if pod_value is False:
         yield "securityContext.runAsNonRoot", "must be true"
-    for field, own in walk(spec, f"{CONTAINERS}.securityContext.runAsNonRoot"):
-        if own is False or (own is None and of_pod is None):
+    for field, container_value in walk(spec, f"{CONTAINERS}.securityContext.runAsNonRoot"):
+        if container_value is False or (container_value is None and pod_value is None):
             yield field, "must be true here or on the pod"

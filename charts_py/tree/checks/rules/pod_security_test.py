@@ -15,7 +15,7 @@ HARDENED: dict[str, Any] = {
 }
 
 
-def found(level, spec: dict[str, Any], annotations=None):
+def violated_fields(level, spec: dict[str, Any], annotations=None):
     return [field for field, _ in violations(spec, annotations or {}, level)]
 
 
@@ -23,16 +23,16 @@ def hardened(**context):
     return {"containers": [{**HARDENED, "securityContext": {**HARDENED["securityContext"], **context}}]}
 
 
-def test_a_plain_container_keeps_to_baseline():
-    assert found("baseline", {"containers": [{"name": "main", "image": "x:1"}]}) == []
+def test_plain_container_meets_baseline():
+    assert violated_fields("baseline", {"containers": [{"name": "main", "image": "x:1"}]}) == []
 
 
-def test_a_hardened_container_keeps_to_restricted():
-    assert found("restricted", hardened()) == []
+def test_hardened_container_meets_restricted():
+    assert violated_fields("restricted", hardened()) == []
 
 
-def test_a_privileged_level_forbids_nothing():
-    assert found("privileged", {"hostNetwork": True}) == []
+def test_privileged_level_forbids_nothing():
+    assert violated_fields("privileged", {"hostNetwork": True}) == []
 
 
 def nested(path: str, value: Any) -> dict[str, Any]:
@@ -59,8 +59,8 @@ def nested(path: str, value: Any) -> dict[str, Any]:
         ("securityContext.sysctls[0].name", "kernel.msgmax"),
     ],
 )
-def test_what_a_pod_may_not_do_at_either_level(level, field, value):
-    assert found(level, {**hardened(), **nested(field, value)}) == [field]
+def test_forbidden_pod_field_violates_both_levels(level, field, value):
+    assert violated_fields(level, {**hardened(), **nested(field, value)}) == [field]
 
 
 @pytest.mark.parametrize("level", ["baseline", "restricted"])
@@ -77,11 +77,13 @@ def test_what_a_pod_may_not_do_at_either_level(level, field, value):
         ("lifecycle.preStop.tcpSocket.host", "h"),
     ],
 )
-def test_what_a_container_of_any_kind_may_not_do_at_either_level(level, kind, field, value):
+def test_forbidden_container_field_violates_both_levels(level, kind, field, value):
     container = nested(field, value)
     context = {**HARDENED["securityContext"], **container.get("securityContext", {})}
     context["capabilities"] = {**context["capabilities"], "drop": ["ALL"]}
-    assert found(level, {kind: [{**container, "securityContext": context}]}) == [f"{kind}[0].{field}"]
+    assert violated_fields(level, {kind: [{**container, "securityContext": context}]}) == [
+        f"{kind}[0].{field}"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -96,76 +98,78 @@ def test_what_a_container_of_any_kind_may_not_do_at_either_level(level, kind, fi
         ({"capabilities": {"drop": ["ALL"], "add": ["CHOWN"]}}, "capabilities.add[0]"),
     ],
 )
-def test_what_only_restricted_demands(context: dict[str, Any], field):
-    assert found("baseline", hardened(**context)) == []
-    assert found("restricted", hardened(**context)) == [f"containers[0].securityContext.{field}"]
+def test_restricted_only_controls_do_not_apply_to_baseline(context: dict[str, Any], field):
+    assert violated_fields("baseline", hardened(**context)) == []
+    assert violated_fields("restricted", hardened(**context)) == [f"containers[0].securityContext.{field}"]
 
 
-def test_restricted_allows_the_volume_kinds_that_need_nothing_of_the_node():
+def test_restricted_allows_only_its_listed_volume_types():
     kinds = ["configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "image", "persistentVolumeClaim"]
     volumes = [{"name": kind, kind: {}} for kind in [*kinds, "projected", "secret"]]
-    assert found("restricted", {**hardened(), "volumes": volumes}) == []
-    assert found("restricted", {**hardened(), "volumes": [{"name": "x", "nfs": {}}]}) == ["volumes[0].nfs"]
+    assert violated_fields("restricted", {**hardened(), "volumes": volumes}) == []
+    assert violated_fields("restricted", {**hardened(), "volumes": [{"name": "x", "nfs": {}}]}) == [
+        "volumes[0].nfs"
+    ]
 
 
-def test_the_pods_context_counts_for_its_containers():
+def test_pod_security_context_applies_to_its_containers():
     context = {"runAsNonRoot": True, "seccompProfile": {"type": "Localhost"}}
     spec = {**hardened(runAsNonRoot=None, seccompProfile=None), "securityContext": context}
-    assert found("restricted", spec) == []
+    assert violated_fields("restricted", spec) == []
 
 
-def test_a_pod_that_asks_for_root_is_refused_even_if_its_containers_do_not():
+def test_run_as_non_root_false_on_the_pod_violates_restricted_despite_containers():
     spec = {**hardened(), "securityContext": {"runAsNonRoot": False}}
-    assert found("restricted", spec) == ["securityContext.runAsNonRoot"]
+    assert violated_fields("restricted", spec) == ["securityContext.runAsNonRoot"]
 
 
-def test_a_sysctl_that_became_safe_later_is_refused_by_an_older_standard():
+def test_newly_safe_sysctl_violates_an_older_standard():
     spec = {**hardened(), "securityContext": {"sysctls": [{"name": "net.ipv4.tcp_notsent_lowat"}]}}
     field = "securityContext.sysctls[0].name"
-    assert [place for place, _ in violations(spec, {}, "baseline", minor=36)] == [field]
+    assert [path for path, _ in violations(spec, {}, "baseline", minor=36)] == [field]
 
 
-def test_a_user_namespace_relaxes_the_controls_on_root():
+def test_user_namespace_exempts_pod_from_non_root_controls():
     spec = {**hardened(runAsNonRoot=None, runAsUser=0), "hostUsers": False}
-    assert found("restricted", spec) == []
+    assert violated_fields("restricted", spec) == []
 
 
-def test_a_user_namespace_relaxes_proc_at_baseline_only():
+def test_user_namespace_allows_unmasked_proc_only_at_baseline():
     spec = {**hardened(procMount="Unmasked"), "hostUsers": False}
-    assert found("baseline", spec) == []
-    assert found("restricted", spec) == ["containers[0].securityContext.procMount"]
+    assert violated_fields("baseline", spec) == []
+    assert violated_fields("restricted", spec) == ["containers[0].securityContext.procMount"]
 
 
-def test_a_windows_pod_is_excused_from_what_windows_lacks():
+def test_windows_pod_is_exempt_from_linux_only_controls():
     context = {"allowPrivilegeEscalation": None, "capabilities": None, "seccompProfile": None}
-    assert found("restricted", {**hardened(**context), "os": {"name": "windows"}}) == []
+    assert violated_fields("restricted", {**hardened(**context), "os": {"name": "windows"}}) == []
 
 
 @pytest.mark.parametrize(
-    ("profile", "refused"), [("localhost/x", False), ("runtime/default", False), ("u", True)]
+    ("profile", "rejected"), [("localhost/x", False), ("runtime/default", False), ("u", True)]
 )
-def test_an_app_armor_annotation_names_a_profile(profile, refused):
+def test_app_armor_annotation_must_name_an_allowed_profile(profile, rejected):
     key = "container.apparmor.security.beta.kubernetes.io/main"
-    assert bool(found("baseline", hardened(), {key: profile})) is refused
+    assert bool(violated_fields("baseline", hardened(), {key: profile})) is rejected
 
 
 API = "Deployment.apps novacron/novacron-api"
 LABEL = "metadata.labels[pod-security.kubernetes.io/enforce{}]"
 
 
-def test_a_privileged_namespace_takes_any_pod(tree):
-    tree.put("Namespace novacron", LABEL.format(""), "privileged")
-    tree.put(API, "spec.template.spec.hostPID", True)
-    assert tree.found("pod-security-restricted") == tree.found("pod-security-baseline") == []
+def test_privileged_namespace_accepts_any_pod(baseline):
+    baseline.put("Namespace novacron", LABEL.format(""), "privileged")
+    baseline.put(API, "spec.template.spec.hostPID", True)
+    assert baseline.locations("pod-security-restricted") == baseline.locations("pod-security-baseline") == []
 
 
-def test_a_namespace_without_pods_of_ours_may_leave_its_level_to_others(tree):
-    tree.put("Namespace monitoring", LABEL.format(""), None)
-    assert tree.found("pod-security-level-missing") == []
+def test_namespace_without_generated_pods_needs_no_level(baseline):
+    baseline.put("Namespace monitoring", LABEL.format(""), None)
+    assert baseline.locations("pod-security-level-missing") == []
 
 
-@pytest.mark.parametrize(("version", "refused"), [("v1.36", True), ("v1.37", False), ("latest", False)])
-def test_a_pod_is_judged_by_the_version_that_its_namespace_enforces(tree, version, refused):
-    tree.put("Namespace novacron", LABEL.format("-version"), version)
-    tree.put(API, "spec.template.spec.securityContext.sysctls", [{"name": "net.ipv4.tcp_notsent_lowat"}])
-    assert bool(tree.found("pod-security-restricted")) is refused
+@pytest.mark.parametrize(("version", "rejected"), [("v1.36", True), ("v1.37", False), ("latest", False)])
+def test_pod_is_checked_against_the_version_that_its_namespace_enforces(baseline, version, rejected):
+    baseline.put("Namespace novacron", LABEL.format("-version"), version)
+    baseline.put(API, "spec.template.spec.securityContext.sysctls", [{"name": "net.ipv4.tcp_notsent_lowat"}])
+    assert bool(baseline.locations("pod-security-restricted")) is rejected

@@ -14,7 +14,7 @@ from charts_py.tree.checks.pods import PodTemplate
 from charts_py.tree.checks.rule import Problem, rule
 
 BINDINGS: Final = "RoleBinding.rbac.authorization.k8s.io ClusterRoleBinding.rbac.authorization.k8s.io"
-ACCOUNTS_OF: Final = "system:serviceaccounts:"
+SERVICE_ACCOUNT_GROUP_PREFIX: Final = "system:serviceaccounts:"
 
 
 @rule("role-subject-missing")
@@ -22,115 +22,119 @@ def role_subject_missing(view: ClusterView) -> Iterator[Problem]:
     """Every ServiceAccount that a role binding names exists."""
     for identity, field, subject in view.fields(BINDINGS, "subjects[]"):
         name = text(subject, "name")
-        if text(subject, "kind") == _ACCOUNT:
+        if text(subject, "kind") == _SERVICE_ACCOUNT:
             namespace = text(subject, "namespace") or identity.namespace
-            yield from view.unresolved(identity, field, _ACCOUNT, namespace, name)
-        elif name.startswith(ACCOUNTS_OF):
-            namespace = name.removeprefix(ACCOUNTS_OF)
-            yield from view.unresolved(identity, f"{field}.name", "Namespace", "", namespace)
+            yield from view.check_reference(identity, field, _SERVICE_ACCOUNT, namespace, name)
+        elif name.startswith(SERVICE_ACCOUNT_GROUP_PREFIX):
+            namespace = name.removeprefix(SERVICE_ACCOUNT_GROUP_PREFIX)
+            yield from view.check_reference(identity, f"{field}.name", "Namespace", "", namespace)
 
 
-ALL: Final = "*"
+WILDCARD: Final = "*"
 _READ: Final = frozenset({"get", "list", "watch"})
 _WRITE: Final = frozenset({"create", "update", "patch"})
-_ACCOUNT: Final = "ServiceAccount"
+_SERVICE_ACCOUNT: Final = "ServiceAccount"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Power:
+class Privilege:
     """A right by which one gets others."""
 
     group: str
     resources: frozenset[str]
     verbs: frozenset[str]
-    words: str
+    description: str
     """What it lets somebody do, after "may"."""
 
-    def given_by(self, entry: Mapping[str, Any]) -> bool:
+    def is_granted_by(self, entry: Mapping[str, Any]) -> bool:
         """Whether this rule of a role gives it. A name only says whose Secret or which node it is."""
         return (
-            _meets(entry, "apiGroups", {self.group})
-            and _meets(entry, "resources", {*self.resources, *map(_of_any, self.resources)})
-            and _meets(entry, "verbs", self.verbs)
+            _rule_includes(entry, "apiGroups", {self.group})
+            and _rule_includes(
+                entry, "resources", {*self.resources, *map(_wildcard_resource, self.resources)}
+            )
+            and _rule_includes(entry, "verbs", self.verbs)
         )
 
 
-def _power(group: str, resources: str, verbs: Iterable[str], words: str) -> Power:
-    return Power(group=group, resources=frozenset(resources.split()), verbs=frozenset(verbs), words=words)
+def _privilege(group: str, resources: str, verbs: Iterable[str], description: str) -> Privilege:
+    return Privilege(
+        group=group, resources=frozenset(resources.split()), verbs=frozenset(verbs), description=description
+    )
 
 
-COMMANDS: Final = _power("", "pods/exec pods/attach", ("get", "create"), "run commands in pods")
+POD_EXEC: Final = _privilege("", "pods/exec pods/attach", ("get", "create"), "run commands in pods")
 
 # As Kubernetes' good practices for RBAC list them. Whoever runs a command in a pod has its account's rights.
-POWERS: Final = (
-    COMMANDS,
-    _power("", "pods/ephemeralcontainers", ("update", "patch"), "add containers to pods"),
-    _power("", "secrets", _READ, "read Secrets"),
-    _power("", "serviceaccounts/token", ("create",), "create tokens for other ServiceAccounts"),
-    _power("", "pods replicationcontrollers", _WRITE, "start pods as any ServiceAccount"),
-    _power(
+PRIVILEGES: Final = (
+    POD_EXEC,
+    _privilege("", "pods/ephemeralcontainers", ("update", "patch"), "add containers to pods"),
+    _privilege("", "secrets", _READ, "read Secrets"),
+    _privilege("", "serviceaccounts/token", ("create",), "create tokens for other ServiceAccounts"),
+    _privilege("", "pods replicationcontrollers", _WRITE, "start pods as any ServiceAccount"),
+    _privilege(
         "apps", "deployments statefulsets daemonsets replicasets", _WRITE, "start pods as any ServiceAccount"
     ),
-    _power("batch", "jobs cronjobs", _WRITE, "start pods as any ServiceAccount"),
-    _power("argoproj.io", "rollouts", _WRITE, "start pods as any ServiceAccount"),
-    _power("", "persistentvolumes", _WRITE, "mount node disks"),
-    _power("", "nodes/proxy", (*_READ, *_WRITE), "run commands in all pods of a node"),
-    _power(
+    _privilege("batch", "jobs cronjobs", _WRITE, "start pods as any ServiceAccount"),
+    _privilege("argoproj.io", "rollouts", _WRITE, "start pods as any ServiceAccount"),
+    _privilege("", "persistentvolumes", _WRITE, "mount node disks"),
+    _privilege("", "nodes/proxy", (*_READ, *_WRITE), "run commands in all pods of a node"),
+    _privilege(
         "", "namespaces", ("update", "patch"), "exempt a namespace from Pod Security and network policies"
     ),
-    _power("", "users groups serviceaccounts", ("impersonate",), "impersonate other users"),
-    _power("authentication.k8s.io", "userextras uids", ("impersonate",), "impersonate other users"),
-    _power(
+    _privilege("", "users groups serviceaccounts", ("impersonate",), "impersonate other users"),
+    _privilege("authentication.k8s.io", "userextras uids", ("impersonate",), "impersonate other users"),
+    _privilege(
         "rbac.authorization.k8s.io", "roles clusterroles", ("escalate", "bind"), "grant itself any permission"
     ),
-    _power(
+    _privilege(
         "certificates.k8s.io",
         "certificatesigningrequests/approval",
         ("update", "patch"),
         "approve certificates of other users",
     ),
-    _power("certificates.k8s.io", "signers", ("approve", "sign"), "approve certificates of other users"),
-    _power(
+    _privilege("certificates.k8s.io", "signers", ("approve", "sign"), "approve certificates of other users"),
+    _privilege(
         "admissionregistration.k8s.io",
         "mutatingwebhookconfigurations validatingwebhookconfigurations",
         _WRITE,
         "intercept and modify all API writes",
     ),
-    _power("velero.io", "restores", ("create",), "overwrite any object by restoring a backup"),
-    _power("velero.io", "downloadrequests", (*_READ, "create"), "read backups, including their Secrets"),
+    _privilege("velero.io", "restores", ("create",), "overwrite any object by restoring a backup"),
+    _privilege("velero.io", "downloadrequests", (*_READ, "create"), "read backups, including their Secrets"),
 )
 
-_OF_KUBERNETES: Final = ("cluster-admin", "admin", "edit")
+_PRIVILEGED_BUILT_IN_ROLES: Final = ("cluster-admin", "admin", "edit")
 """ClusterRoles that each API server makes and that have such rights."""
 
 
-def powers(rules: Iterable[Mapping[str, Any]]) -> list[Power]:
-    given = [_powers_of(*(tuple(texts(entry, field)) for field in _RULE_FIELDS)) for entry in rules]
-    return [power for index, power in enumerate(POWERS) if any(index in each for each in given)]
+def granted_privileges(rules: Iterable[Mapping[str, Any]]) -> list[Privilege]:
+    granted = [_privilege_indexes(*(tuple(texts(entry, field)) for field in _RULE_FIELDS)) for entry in rules]
+    return [privilege for index, privilege in enumerate(PRIVILEGES) if any(index in each for each in granted)]
 
 
 _RULE_FIELDS: Final = ("apiGroups", "resources", "verbs")
 
 
 @cache
-def _powers_of(*values: tuple[str, ...]) -> frozenset[int]:
+def _privilege_indexes(*values: tuple[str, ...]) -> frozenset[int]:
     """The positions in POWERS that one rule of a role grants. Cached, because regions share roles."""
     entry = {field: list(value) for field, value in zip(_RULE_FIELDS, values, strict=True)}
-    return frozenset(index for index, power in enumerate(POWERS) if power.given_by(entry))
+    return frozenset(index for index, privilege in enumerate(PRIVILEGES) if privilege.is_granted_by(entry))
 
 
 @rule("command-gives-more-rights")
 def command_gives_more_rights(view: ClusterView) -> Iterator[Problem]:
     """No user or group can escalate privileges by running commands in a pod whose ServiceAccount has
     permissions that they lack."""
-    visitors = list(_visitors(view))
+    accesses = list(_exec_accesses(view))
     for pod in view.pods:
-        for visitor in visitors:
-            if visitor.namespace not in (pod.namespace, "") or not _has_token(view, pod):
+        for access in accesses:
+            if access.namespace not in (pod.namespace, "") or not _mounts_token(view, pod):
                 continue
-            if more := [what for what in _of_account(view, pod) if what not in visitor.held]:
+            if extra := [grant for grant in _service_account_grants(view, pod) if grant not in access.grants]:
                 message = (
-                    f"ServiceAccount {pod.service_account} may {more[0][1]}, and {visitor.people} can gain "
+                    f"ServiceAccount {pod.service_account} may {extra[0][1]}, and {access.subjects} can gain "
                     "that permission by running commands in these pods. Move the pods to their own "
                     "namespace, remove the permission, or set automountServiceAccountToken to false if the "
                     "pods do not need the token."
@@ -139,55 +143,60 @@ def command_gives_more_rights(view: ClusterView) -> Iterator[Problem]:
                 break
 
 
-_Held = tuple[str, str]
+_Grant = tuple[str, str]
 """The namespace in which somebody has a right, "" for all, and the words of that right."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Visitor:
+class _ExecAccess:
     """People who may run commands in pods."""
 
-    people: str
+    subjects: str
     namespace: str
-    held: frozenset[_Held]
+    grants: frozenset[_Grant]
     """By the same role."""
 
 
-def _visitors(view: ClusterView) -> Iterator[_Visitor]:
+def _exec_accesses(view: ClusterView) -> Iterator[_ExecAccess]:
     """Whoever may do everything gets nothing by it, and is none."""
-    for identity, binding in view.of(BINDINGS):
-        people = [
+    for identity, binding in view.of_kinds(BINDINGS):
+        subjects = [
             text(subject, "name")
             for subject in mappings(binding, "subjects")
             if subject.get("kind") in ("User", "Group") and not text(subject, "name").startswith("system:")
         ]
-        given = powers(_rules(view, identity, binding)) if people else []
-        if COMMANDS in given:
-            yield _Visitor(
-                people=", ".join(people),
+        granted = granted_privileges(_bound_role_rules(view, identity, binding)) if subjects else []
+        if POD_EXEC in granted:
+            yield _ExecAccess(
+                subjects=", ".join(subjects),
                 namespace=identity.namespace,
-                held=frozenset((identity.namespace, power.words) for power in given),
+                grants=frozenset((identity.namespace, privilege.description) for privilege in granted),
             )
 
 
-def _of_account(view: ClusterView, pod: PodTemplate) -> Iterator[_Held]:
-    for identity, binding in view.of(BINDINGS):
-        if any(_means(subject, identity, pod) for subject in mappings(binding, "subjects")):
-            if text(binding, "roleRef", "name") in _OF_KUBERNETES:
+def _service_account_grants(view: ClusterView, pod: PodTemplate) -> Iterator[_Grant]:
+    for identity, binding in view.of_kinds(BINDINGS):
+        if any(_subject_matches_pod(subject, identity, pod) for subject in mappings(binding, "subjects")):
+            if text(binding, "roleRef", "name") in _PRIVILEGED_BUILT_IN_ROLES:
                 yield identity.namespace, "do nearly everything"
-            for power in powers(_rules(view, identity, binding)):
-                yield identity.namespace, power.words
+            for privilege in granted_privileges(_bound_role_rules(view, identity, binding)):
+                yield identity.namespace, privilege.description
 
 
-def _means(subject: Mapping[str, Any], binding: ObjectId, pod: PodTemplate) -> bool:
+def _subject_matches_pod(subject: Mapping[str, Any], binding: ObjectId, pod: PodTemplate) -> bool:
     name = text(subject, "name")
-    if subject.get("kind") == _ACCOUNT:
-        where = text(subject, "namespace") or binding.namespace
-        return (where, name) == (pod.namespace, pod.service_account)
-    return name in (f"{ACCOUNTS_OF}{pod.namespace}", ACCOUNTS_OF.removesuffix(":"))
+    if subject.get("kind") == _SERVICE_ACCOUNT:
+        namespace = text(subject, "namespace") or binding.namespace
+        return (namespace, name) == (pod.namespace, pod.service_account)
+    return name in (
+        f"{SERVICE_ACCOUNT_GROUP_PREFIX}{pod.namespace}",
+        SERVICE_ACCOUNT_GROUP_PREFIX.removesuffix(":"),
+    )
 
 
-def _rules(view: ClusterView, identity: ObjectId, binding: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def _bound_role_rules(
+    view: ClusterView, identity: ObjectId, binding: Mapping[str, Any]
+) -> list[Mapping[str, Any]]:
     """Of the role that a binding gives, if the tree has it."""
     role = mapping(binding, "roleRef")
     namespace = identity.namespace if role.get("kind") == "Role" else ""
@@ -195,22 +204,22 @@ def _rules(view: ClusterView, identity: ObjectId, binding: Mapping[str, Any]) ->
     return mappings(manifest or {}, "rules")
 
 
-def _has_token(view: ClusterView, pod: PodTemplate) -> bool:
+def _mounts_token(view: ClusterView, pod: PodTemplate) -> bool:
     if any(
         token is not None for _, token in walk(pod.spec, "volumes[].projected.sources[].serviceAccountToken")
     ):
         return True
-    account = view.get(_ACCOUNT, pod.namespace, pod.service_account) or {}
-    said = pod.spec.get("automountServiceAccountToken", account.get("automountServiceAccountToken"))
-    return said is not False
+    account = view.get(_SERVICE_ACCOUNT, pod.namespace, pod.service_account) or {}
+    automount = pod.spec.get("automountServiceAccountToken", account.get("automountServiceAccountToken"))
+    return automount is not False
 
 
-def _of_any(resource: str) -> str:
+def _wildcard_resource(resource: str) -> str:
     """`*/exec` for `pods/exec`: the subresource of whatever has one."""
     _, slash, subresource = resource.partition("/")
-    return f"{ALL}/{subresource}" if slash else ALL
+    return f"{WILDCARD}/{subresource}" if slash else WILDCARD
 
 
-def _meets(entry: Mapping[str, Any], field: str, wanted: Iterable[str]) -> bool:
-    given = set(texts(entry, field))
-    return ALL in given or not given.isdisjoint(wanted)
+def _rule_includes(entry: Mapping[str, Any], field: str, values: Iterable[str]) -> bool:
+    listed = set(texts(entry, field))
+    return WILDCARD in listed or not listed.isdisjoint(values)

@@ -1,6 +1,6 @@
 import pytest
 
-from charts_py.tree.checks.rules.rbac import powers
+from charts_py.tree.checks.rules.rbac import granted_privileges
 
 RULE = "command-gives-more-rights"
 API = "Deployment.apps novacron/novacron-api"
@@ -20,17 +20,17 @@ subjects: [{{kind: Group, name: staff}}]
 """
 
 
-def enter(tree):
+def grant_pod_exec(tree):
     """Let people run commands in pods of the namespace."""
     tree.add(ROLE.format(name="enter", group='""', resources="pods/exec", verbs="create"))
     tree.add(BINDING.format(name="enter"))
 
 
-def allow(tree, group, resource, verb):
+def grant_to_api(tree, group, resource, verb):
     """Give the account of the API a right."""
     tree.put(API, f"{POD}.automountServiceAccountToken", True)
-    right = {"apiGroups": [group], "resources": [resource], "verbs": [verb]}
-    tree.put("Role.rbac.authorization.k8s.io novacron/reader", "rules", [right])
+    permission = {"apiGroups": [group], "resources": [resource], "verbs": [verb]}
+    tree.put("Role.rbac.authorization.k8s.io novacron/reader", "rules", [permission])
 
 
 @pytest.mark.parametrize(
@@ -48,29 +48,34 @@ def allow(tree, group, resource, verb):
         ("*", "*", "*"),
     ],
 )
-def test_people_who_may_enter_a_pod_must_not_get_more_rights_by_its_account(tree, group, resource, verb):
-    allow(tree, group, resource, verb)
-    assert tree.found(RULE) == []
-    enter(tree)
-    assert tree.found(RULE) == [(API, f"{POD}.serviceAccountName")]
-    assert "staff" in tree.message(RULE)
-    tree.put(API, f"{POD}.automountServiceAccountToken", False)
-    assert tree.found(RULE) == []
+def test_pod_exec_with_privileged_service_account_is_reported_as_escalation(baseline, group, resource, verb):
+    grant_to_api(baseline, group, resource, verb)
+    assert baseline.locations(RULE) == []
+    grant_pod_exec(baseline)
+    assert baseline.locations(RULE) == [(API, f"{POD}.serviceAccountName")]
+    assert "staff" in baseline.message(RULE)
+    baseline.put(API, f"{POD}.automountServiceAccountToken", False)
+    assert baseline.locations(RULE) == []
 
 
-def test_an_account_without_such_rights_may_have_visitors(tree):
-    enter(tree)
-    allow(tree, "coordination.k8s.io", "leases", "create")
-    assert tree.found(RULE) == []
+def test_pod_exec_with_unprivileged_service_account_is_accepted(baseline):
+    grant_pod_exec(baseline)
+    grant_to_api(baseline, "coordination.k8s.io", "leases", "create")
+    assert baseline.locations(RULE) == []
 
 
-def test_who_has_the_right_already_gets_nothing_by_it(tree):
-    enter(tree)
-    allow(tree, "", "secrets", "get")
-    right = {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}
-    tree.put("Role.rbac.authorization.k8s.io novacron/enter", "rules[1]", right)
-    assert tree.found(RULE) == []
+def test_pod_exec_is_no_escalation_if_users_already_have_the_permission(baseline):
+    grant_pod_exec(baseline)
+    grant_to_api(baseline, "", "secrets", "get")
+    permission = {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}
+    baseline.put("Role.rbac.authorization.k8s.io novacron/enter", "rules[1]", permission)
+    assert baseline.locations(RULE) == []
 
 
-def test_a_look_leads_nowhere():
-    assert powers([{"apiGroups": ["", "apps"], "resources": ["pods", "deployments"], "verbs": ["get"]}]) == []
+def test_read_access_to_workloads_is_not_a_privilege():
+    assert (
+        granted_privileges(
+            [{"apiGroups": ["", "apps"], "resources": ["pods", "deployments"], "verbs": ["get"]}]
+        )
+        == []
+    )

@@ -8,17 +8,17 @@ from typing import Any, Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.tree.checks.accessors import text
-from charts_py.tree.checks.cluster_view import POD, ClusterView, spelt_kind
+from charts_py.tree.checks.cluster_view import POD, ClusterView, qualified_kind
 from charts_py.tree.checks.rule import Problem, Rule
 from charts_py.tree.checks.rules.backup import BACKUPS
-from charts_py.tree.checks.rules.mesh import WORKLOADS
+from charts_py.tree.checks.rules.mesh import WORKLOAD_SELECTOR_PATHS
 from charts_py.tree.checks.rules.rbac import BINDINGS
 from charts_py.tree.checks.rules.rollouts import ROUTING
 
-_OF_CLUSTER: Final = re.compile(r"Cluster.+|.+Class")
+_CLUSTER_SCOPED_KIND: Final = re.compile(r"Cluster.+|.+Class")
 """Kinds that fields name and whose objects lie in no namespace."""
 
-_CLAIMS: Final = (
+_PVC_SPECS: Final = (
     ("PersistentVolumeClaim", "spec"),
     ("StatefulSet.apps", "spec.volumeClaimTemplates[].spec"),
     (POD, "volumes[].ephemeral.volumeClaimTemplate.spec"),
@@ -40,63 +40,71 @@ _Row = tuple[str, str, str]
 """Kinds of the objects that refer to others, the path where they do (see `walk`), and the kind they mean."""
 
 
-def _references(identity: str, doc: str, *rows: _Row, nameless: bool = False) -> Rule:
+def _reference_rule(rule_id: str, doc: str, *rows: _Row, name_optional: bool = False) -> Rule:
     """nameless: whether what says more than a name may leave that out."""
 
     def check(view: ClusterView) -> Iterator[Problem]:
-        for kinds, path, meant in rows:
+        for kinds, path, target_kind in rows:
             for owner, field, value in view.fields(kinds, path):
                 if value and isinstance(value, str | dict):
-                    target = _target(owner, value, meant)
-                    if target[-1] or not nameless:
-                        yield from view.unresolved(owner, field, *target)
+                    target = _resolve_target(owner, value, target_kind)
+                    if target[-1] or not name_optional:
+                        yield from view.check_reference(owner, field, *target)
 
-    return Rule(identity, doc, check)
+    return Rule(rule_id, doc, check)
 
 
-def _target(owner: ObjectId, reference: str | Mapping[str, Any], meant: str) -> tuple[str, str, str]:
+def _resolve_target(
+    owner: ObjectId, reference: str | Mapping[str, Any], target_kind: str
+) -> tuple[str, str, str]:
     """Kind, namespace and name of what a field means: it holds a name, or may say more than that."""
     if isinstance(reference, str):
-        return meant, "" if _OF_CLUSTER.fullmatch(meant.partition(".")[0]) else owner.namespace, reference
-    kind, _, group = meant.partition(".")
+        return (
+            target_kind,
+            "" if _CLUSTER_SCOPED_KIND.fullmatch(target_kind.partition(".")[0]) else owner.namespace,
+            reference,
+        )
+    kind, _, group = target_kind.partition(".")
     kind = text(reference, "kind") or kind
     group = text(reference, "group") or text(reference, "apiVersion").rpartition("/")[0] or group
-    namespace = "" if _OF_CLUSTER.fullmatch(kind) else text(reference, "namespace") or owner.namespace
+    namespace = (
+        "" if _CLUSTER_SCOPED_KIND.fullmatch(kind) else text(reference, "namespace") or owner.namespace
+    )
     name = text(reference, "name") or text(reference, "templateName")
-    return spelt_kind(group, kind), namespace, name
+    return qualified_kind(group, kind), namespace, name
 
 
 RULES: Final = (
     # What a workload needs to start
-    _references(
+    _reference_rule(
         "priority-class-missing",
         "Every PriorityClass that a pod names exists.",
         (POD, "priorityClassName", "PriorityClass.scheduling.k8s.io"),
     ),
-    _references(
+    _reference_rule(
         "runtime-class-missing",
         "Every RuntimeClass that a pod names exists.",
         (POD, "runtimeClassName", "RuntimeClass.node.k8s.io"),
     ),
-    _references(
+    _reference_rule(
         "persistent-volume-claim-missing",
         "Every PersistentVolumeClaim that a pod mounts exists in its namespace.",
         (POD, "volumes[].persistentVolumeClaim.claimName", "PersistentVolumeClaim"),
     ),
-    _references(
+    _reference_rule(
         "storage-class-missing",
         "Every StorageClass that a PVC names exists. A PVC that names none uses the cluster's default.",
-        *((kind, f"{path}.storageClassName", _STORAGE_CLASS) for kind, path in _CLAIMS),
+        *((kind, f"{path}.storageClassName", _STORAGE_CLASS) for kind, path in _PVC_SPECS),
     ),
-    _references(
+    _reference_rule(
         "volume-attributes-class-missing",
         "Every VolumeAttributesClass that a PVC names exists.",
         *(
             (kind, f"{path}.volumeAttributesClassName", "VolumeAttributesClass.storage.k8s.io")
-            for kind, path in _CLAIMS
+            for kind, path in _PVC_SPECS
         ),
     ),
-    _references(
+    _reference_rule(
         "volume-snapshot-class-missing",
         "Every VolumeSnapshotClass that a VolumeSnapshot names exists.",
         (
@@ -105,32 +113,32 @@ RULES: Final = (
             "VolumeSnapshotClass.snapshot.storage.k8s.io",
         ),
     ),
-    _references(
+    _reference_rule(
         "node-class-missing",
         "Every node class that a Karpenter NodePool names exists.",
         ("NodePool.karpenter.sh", "spec.template.spec.nodeClassRef", ""),
     ),
     # Certificates, Secrets and rights
-    _references(
+    _reference_rule(
         "issuer-missing",
         "Every Certificate names an existing ClusterIssuer, or an existing Issuer in its namespace.",
         ("Certificate.cert-manager.io", "spec.issuerRef", "Issuer.cert-manager.io"),
     ),
-    _references(
+    _reference_rule(
         "secret-store-missing",
         "Every ExternalSecret names an existing ClusterSecretStore, or an existing SecretStore in its "
         "namespace.",
         ("ExternalSecret.external-secrets.io", "spec.secretStoreRef", "SecretStore.external-secrets.io"),
-        nameless=True,
+        name_optional=True,
     ),
-    _references(
+    _reference_rule(
         "role-missing",
         "Every role that a binding names exists. The `system:` roles and the default user-facing roles "
         "always exist.",
         (BINDINGS, "roleRef", "Role.rbac.authorization.k8s.io"),
     ),
     # Databases and backups
-    _references(
+    _reference_rule(
         "postgresql-reference-missing",
         "Every object that a PostgreSQL Cluster, Pooler or ScheduledBackup names exists.",
         ("Pooler.postgresql.cnpg.io ScheduledBackup.postgresql.cnpg.io", "spec.cluster.name", _POSTGRESQL),
@@ -138,19 +146,19 @@ RULES: Final = (
         (_POSTGRESQL, "spec.plugins[].parameters.barmanObjectName", _ARCHIVE),
         (_POSTGRESQL, "spec.externalClusters[].plugin.parameters.barmanObjectName", _ARCHIVE),
     ),
-    _references(
+    _reference_rule(
         "postgresql-archive-closed",
         "Every Secret with credentials for a PostgreSQL archive exists in the namespace of its ObjectStore.",
         (_ARCHIVE, "spec.configuration.s3Credentials|azureCredentials|googleCredentials*.name", "Secret"),
     ),
-    _references(
+    _reference_rule(
         "redis-reference-missing",
         "Every ConfigMap, password Secret and TLS Secret that a RedisCluster names exists.",
         (_REDIS, "spec.redisLeader|redisFollower.redisConfig.additionalRedisConfig", "ConfigMap"),
         (_REDIS, "spec.kubernetesConfig.redisSecret.name", "Secret"),
         (_REDIS, "spec.TLS.secret.secretName", "Secret"),
     ),
-    _references(
+    _reference_rule(
         "backup-location-missing",
         "Every backup's storage location and snapshot locations exist in Velero's namespace.",
         *(
@@ -162,7 +170,7 @@ RULES: Final = (
             )
         ),
     ),
-    _references(
+    _reference_rule(
         "backup-credential-missing",
         "Every credential Secret of a storage or snapshot location exists in Velero's namespace.",
         (
@@ -172,13 +180,13 @@ RULES: Final = (
         ),
     ),
     # Istio, monitoring and rollouts
-    _references(
+    _reference_rule(
         "mesh-target-missing",
         "Every targetRef of an Istio policy is an object that exists.",
-        (" ".join(WORKLOADS), "spec.targetRef spec.targetRefs[]", ""),
-        nameless=True,
+        (" ".join(WORKLOAD_SELECTOR_PATHS), "spec.targetRef spec.targetRefs[]", ""),
+        name_optional=True,
     ),
-    _references(
+    _reference_rule(
         "monitor-secret-missing",
         "Every Secret with which a monitor authenticates exists in the monitor's namespace.",
         *(
@@ -186,7 +194,7 @@ RULES: Final = (
             for path in _CREDENTIALS
         ),
     ),
-    _references(
+    _reference_rule(
         "rollout-reference-missing",
         "Every workload, Service, VirtualService and AnalysisTemplate that a Rollout names exists.",
         (_ROLLOUT, "spec.workloadRef", ""),

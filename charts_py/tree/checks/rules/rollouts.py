@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from charts_py.tree.checks.accessors import text, walk
 from charts_py.tree.checks.cluster_view import ClusterView
-from charts_py.tree.checks.rule import Problem, nearest, rule
+from charts_py.tree.checks.rule import Problem, rule, suggest
 
 ROUTING: Final = "spec.strategy.canary.trafficRouting.istio.virtualService"
 
@@ -19,13 +19,13 @@ def rollout_route_missing(view: ClusterView) -> Iterator[Problem]:
     for identity, field, routing in view.fields("Rollout.argoproj.io", ROUTING):
         name = text(routing, "name")
         routes = view.get("VirtualService.networking.istio.io", identity.namespace, name)
-        there = [text(route) for _, route in walk(routes, "spec.http[].name")]
-        for place, route in walk(routing, "routes[]", field) if routes else ():
-            if isinstance(route, str) and route not in there:
+        defined = [text(route) for _, route in walk(routes, "spec.http[].name")]
+        for route_field, route in walk(routing, "routes[]", field) if routes else ():
+            if isinstance(route, str) and route not in defined:
                 message = (
-                    f"the VirtualService has no route {route!r}{nearest(route, there)}. Correct the name."
+                    f"the VirtualService has no route {route!r}{suggest(route, defined)}. Correct the name."
                 )
-                yield identity, place, message
+                yield identity, route_field, message
 
 
 @rule("analysis-prometheus-missing")
@@ -36,4 +36,4 @@ def analysis_prometheus_missing(view: ClusterView) -> Iterator[Problem]:
         name, _, rest = (urlsplit(text(address)).hostname or "").partition(".")
         namespace, _, domain = rest.partition(".")
         if domain.partition(".")[0] == "svc":
-            yield from view.unresolved(identity, field, "Service", namespace, name)
+            yield from view.check_reference(identity, field, "Service", namespace, name)

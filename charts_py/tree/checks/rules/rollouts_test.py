@@ -17,7 +17,7 @@ STRATEGY = "spec.strategy"
 ROUTING = f"{STRATEGY}.canary.trafficRouting.istio.virtualService"
 
 
-def region(strategy):
+def region_objects(strategy):
     lab = Region(
         environment="lab",
         name="lab-1",
@@ -31,21 +31,21 @@ def region(strategy):
     return [*api.manifests(lab), *mesh.manifests(lab), {"apiVersion": "v1", **prometheus}]
 
 
-def found(objects: list[Any]):
+def rollout_findings(objects: list[Any]):
     """Rule and field of what the rules find."""
     rules = ("rollout-", "analysis-")
     return [(each.rule, each.field) for each in run("lab/lab-1", objects) if each.rule.startswith(rules)]
 
 
 def without(objects: list[Any], kind, name):
-    left = [each for each in objects if (each["kind"], each["metadata"]["name"]) != (kind, name)]
-    assert len(left) == len(objects) - 1
-    return left
+    remaining = [each for each in objects if (each["kind"], each["metadata"]["name"]) != (kind, name)]
+    assert len(remaining) == len(objects) - 1
+    return remaining
 
 
 @pytest.mark.parametrize("strategy", ["canary", "blueGreen"])
-def test_a_region_has_all_that_its_rollout_names(strategy):
-    assert found(region(strategy)) == []
+def test_generated_region_has_no_rollout_findings(strategy):
+    assert rollout_findings(region_objects(strategy)) == []
 
 
 @pytest.mark.parametrize(
@@ -66,18 +66,20 @@ def test_a_region_has_all_that_its_rollout_names(strategy):
         ),
     ],
 )
-def test_what_a_rollout_names_exists(strategy, kind, name, field):
-    assert found(without(region(strategy), kind, name)) == [("rollout-reference-missing", field)]
+def test_missing_rollout_reference_is_reported(strategy, kind, name, field):
+    assert rollout_findings(without(region_objects(strategy), kind, name)) == [
+        ("rollout-reference-missing", field)
+    ]
 
 
-def test_the_routes_whose_weights_a_rollout_sets_exist():
-    objects = region("canary")
+def test_missing_rollout_route_is_reported():
+    objects = region_objects("canary")
     (routes,) = (each for each in objects if each["kind"] == "VirtualService")
     routes["spec"]["http"][1]["name"] = "other"
-    assert found(objects) == [("rollout-route-missing", f"{ROUTING}.routes[1]")]
+    assert rollout_findings(objects) == [("rollout-route-missing", f"{ROUTING}.routes[1]")]
 
 
-def test_the_prometheus_that_judges_exists():
+def test_missing_prometheus_service_of_analysis_is_reported():
     field = "spec.metrics[{}].provider.prometheus.address"
     missing = [("analysis-prometheus-missing", field.format(index)) for index in (0, 1)]
-    assert found(without(region("canary"), "Service", "prometheus")) == missing
+    assert rollout_findings(without(region_objects("canary"), "Service", "prometheus")) == missing

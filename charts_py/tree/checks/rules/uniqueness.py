@@ -9,15 +9,15 @@ from typing import Any, Final
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME
 from charts_py.contract.schema.setting import matches
-from charts_py.resources.patch import FURTHER_KEYS, MERGE_KEYS, REPLACED
+from charts_py.resources.patch import ATOMIC_LISTS, MERGE_KEYS, SECONDARY_KEYS
 from charts_py.tree.checks.accessors import entries, text
 from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.rule import Problem, rule
 
-_LONGEST_NAME: Final = 253
-_LABELS: Final = frozenset([("", "Namespace"), ("", "Service")])
+_MAX_NAME_LENGTH: Final = 253
+_DNS_LABEL_KINDS: Final = frozenset([("", "Namespace"), ("", "Service")])
 """Kinds whose names are parts of host names."""
-_FREELY_NAMED: Final = frozenset(
+_UNRESTRICTED_NAME_KINDS: Final = frozenset(
     [
         *(
             ("rbac.authorization.k8s.io", kind)
@@ -49,12 +49,12 @@ def object_name_invalid(view: ClusterView) -> Iterator[Problem]:
     """Every object has a name that the API server accepts for its kind."""
     for identity, _ in view.objects:
         kind = (identity.group, identity.kind)
-        if kind in _FREELY_NAMED:
+        if kind in _UNRESTRICTED_NAME_KINDS:
             continue
-        allowed, pattern = f"{_LONGEST_NAME} lower-case letters, digits, `-` and `.`", DNS_NAME
-        if kind in _LABELS:
+        allowed, pattern = f"{_MAX_NAME_LENGTH} lower-case letters, digits, `-` and `.`", DNS_NAME
+        if kind in _DNS_LABEL_KINDS:
             allowed, pattern = "63 lower-case letters, digits and `-`", DNS_LABEL
-        if len(identity.name) > _LONGEST_NAME or not matches(pattern, identity.name):
+        if len(identity.name) > _MAX_NAME_LENGTH or not matches(pattern, identity.name):
             message = (
                 f"the API server rejects this name. Use up to {allowed}, and start and end with a letter "
                 "or digit."
@@ -62,7 +62,7 @@ def object_name_invalid(view: ClusterView) -> Iterator[Problem]:
             yield identity, "metadata.name", message
 
 
-_OWN_GROUPS: Final = frozenset(["", "apps", "autoscaling", "batch", "policy", "argoproj.io"])
+_MERGE_KEY_GROUPS: Final = frozenset(["", "apps", "autoscaling", "batch", "policy", "argoproj.io"])
 """With those that end with `.k8s.io`, the groups of Kubernetes; Argo's Rollout has the same pods."""
 
 
@@ -70,42 +70,44 @@ _OWN_GROUPS: Final = frozenset(["", "apps", "autoscaling", "batch", "policy", "a
 def list_entry_repeated(view: ClusterView) -> Iterator[Problem]:
     """No list that is merged by key, such as env, volumes or ports, has two entries with the same key."""
     for identity, manifest in view.objects:
-        if identity.group in _OWN_GROUPS or identity.group.endswith(".k8s.io"):
-            for field, words in _repeated(manifest.get("spec"), identity.kind, "spec"):
+        if identity.group in _MERGE_KEY_GROUPS or identity.group.endswith(".k8s.io"):
+            for field, key_text in _duplicate_entries(manifest.get("spec"), identity.kind, "spec"):
                 message = (
-                    f"the list already has an entry with {words}, and the API server rejects duplicates. "
+                    f"the list already has an entry with {key_text}, and the API server rejects duplicates. "
                     "Remove one of them."
                 )
                 yield identity, field, message
 
 
-def _repeated(value: Any, kind: str, path: str) -> Iterator[tuple[str, str]]:
+def _duplicate_entries(value: Any, kind: str, path: str) -> Iterator[tuple[str, str]]:
     if not isinstance(value, Mapping):
         return
     for name, entry in value.items():
-        here = f"{path}.{name}"
-        if isinstance(entry, list) and name in MERGE_KEYS and (kind, name) not in REPLACED:
+        field = f"{path}.{name}"
+        if isinstance(entry, list) and name in MERGE_KEYS and (kind, name) not in ATOMIC_LISTS:
             seen: set[str] = set()
             for index, item in enumerate(entry):
-                words = _key(item, name)
-                if words and words in seen:
-                    yield f"{here}[{index}]", words
-                seen.add(words)
-                yield from _repeated(item, kind, f"{here}[{index}]")
+                key_text = _describe_merge_key(item, name)
+                if key_text and key_text in seen:
+                    yield f"{field}[{index}]", key_text
+                seen.add(key_text)
+                yield from _duplicate_entries(item, kind, f"{field}[{index}]")
         else:
-            yield from _repeated(entry, kind, here)
+            yield from _duplicate_entries(entry, kind, field)
 
 
-def _key(entry: Any, field: str) -> str:
+def _describe_merge_key(entry: Any, field: str) -> str:
     """What tells an entry apart, in words; "" where it has no such key."""
     if not isinstance(entry, Mapping):
         return ""
     keys = [key for key in MERGE_KEYS[field] if isinstance(entry.get(key), str | int)]
     if not keys:
         return ""
-    further, default = FURTHER_KEYS.get(field, ("", None))
-    more = entry.get(further, default)
-    return f"{keys[0]} {entry[keys[0]]}" + (f" and {further} {more}" if isinstance(more, str) else "")
+    second_key, default = SECONDARY_KEYS.get(field, ("", None))
+    second_value = entry.get(second_key, default)
+    return f"{keys[0]} {entry[keys[0]]}" + (
+        f" and {second_key} {second_value}" if isinstance(second_value, str) else ""
+    )
 
 
 @rule("name-repeated")
@@ -113,12 +115,12 @@ def name_repeated(view: ClusterView) -> Iterator[Problem]:
     """The containers of a pod, and the ports of a container or Service, have unique names."""
     for pod in view.pods:
         names = [(f"{container.field}.name", container.name) for container in pod.containers]
-        yield from _twice(pod.owner, "container", names)
+        yield from _duplicate_names(pod.owner, "container", names)
         for container in pod.containers:
-            yield from _twice(pod.owner, "port", _ports(container.spec, container.field))
-    for identity, manifest in view.of("Service"):
-        names = _ports(manifest.get("spec"), "spec")
-        yield from _twice(identity, "port", names)
+            yield from _duplicate_names(pod.owner, "port", _port_names(container.spec, container.field))
+    for identity, manifest in view.of_kinds("Service"):
+        names = _port_names(manifest.get("spec"), "spec")
+        yield from _duplicate_names(identity, "port", names)
         for field, name in names if len(names) > 1 else ():
             if not name:
                 yield (
@@ -128,13 +130,15 @@ def name_repeated(view: ClusterView) -> Iterator[Problem]:
                 )
 
 
-def _ports(holder: object, field: str) -> list[tuple[str, str]]:
-    return [(f"{place}.name", text(port, "name")) for place, port in entries(holder, "ports[]", field)]
+def _port_names(spec: object, field: str) -> list[tuple[str, str]]:
+    return [
+        (f"{port_field}.name", text(port, "name")) for port_field, port in entries(spec, "ports[]", field)
+    ]
 
 
-def _twice(owner: ObjectId, what: str, names: Sequence[tuple[str, str]]) -> Iterator[Problem]:
+def _duplicate_names(owner: ObjectId, noun: str, names: Sequence[tuple[str, str]]) -> Iterator[Problem]:
     seen: set[str] = set()
     for field, name in names:
         if name and name in seen:
-            yield owner, field, f"another {what} is also named {name}. Use unique names."
+            yield owner, field, f"another {noun} is also named {name}. Use unique names."
         seen.add(name)

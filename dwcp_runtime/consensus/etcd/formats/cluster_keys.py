@@ -12,7 +12,7 @@ from dwcp_runtime.consensus.etcd.formats.messages import KeyValue
 PREFIX: Final = b"/novacron/acp/"
 EPOCH: Final = PREFIX + b"epoch"
 """1 for the first group; each recovery raises it by one."""
-GROUP: Final = PREFIX + b"group"
+MARK: Final = PREFIX + b"group"
 """The group's mark, and the id of the etcd group that it was written in. One that was made anew of its data
 has another id, and may be another group: the mark counts once its first leader has written it again."""
 VOTERS: Final = PREFIX + b"voters"
@@ -33,18 +33,18 @@ _Kind = TypeVar("_Kind")
 _Count = Annotated[int, msgspec.Meta(gt=0)]
 
 
-class _Asked(msgspec.Struct):
+class _JoinRequest(msgspec.Struct):
     peer_url: str
     instance: str
     mark: str | None = None
 
 
-class _Marked(msgspec.Struct):
+class _MarkRecord(msgspec.Struct):
     mark: str
     cluster_id: str
 
 
-class _Wanted(msgspec.Struct):
+class _DesiredTimings(msgspec.Struct):
     generation: _Count
     heartbeat_ms: _Count
     election_ms: _Count
@@ -62,37 +62,41 @@ def admitted_key(member: int) -> bytes:
 
 def joiner_value(joiner: Joiner) -> bytes:
     """What is stored under `joining_key`."""
-    return msgspec.json.encode(_Asked(peer_url=joiner.peer_url, instance=joiner.instance, mark=joiner.mark))
+    return msgspec.json.encode(
+        _JoinRequest(peer_url=joiner.peer_url, instance=joiner.instance, mark=joiner.mark)
+    )
 
 
 def timings_value(timings: Timings, generation: int) -> bytes:
     """What is stored under `TIMINGS`."""
-    return msgspec.json.encode(_Wanted(generation=generation, **timings._asdict()))
+    return msgspec.json.encode(_DesiredTimings(generation=generation, **timings._asdict()))
 
 
 def mark_value(mark: str, cluster_id: int) -> bytes:
-    """What is stored under `GROUP`."""
-    return msgspec.json.encode(_Marked(mark=mark, cluster_id=f"{cluster_id:x}"))
+    """What is stored under `MARK`."""
+    return msgspec.json.encode(_MarkRecord(mark=mark, cluster_id=f"{cluster_id:x}"))
 
 
-def mark_in(value: bytes | None, cluster_id: int) -> str | None:
+def parse_mark(value: bytes | None, cluster_id: int) -> str | None:
     """The mark of the etcd group with this id; None if the value says none."""
-    found = _read(value, _Marked)
-    return found.mark if found is not None and found.mark and found.cluster_id == f"{cluster_id:x}" else None
+    record = _parse_json(value, _MarkRecord)
+    return (
+        record.mark if record is not None and record.mark and record.cluster_id == f"{cluster_id:x}" else None
+    )
 
 
 def shared_state(kvs: tuple[KeyValue, ...], cluster_id: int = 0) -> SharedState:
     """What a read of the whole prefix gave in the etcd group with this id."""
     values = {kv.key: kv.value for kv in kvs}
-    wanted = _read(values.get(TIMINGS), _Wanted)
+    timings = _parse_json(values.get(TIMINGS), _DesiredTimings)
     joiners = []
     admitted: dict[int, str] = {}
     for key, value in values.items():
         if key.startswith(JOINING):
-            if (asked := _read(value, _Asked)) is not None:
+            if (request := _parse_json(value, _JoinRequest)) is not None:
                 name = key.removeprefix(JOINING).decode(errors="replace")
                 joiners.append(
-                    Joiner(name=name, peer_url=asked.peer_url, instance=asked.instance, mark=asked.mark)
+                    Joiner(name=name, peer_url=request.peer_url, instance=request.instance, mark=request.mark)
                 )
         elif key.startswith(ADMITTED):
             try:
@@ -101,11 +105,11 @@ def shared_state(kvs: tuple[KeyValue, ...], cluster_id: int = 0) -> SharedState:
                 continue
     restarting = values.get(RESTARTING, b"").decode(errors="replace")
     return SharedState(
-        epoch=_number(values.get(EPOCH)) or 1,
-        mark=mark_in(values.get(GROUP), cluster_id),
-        wanted_voters=_number(values.get(VOTERS)),
-        wanted_timings=Timings(wanted.heartbeat_ms, wanted.election_ms) if wanted else None,
-        timings_generation=wanted.generation if wanted else 0,
+        epoch=_parse_int(values.get(EPOCH)) or 1,
+        mark=parse_mark(values.get(MARK), cluster_id),
+        desired_voters=_parse_int(values.get(VOTERS)),
+        desired_timings=Timings(timings.heartbeat_ms, timings.election_ms) if timings else None,
+        timings_generation=timings.generation if timings else 0,
         restarting=restarting or None,
         placement_moves=sum(key.startswith(MOVES) for key in values),
         joiners=tuple(sorted(joiners, key=lambda joiner: joiner.name)),
@@ -113,11 +117,11 @@ def shared_state(kvs: tuple[KeyValue, ...], cluster_id: int = 0) -> SharedState:
     )
 
 
-def _number(value: bytes | None) -> int | None:
+def _parse_int(value: bytes | None) -> int | None:
     return int(value) if value and value.isdigit() and len(value) < 10 else None
 
 
-def _read(value: bytes | None, kind: type[_Kind]) -> _Kind | None:
+def _parse_json(value: bytes | None, kind: type[_Kind]) -> _Kind | None:
     try:
         return msgspec.json.decode(value or b"", type=kind)
     except ValueError:

@@ -11,7 +11,7 @@ def kv(key, value):
     return KeyValue(key=key, value=value)
 
 
-def test_what_was_written_is_read_back():
+def test_shared_state_round_trips():
     joiner = Joiner(name="lab-1", peer_url="http://x:1", instance="abc")
     timings = Timings(heartbeat_ms=150, election_ms=1500)
     assert shared_state(
@@ -26,8 +26,8 @@ def test_what_was_written_is_read_back():
         )
     ) == SharedState(
         epoch=3,
-        wanted_voters=5,
-        wanted_timings=timings,
+        desired_voters=5,
+        desired_timings=timings,
         timings_generation=7,
         restarting="lab-2",
         placement_moves=1,
@@ -36,7 +36,7 @@ def test_what_was_written_is_read_back():
     )
 
 
-def test_nothing_written_is_the_first_epoch_and_no_wanted_voters():
+def test_no_keys_give_the_default_shared_state():
     assert shared_state(()) == SharedState()
 
 
@@ -54,7 +54,7 @@ _KEYS = st.sampled_from(
 
 
 @given(st.lists(st.tuples(_KEYS, st.binary(max_size=40) | st.sampled_from([b"[]", b"{}", b"null", b"1e9"]))))
-def test_what_cannot_be_read_counts_as_absent(pairs):
-    found = shared_state(tuple(kv(key, value) for key, value in pairs))
-    assert found.epoch >= 1
-    assert found.wanted_timings is None or found.timings_generation > 0
+def test_invalid_values_are_treated_as_absent(pairs):
+    state = shared_state(tuple(kv(key, value) for key, value in pairs))
+    assert state.epoch >= 1
+    assert state.desired_timings is None or state.timings_generation > 0

@@ -9,12 +9,12 @@ from dataclasses import dataclass
 
 import msgspec
 
-from dwcp_runtime.consensus.etcd.errors import DamagedError
+from dwcp_runtime.consensus.etcd.errors import CorruptFileError
 from dwcp_runtime.consensus.etcd.formats import bolt
 from dwcp_runtime.consensus.etcd.formats.bolt import Database
 
 
-class StoreMember(msgspec.Struct, frozen=True, kw_only=True):
+class DatabaseMember(msgspec.Struct, frozen=True, kw_only=True):
     id: int
     name: str = ""
     """Empty for one that was added and has never started."""
@@ -22,23 +22,23 @@ class StoreMember(msgspec.Struct, frozen=True, kw_only=True):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Store:
+class DatabaseSummary:
     revision: int
     """Of its last write. The log may have more."""
     term: int
     index: int
     """Up to which entry of the log it holds everything, and of which term that is."""
-    members: tuple[StoreMember, ...]
+    members: tuple[DatabaseMember, ...]
     """Of the group, in the order of their names."""
 
 
-def store_of(database: Database) -> Store:
+def summarize_database(database: Database) -> DatabaseSummary:
     """Looks at every page. Raises DamagedError for a damaged database."""
     # The key of a write is its revision, eight bytes, and its place within that revision.
     last = bolt.last_key(database, b"key") or b""
     meta = bolt.items(database, b"meta")
-    members = map(_member, bolt.items(database, b"members").values())
-    return Store(
+    members = map(_parse_member, bolt.items(database, b"members").values())
+    return DatabaseSummary(
         revision=int.from_bytes(last[:8], "big"),
         term=int.from_bytes(meta.get(b"term", b""), "big"),
         index=int.from_bytes(meta.get(b"consistent_index", b""), "big"),
@@ -46,8 +46,8 @@ def store_of(database: Database) -> Store:
     )
 
 
-def _member(value: bytes) -> StoreMember:
+def _parse_member(value: bytes) -> DatabaseMember:
     try:
-        return msgspec.json.decode(value, type=StoreMember)
+        return msgspec.json.decode(value, type=DatabaseMember)
     except ValueError as error:
-        raise DamagedError(f"the database contains an invalid member record: {error!r}") from error
+        raise CorruptFileError(f"the database contains an invalid member record: {error!r}") from error

@@ -12,7 +12,7 @@ import msgspec
 from msgspec import Struct, field
 
 Json = Mapping[str, Any]
-Answered = TypeVar("Answered")
+ResponseT = TypeVar("Answered")
 
 NO_SPACE: Final = "database space exceeded"
 """In etcd's answer to a write when its database has reached the quota. It looks at the quota before it
@@ -33,7 +33,7 @@ class Header(Struct, frozen=True):
     revision: int = 0
 
 
-class Answer(Struct, frozen=True, kw_only=True):
+class EtcdResponse(Struct, frozen=True, kw_only=True):
     """What every answer has."""
 
     header: Header = Header()
@@ -55,7 +55,7 @@ class KeyValue(Struct, frozen=True, kw_only=True):
     lease: int = 0
 
 
-class RangeResult(Answer, frozen=True, kw_only=True):
+class RangeResult(EtcdResponse, frozen=True, kw_only=True):
     kvs: tuple[KeyValue, ...] = ()
     count: int = 0
     """Keys in the range, also those beyond the limit."""
@@ -67,16 +67,16 @@ class Deletion(Struct, frozen=True):
     deleted: int = 0
 
 
-class Response(Struct, frozen=True, kw_only=True):
+class OperationResult(Struct, frozen=True, kw_only=True):
     """What one operation of a transaction did: the field of its kind is there."""
 
     response_range: RangeResult = RangeResult()
     response_delete_range: Deletion = Deletion()
 
 
-class TxnResult(Answer, frozen=True, kw_only=True):
+class TxnResult(EtcdResponse, frozen=True, kw_only=True):
     succeeded: bool = False
-    responses: tuple[Response, ...] = ()
+    responses: tuple[OperationResult, ...] = ()
 
     @property
     def deleted(self) -> int:
@@ -91,7 +91,7 @@ class Event(Struct, frozen=True, kw_only=True):
     kv: KeyValue
 
 
-class WatchMessage(Answer, frozen=True, kw_only=True):
+class WatchMessage(EtcdResponse, frozen=True, kw_only=True):
     events: tuple[Event, ...] = ()
     """In the order of their revisions. None: etcd only says that it has sent all events up to `revision`."""
     fragment: bool = False
@@ -113,23 +113,23 @@ class MemberEntry(Struct, frozen=True, kw_only=True):
     learner: bool = field(name="isLearner", default=False)
 
 
-class MemberList(Answer, frozen=True, kw_only=True):
+class MemberList(EtcdResponse, frozen=True, kw_only=True):
     members: tuple[MemberEntry, ...] = ()
 
 
-class LeaseEntry(Answer, frozen=True, kw_only=True):
+class LeaseEntry(EtcdResponse, frozen=True, kw_only=True):
     id: int = field(name="ID", default=0)
     seconds: int = field(name="TTL", default=0)
     """Until it ends by itself, from then on."""
     keys: tuple[bytes, ...] = ()
 
     @property
-    def group(self) -> int:
+    def cluster_id(self) -> int:
         """The group's id."""
         return self.header.cluster_id
 
 
-class EtcdStatus(Answer, frozen=True, kw_only=True):
+class EtcdStatus(EtcdResponse, frozen=True, kw_only=True):
     """What a member's etcd says of itself."""
 
     leader: int = 0
@@ -162,7 +162,7 @@ class RaisedAlarm(Struct, frozen=True):
     alarm: str = ""
 
 
-class KeptLease(Struct, frozen=True):
+class KeepAliveResponse(Struct, frozen=True):
     result: LeaseEntry
 
 
@@ -174,11 +174,11 @@ class Alarms(Struct, frozen=True):
     alarms: tuple[RaisedAlarm, ...] = ()
 
 
-class SnapshotPiece(Struct, frozen=True):
+class SnapshotChunk(Struct, frozen=True):
     blob: bytes = b""
 
 
-class Refusal(Struct, frozen=True):
+class ErrorResponse(Struct, frozen=True):
     """Why etcd did not do something."""
 
     message: str = ""
@@ -187,7 +187,7 @@ class Refusal(Struct, frozen=True):
     """The same, where the gateway streams."""
 
 
-def read(document: bytes, kind: type[Answered]) -> Answered:
+def decode(document: bytes, kind: type[ResponseT]) -> ResponseT:
     """Raises ValueError, which says what is wrong where."""
     try:
         return msgspec.json.decode(document, type=kind, strict=False)
@@ -205,17 +205,17 @@ def delete_op(key: bytes, end: bytes = b"") -> Json:
     return {"request_delete_range": {"key": key, "range_end": end}}
 
 
-def mod_is(key: bytes, revision: int) -> Json:
+def compare_revision(key: bytes, revision: int) -> Json:
     """A comparison: the key was last written at `revision`; 0: it isn't there."""
     return {"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": revision}
 
 
-def value_is(key: bytes, value: bytes) -> Json:
+def compare_value(key: bytes, value: bytes) -> Json:
     """A comparison: the key is there and holds `value`."""
     return {"key": key, "target": "VALUE", "result": "EQUAL", "value": value}
 
 
 def prefix_end(prefix: bytes) -> bytes:
     """The end of the range of all keys that begin with `prefix`."""
-    kept = prefix.rstrip(b"\xff")
-    return kept[:-1] + bytes([kept[-1] + 1]) if kept else b"\0"
+    stem = prefix.rstrip(b"\xff")
+    return stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"

@@ -14,19 +14,19 @@ from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message_factory import GetMessageClass
 
 BYTES: Final = Field.TYPE_BYTES
-NUMBER: Final = Field.TYPE_INT64
-POSITIVE: Final = Field.TYPE_UINT64
+INT64: Final = Field.TYPE_INT64
+UINT64: Final = Field.TYPE_UINT64
 BOOL: Final = Field.TYPE_BOOL
 
 
-def classes(package: str, messages: Mapping[str, Mapping[str, tuple[int, Any]]]) -> list[Any]:
+def message_classes(package: str, messages: Mapping[str, Mapping[str, tuple[int, Any]]]) -> list[Any]:
     """One for each message, whose fields have a number and a kind: one of those above, or the name of another
     message, which may then come many times if the field's name ends in `s`."""
     file = FileDescriptorProto(name=f"{package}.proto", package=package, syntax="proto3")
     for message, fields in messages.items():
-        described = file.message_type.add(name=message)
+        descriptor = file.message_type.add(name=message)
         for name, (number, kind) in fields.items():
-            field = described.field.add(name=name, number=number, label=Field.LABEL_OPTIONAL)
+            field = descriptor.field.add(name=name, number=number, label=Field.LABEL_OPTIONAL)
             if isinstance(kind, str):
                 field.type, field.type_name = Field.TYPE_MESSAGE, f".{package}.{kind}"
                 field.label = Field.LABEL_REPEATED if name.endswith("s") else Field.LABEL_OPTIONAL

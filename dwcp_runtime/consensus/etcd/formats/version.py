@@ -9,10 +9,10 @@ from charts_py.contract.program.user_error import UserError
 
 Version = tuple[int, int, int]
 
-OLDEST: Final[dict[tuple[int, int], Version]] = {(3, 5): (3, 5, 33), (3, 6): (3, 6, 14)}
+MIN_VERSIONS: Final[dict[tuple[int, int], Version]] = {(3, 5): (3, 5, 33), (3, 6): (3, 6, 14)}
 """The first version of each series that has none of the faults below."""
 
-_FAULTS: Final[tuple[tuple[dict[tuple[int, int], Version], str], ...]] = (
+_KNOWN_BUGS: Final[tuple[tuple[dict[tuple[int, int], Version], str], ...]] = (
     (
         {(3, 5): (3, 5, 26), (3, 6): (3, 6, 5)},
         "a promoted learner can revert to a learner after a restart (etcd issue 20793)",
@@ -26,7 +26,7 @@ _FAULTS: Final[tuple[tuple[dict[tuple[int, int], Version], str], ...]] = (
         "updating a member makes a learner look like a voter (etcd issue 21694)",
     ),
     (
-        OLDEST,
+        MIN_VERSIONS,
         "permission to read one key lets a client watch every key after it (GHSA-xg4h-6gfc-h4m8)",
     ),
 )
@@ -35,10 +35,10 @@ _FAULTS: Final[tuple[tuple[dict[tuple[int, int], Version], str], ...]] = (
 
 def parse_version(text: str) -> Version:
     """The version in what `etcd --version` prints, or a bare `3.6.16`. Raises UserError."""
-    found = re.search(r"(?a:(?:etcd Version: |^)(\d{1,4})\.(\d{1,4})\.(\d{1,4}))", text)
-    if found is None:
+    match = re.search(r"(?a:(?:etcd Version: |^)(\d{1,4})\.(\d{1,4})\.(\d{1,4}))", text)
+    if match is None:
         raise UserError(f"cannot parse an etcd version from {text[:80]!r}")
-    return int(found[1]), int(found[2]), int(found[3])
+    return int(match[1]), int(match[2]), int(match[3])
 
 
 def check_version(version: Version) -> None:
@@ -46,16 +46,16 @@ def check_version(version: Version) -> None:
     series = version[:2]
     label = ".".join(map(str, version))
     allowed = " or ".join(
-        f"{first[0]}.{first[1]}.x from {'.'.join(map(str, first))}" for first in OLDEST.values()
+        f"{first[0]}.{first[1]}.x from {'.'.join(map(str, first))}" for first in MIN_VERSIONS.values()
     )
-    if series not in OLDEST:
-        why = (
+    if series not in MIN_VERSIONS:
+        reason = (
             "its release series is no longer maintained"
-            if series < min(OLDEST)
+            if series < min(MIN_VERSIONS)
             else "its release series has not been tested"
         )
-        raise UserError(f"etcd {label} is not supported: {why}; use {allowed}")
-    for first, fault in _FAULTS:
+        raise UserError(f"etcd {label} is not supported: {reason}; use {allowed}")
+    for first, bug in _KNOWN_BUGS:
         if version < first[series]:
             fixed = ".".join(map(str, first[series]))
-            raise UserError(f"etcd {label} is not supported: {fault}, fixed in {fixed}; use {allowed}")
+            raise UserError(f"etcd {label} is not supported: {bug}, fixed in {fixed}; use {allowed}")

@@ -5,12 +5,12 @@ from dwcp_runtime.consensus.etcd.formats.version import check_version, parse_ver
 
 
 @pytest.mark.parametrize("version", [(3, 5, 33), (3, 5, 40), (3, 6, 14), (3, 6, 16)])
-def test_a_sound_version_passes(version):
+def test_supported_version_is_accepted(version):
     check_version(version)
 
 
 @pytest.mark.parametrize(
-    ("version", "fault"),
+    ("version", "reason"),
     [
         ((3, 6, 13), "GHSA-xg4h-6gfc-h4m8"),
         ((3, 5, 32), "GHSA-xg4h-6gfc-h4m8"),
@@ -21,13 +21,13 @@ def test_a_sound_version_passes(version):
         ((3, 7, 1), "has not been tested"),
     ],
 )
-def test_another_version_is_refused_by_the_name_of_its_fault(version, fault):
-    with pytest.raises(UserError, match=fault) as caught:
+def test_unsupported_version_is_rejected_with_the_reason(version, reason):
+    with pytest.raises(UserError, match=reason) as caught:
         check_version(version)
     assert "use 3.5.x from 3.5.33 or 3.6.x from 3.6.14" in str(caught.value)
 
 
-def test_the_version_is_read_from_what_etcd_prints():
+def test_version_is_parsed_from_etcd_output():
     assert parse_version("etcd Version: 3.6.16\nGit SHA: Not provided\nGo Version: go1.26.8\n") == (3, 6, 16)
     with pytest.raises(UserError, match="cannot parse an etcd version"):
         parse_version("Go Version: go1.26.8")

@@ -17,8 +17,8 @@ from typing import Any, Final
 from google.protobuf.message import DecodeError
 from google_crc32c import extend
 
-from dwcp_runtime.consensus.etcd.errors import DamagedError
-from dwcp_runtime.consensus.etcd.formats.protobuf import BYTES, POSITIVE, classes
+from dwcp_runtime.consensus.etcd.errors import CorruptFileError
+from dwcp_runtime.consensus.etcd.formats.protobuf import BYTES, UINT64, message_classes
 
 METADATA: Final = 1
 """The record's type for whose log it is. Each segment begins with one."""
@@ -34,14 +34,14 @@ SNAPSHOT: Final = 5
 
 _PADDED: Final = 0x80
 
-_Record, _Metadata, _Entry, _State, _Snapshot = classes(
+_Record, _Metadata, _Entry, _State, _Snapshot = message_classes(
     "wal",
     {
-        "Record": {"type": (1, POSITIVE), "crc": (2, POSITIVE), "data": (3, BYTES)},
-        "Metadata": {"member_id": (1, POSITIVE), "cluster_id": (2, POSITIVE)},
-        "Entry": {"term": (2, POSITIVE), "index": (3, POSITIVE)},
-        "State": {"term": (1, POSITIVE), "vote": (2, POSITIVE), "commit": (3, POSITIVE)},
-        "Snapshot": {"index": (1, POSITIVE), "term": (2, POSITIVE)},
+        "Record": {"type": (1, UINT64), "crc": (2, UINT64), "data": (3, BYTES)},
+        "Metadata": {"member_id": (1, UINT64), "cluster_id": (2, UINT64)},
+        "Entry": {"term": (2, UINT64), "index": (3, UINT64)},
+        "State": {"term": (1, UINT64), "vote": (2, UINT64), "commit": (3, UINT64)},
+        "Snapshot": {"index": (1, UINT64), "term": (2, UINT64)},
     },
 )
 
@@ -56,7 +56,7 @@ class LogEnd:
     """The index up to which the member knew that entries are committed."""
 
     @property
-    def whole(self) -> bool:
+    def complete(self) -> bool:
         """Whether every entry is there that was known to be committed. After a mere crash that is so: an
         entry is synced before the member counts it as committed. Only one that arrived together with the news
         of its commit may be missing."""
@@ -79,66 +79,68 @@ class Record:
     end: int
 
 
-def owner_of(segment: bytes) -> LogOwner | None:
+def segment_owner(segment: bytes) -> LogOwner | None:
     """Whose log a segment is of. Its first bytes are enough. None if they don't say it."""
-    found = next((_read(_Metadata, each.data) for each in records(segment) if each.kind == METADATA), None)
-    if found is None or not found.cluster_id or not found.member_id:
+    metadata = next(
+        (_decode(_Metadata, each.data) for each in records(segment) if each.kind == METADATA), None
+    )
+    if metadata is None or not metadata.cluster_id or not metadata.member_id:
         return None
-    return LogOwner(cluster_id=found.cluster_id, member_id=found.member_id)
+    return LogOwner(cluster_id=metadata.cluster_id, member_id=metadata.member_id)
 
 
-def end_of(segments: Iterable[bytes]) -> LogEnd:
+def find_end(segments: Iterable[bytes]) -> LogEnd:
     """The end of the log whose last segments are given, oldest first. It ends where a frame is cut short or
     missing, or has a wrong checksum. No later segment counts then: its checksums go on from what is missing.
     """
     term = index = committed = 0
-    before: int | None = None
+    previous_crc: int | None = None
     for segment in segments:
-        for record in sound(segment, before):
+        for record in valid_records(segment, previous_crc):
             if record.kind == ENTRY:
-                entry = _read(_Entry, record.data)
+                entry = _decode(_Entry, record.data)
                 term, index = entry.term, entry.index
-            elif record.kind == SNAPSHOT and (snapshot := _read(_Snapshot, record.data)).index > index:
+            elif record.kind == SNAPSHOT and (snapshot := _decode(_Snapshot, record.data)).index > index:
                 term, index = snapshot.term, snapshot.index
-            before = record.crc
+            previous_crc = record.crc
         # Records after a damaged one may still say up to where entries were committed.
-        states = (_read(_State, each.data) for each in records(segment) if each.kind == STATE)
+        states = (_decode(_State, each.data) for each in records(segment) if each.kind == STATE)
         committed = max((committed, *(state.commit for state in states)))
     return LogEnd(term=term, index=index, committed=committed)
 
 
-def sound(segment: bytes, before: int | None = None) -> Iterator[Record]:
+def valid_records(segment: bytes, previous_crc: int | None = None) -> Iterator[Record]:
     """The records of a segment before the first one with a wrong checksum. `before` is the checksum of the
     last record of the segment before; without it that of the first record isn't checked."""
     for record in records(segment):
-        if before is not None and extend(before, record.data) != record.crc:
+        if previous_crc is not None and extend(previous_crc, record.data) != record.crc:
             return
-        before = record.crc
+        previous_crc = record.crc
         yield record
 
 
 def records(segment: bytes) -> Iterator[Record]:
     """The records of a segment, as far as there are complete frames."""
     for start, end, padding in _frames(segment):
-        found = _read(_Record, segment[start:end])
-        yield Record(kind=found.type, crc=found.crc, data=found.data, end=end + padding)
+        message = _decode(_Record, segment[start:end])
+        yield Record(kind=message.type, crc=message.crc, data=message.data, end=end + padding)
 
 
 def _frames(segment: bytes) -> Iterator[tuple[int, int, int]]:
     """Where each record begins and ends, and its padding."""
-    place = 0
-    while place + 8 <= len(segment):
-        (head,) = struct.unpack_from("<Q", segment, place)
-        flags, length = head >> 56, head & ((1 << 56) - 1)
+    offset = 0
+    while offset + 8 <= len(segment):
+        (header,) = struct.unpack_from("<Q", segment, offset)
+        flags, length = header >> 56, header & ((1 << 56) - 1)
         padding = flags & 7 if flags & _PADDED else 0
-        end = place + 8 + length
+        end = offset + 8 + length
         if length == 0 or end > len(segment):
             return
-        yield place + 8, end, padding
-        place = end + padding
+        yield offset + 8, end, padding
+        offset = end + padding
 
 
-def _read(kind: Any, message: bytes) -> Any:
+def _decode(kind: Any, message: bytes) -> Any:
     """An empty one where a crash has left something else: its checksum is wrong, too."""
     try:
         return kind.FromString(message)
@@ -146,7 +148,7 @@ def _read(kind: Any, message: bytes) -> Any:
         return kind()
 
 
-def all_committed(segments: Sequence[bytes]) -> bytes:
+def mark_all_committed(segments: Sequence[bytes]) -> bytes:
     """New content for the last of a log's `segments` (oldest first): it is cut after its last sound record,
     and a record is added which says that all entries are committed. Raises DamagedError.
 
@@ -155,17 +157,17 @@ def all_committed(segments: Sequence[bytes]) -> bytes:
     last acknowledged writes. With the added record they are kept. So are writes that were never acknowledged;
     any other election may keep such writes, too.
     """
-    kept = list(sound(segments[-1])) if segments else []
-    if not kept:
-        raise DamagedError("its last segment contains no records")
-    states = [_read(_State, each.data) for each in kept if each.kind == STATE]
+    valid = list(valid_records(segments[-1])) if segments else []
+    if not valid:
+        raise CorruptFileError("its last segment contains no records")
+    states = [_decode(_State, each.data) for each in valid if each.kind == STATE]
     if not states:
-        raise DamagedError("its last segment does not record the Raft term")
+        raise CorruptFileError("its last segment does not record the Raft term")
     state = states[-1]
-    state.commit = end_of(segments).index
-    data, end = state.SerializeToString(), kept[-1]
+    state.commit = find_end(segments).index
+    data, end = state.SerializeToString(), valid[-1]
     added: bytes = _Record(type=STATE, crc=extend(end.crc, data), data=data).SerializeToString()
     padding = -len(added) % 8
-    head = len(added) | ((_PADDED | padding) << 56 if padding else 0)
-    frame = struct.pack("<Q", head) + added + b"\0" * padding
+    header = len(added) | ((_PADDED | padding) << 56 if padding else 0)
+    frame = struct.pack("<Q", header) + added + b"\0" * padding
     return segments[-1][: end.end].ljust(end.end, b"\0") + frame

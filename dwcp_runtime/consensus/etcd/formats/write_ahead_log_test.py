@@ -6,8 +6,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dwcp_runtime.consensus.etcd.client import EtcdClient
-from dwcp_runtime.consensus.etcd.errors import DamagedError
-from dwcp_runtime.consensus.etcd.formats.write_ahead_log import ENTRY, LogEnd, all_committed, end_of, records
+from dwcp_runtime.consensus.etcd.errors import CorruptFileError
+from dwcp_runtime.consensus.etcd.formats.write_ahead_log import (
+    ENTRY,
+    LogEnd,
+    find_end,
+    mark_all_committed,
+    records,
+)
 
 
 def varint(value):
@@ -18,77 +24,79 @@ def varint(value):
     return out + bytes([value])
 
 
-def numbers(**fields):
+def varint_fields(**fields):
     return b"".join(varint(int(field[1:]) << 3) + varint(value) for field, value in fields.items())
 
 
-def frames(*wanted):
+def frames(*specs):
     """One log's frames of (type, data), whose checksums go on."""
     out, crc = [], 7
-    for kind, data in wanted:
+    for kind, data in specs:
         crc = extend(crc, data)
-        record = numbers(f1=kind, f2=crc) + varint(3 << 3 | 2) + varint(len(data)) + data
+        record = varint_fields(f1=kind, f2=crc) + varint(3 << 3 | 2) + varint(len(data)) + data
         padding = -len(record) % 8
-        head = len(record) | ((0x80 | padding) << 56 if padding else 0)
-        out.append(struct.pack("<Q", head) + record + b"\0" * padding)
+        header = len(record) | ((0x80 | padding) << 56 if padding else 0)
+        out.append(struct.pack("<Q", header) + record + b"\0" * padding)
     return out
 
 
 def entry(term, index, payload=b""):
-    return 2, numbers(f1=0, f2=term, f3=index) + varint(4 << 3 | 2) + varint(len(payload)) + payload
+    return 2, varint_fields(f1=0, f2=term, f3=index) + varint(4 << 3 | 2) + varint(len(payload)) + payload
 
 
 @given(st.lists(st.tuples(st.integers(1, 2**40), st.integers(1, 2**60)), min_size=1, max_size=20))
-def test_the_end_is_the_last_entry_wherever_segments_are_split(entries):
-    found = frames(*(entry(*each) for each in entries))
-    for split in range(len(found) + 1):
-        end = end_of([b"".join(found[:split]), b"".join(found[split:])])
+def test_log_end_is_the_last_entry_wherever_segments_are_split(entries):
+    encoded = frames(*(entry(*each) for each in entries))
+    for split in range(len(encoded) + 1):
+        end = find_end([b"".join(encoded[:split]), b"".join(encoded[split:])])
         assert (end.term, end.index) == entries[-1]
 
 
 @given(st.data(), st.binary(max_size=900))
-def test_a_log_whose_last_entry_is_on_the_disk_in_part_ends_before_it(data, payload):
+def test_log_ends_before_a_partly_written_entry(data, payload):
     one, two, three = frames(entry(1, 1), entry(1, 2), entry(1, 3, payload + b"end"))
-    assert end_of([one + two + three]).index == 3
-    there = data.draw(st.integers(0, len(three) - 8))
-    assert end_of([one + two + three[:there] + bytes(len(three) - there + 64)]).index == 2
+    assert find_end([one + two + three]).index == 3
+    written = data.draw(st.integers(0, len(three) - 8))
+    assert find_end([one + two + three[:written] + bytes(len(three) - written + 64)]).index == 2
 
 
-def test_a_tear_far_before_the_end_of_a_file_ends_the_log():
-    found = frames(*(entry(1, index, bytes([index]) * 200_000) for index in range(1, 30)))
-    torn = found[9][:4096] + bytes(512) + found[9][4608:]
-    assert end_of([b"".join([*found[:9], torn, *found[10:]])]).index == 9
-    assert end_of([b"".join([*found[:9], torn]), b"".join(found[10:])]).index == 9
+def test_torn_entry_in_the_middle_of_a_segment_ends_the_log():
+    encoded = frames(*(entry(1, index, bytes([index]) * 200_000) for index in range(1, 30)))
+    torn = encoded[9][:4096] + bytes(512) + encoded[9][4608:]
+    assert find_end([b"".join([*encoded[:9], torn, *encoded[10:]])]).index == 9
+    assert find_end([b"".join([*encoded[:9], torn]), b"".join(encoded[10:])]).index == 9
 
 
-def test_a_log_that_is_damaged_before_what_it_knows_to_be_committed_is_not_whole():
-    state = 3, numbers(f1=2, f2=1, f3=6)
-    five, six, known = frames(entry(2, 5), entry(2, 6, b"v"), state)
-    assert end_of([five + six + known]).whole
-    found = end_of([five + six.replace(b"v", b"w") + known])
-    assert (found.index, found.committed, found.whole) == (5, 6, False)
+def test_log_corrupt_before_its_commit_index_is_incomplete():
+    state = 3, varint_fields(f1=2, f2=1, f3=6)
+    five, six, hard_state = frames(entry(2, 5), entry(2, 6, b"v"), state)
+    assert find_end([five + six + hard_state]).complete
+    end = find_end([five + six.replace(b"v", b"w") + hard_state])
+    assert (end.index, end.committed, end.complete) == (5, 6, False)
 
 
-def test_what_is_committed_and_a_received_snapshot_count():
-    state = 3, numbers(f1=2, f2=1, f3=5)
-    assert end_of([b"".join(frames(entry(2, 6), state))]) == LogEnd(term=2, index=6, committed=5)
-    assert end_of([b"".join(frames(entry(2, 6), (5, numbers(f1=9, f2=3))))]) == LogEnd(term=3, index=9)
-    assert end_of([b"".join(frames(entry(2, 6))) + b"\0" * 64]).index == 6
+def test_log_end_reflects_commit_index_and_snapshot_records():
+    state = 3, varint_fields(f1=2, f2=1, f3=5)
+    assert find_end([b"".join(frames(entry(2, 6), state))]) == LogEnd(term=2, index=6, committed=5)
+    assert find_end([b"".join(frames(entry(2, 6), (5, varint_fields(f1=9, f2=3))))]) == LogEnd(
+        term=3, index=9
+    )
+    assert find_end([b"".join(frames(entry(2, 6))) + b"\0" * 64]).index == 6
 
 
 @given(st.lists(st.binary(max_size=200), max_size=3))
-def test_no_bytes_end_in_an_error(segments):
-    assert end_of(segments).index >= 0
+def test_arbitrary_bytes_never_raise(segments):
+    assert find_end(segments).index >= 0
 
 
 @pytest.fixture
 def segment(etcd, run):
-    async def work():
+    async def populate():
         async with EtcdClient(etcd.client_url) as client:
             for number in range(20):
                 await client.put(b"k%d" % number, b"v")
 
-    run(work())
+    run(populate())
     etcd.process.kill()
     etcd.process.wait()
     return sorted((etcd.data / "member" / "wal").glob("*.wal"))[-1].read_bytes()
@@ -96,41 +104,41 @@ def segment(etcd, run):
 
 def last_entry(segment):
     """The record before the last entry, and that entry."""
-    found = list(records(segment))
-    place = max(place for place, each in enumerate(found) if each.kind == ENTRY)
-    return found[place - 1], found[place]
+    all_records = list(records(segment))
+    position = max(position for position, each in enumerate(all_records) if each.kind == ENTRY)
+    return all_records[position - 1], all_records[position]
 
 
-def spoilt(segment):
+def corrupt_last_entry(segment):
     """With a byte of the last entry's data flipped, as a write that a crash has torn."""
     _, entry = last_entry(segment)
-    whole = segment.index(entry.data)
+    start = segment.index(entry.data)
     assert segment.count(entry.data) == 1
-    place = whole + len(entry.data) - 1
-    return segment[:place] + bytes([segment[place] ^ 0xFF]) + segment[place + 1 :]
+    position = start + len(entry.data) - 1
+    return segment[:position] + bytes([segment[position] ^ 0xFF]) + segment[position + 1 :]
 
 
-def test_a_log_says_afterwards_that_all_of_it_is_committed(segment):
-    end = end_of([segment])
+def test_mark_all_committed_appends_a_valid_commit_record(segment):
+    end = find_end([segment])
     assert end.committed < end.index
-    after = all_committed([segment])
-    assert end_of([after]).committed == end.index
+    after = mark_all_committed([segment])
+    assert find_end([after]).committed == end.index
     *_, before, last = records(after)
     assert extend(before.crc, last.data) == last.crc
 
 
 @pytest.mark.slow
-def test_an_entry_that_a_crash_has_torn_is_cut_off_and_not_called_committed(segment):
+def test_mark_all_committed_drops_a_torn_entry(segment):
     before, _ = last_entry(segment)
-    index = end_of([segment]).index
-    assert end_of([spoilt(segment)]).index == index - 1
-    after = all_committed([spoilt(segment)])
-    found = end_of([after])
-    assert (found.index, found.committed) == (index - 1, index - 1)
+    index = find_end([segment]).index
+    assert find_end([corrupt_last_entry(segment)]).index == index - 1
+    after = mark_all_committed([corrupt_last_entry(segment)])
+    end = find_end([after])
+    assert (end.index, end.committed) == (index - 1, index - 1)
     assert list(records(after))[-2].end == before.end
 
 
-def test_a_segment_without_records_is_refused():
+def test_segment_without_records_is_rejected():
     for segments in ([b"\0" * 64], []):
-        with pytest.raises(DamagedError):
-            all_committed(segments)
+        with pytest.raises(CorruptFileError):
+            mark_all_committed(segments)

@@ -3,19 +3,19 @@ import pytest
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from dwcp_runtime.operator.decisions.delivery.changes import (
-    Head,
-    Sent,
-    conflict,
-    content,
-    due,
-    fields,
-    gone,
-    heads,
-    without,
+    AppliedObject,
+    LiveObject,
+    classify_conflicts,
+    content_digest,
+    live_objects,
+    managed_fields_digest,
+    objects_to_apply,
+    objects_to_prune,
+    without_fields,
 )
 
 
-def config(name="a", value="1"):
+def config_map(name="a", value="1"):
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",
@@ -24,43 +24,53 @@ def config(name="a", value="1"):
     }
 
 
-A, B = config("a"), config("b")
-SENT = {ObjectId.of(each): Sent(content=content(each), fields="f") for each in (A, B)}
-LIVE = {ObjectId.of(each): Head(fields="f") for each in (A, B)}
+A, B = config_map("a"), config_map("b")
+APPLIED = {
+    ObjectId.of(each): AppliedObject(content_digest=content_digest(each), fields_digest="f")
+    for each in (A, B)
+}
+LIVE = {ObjectId.of(each): LiveObject(fields_digest="f") for each in (A, B)}
 
 
-def test_what_we_changed_what_others_changed_and_what_is_gone_is_sent_and_nothing_else():
-    changed = config("a", "2")
-    assert due([A, B], SENT, LIVE) == []
-    assert due([changed, B], SENT, LIVE) == [changed]
-    assert due([A, B], SENT, {**LIVE, ObjectId.of(B): Head(fields="less")}) == [B]
-    assert due([A, B], SENT, {ObjectId.of(A): Head(fields="f")}) == [B]
-    assert due([A, B], {}, LIVE) == [A, B]
+def test_only_changed_drifted_or_missing_objects_are_applied():
+    changed = config_map("a", "2")
+    assert objects_to_apply([A, B], APPLIED, LIVE) == []
+    assert objects_to_apply([changed, B], APPLIED, LIVE) == [changed]
+    assert objects_to_apply([A, B], APPLIED, {**LIVE, ObjectId.of(B): LiveObject(fields_digest="less")}) == [
+        B
+    ]
+    assert objects_to_apply([A, B], APPLIED, {ObjectId.of(A): LiveObject(fields_digest="f")}) == [B]
+    assert objects_to_apply([A, B], {}, LIVE) == [A, B]
 
 
-def test_what_nobody_wants_any_more_goes_but_for_namespaces_and_definitions():
+def test_prune_deletes_unwanted_objects_except_namespaces_and_crds():
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}}
     live = [*LIVE, ObjectId.of(namespace)]
-    assert gone([A], live) == [ObjectId.of(B)]
+    assert objects_to_prune([A], live) == [ObjectId.of(B)]
 
 
-def test_the_fields_of_others_do_not_count_as_ours():
-    own = {"manager": names.DELIVERY, "operation": "Apply", "fieldsV1": {"f:data": {}}}
+def test_managed_fields_digest_ignores_other_managers():
+    ours = {"manager": names.DELIVERY, "operation": "Apply", "fieldsV1": {"f:data": {}}}
     other = {"manager": "kubectl", "operation": "Update", "fieldsV1": {"f:data": {"f:b": {}}}}
-    assert fields({"managedFields": [own]}) == fields({"managedFields": [other, own]})
-    assert fields({"managedFields": [other]}) == ""
+    assert managed_fields_digest({"managedFields": [ours]}) == managed_fields_digest(
+        {"managedFields": [other, ours]}
+    )
+    assert managed_fields_digest({"managedFields": [other]}) == ""
 
 
-def test_only_an_object_that_has_changed_is_looked_at_anew():
-    def seen(revision, field):
-        own = {"manager": "novacron-delivery", "operation": "Apply", "fieldsV1": {field: {}}}
-        head = {**A["metadata"], "uid": "1", "resourceVersion": revision, "managedFields": [own]}
-        return {"metadata": head}
+def test_live_object_is_recomputed_only_if_its_resource_version_changed():
+    def manifest(resource_version, field):
+        ours = {"manager": "novacron-delivery", "operation": "Apply", "fieldsV1": {field: {}}}
+        metadata = {**A["metadata"], "uid": "1", "resourceVersion": resource_version, "managedFields": [ours]}
+        return {"metadata": metadata}
 
-    before = heads([seen("1", "f:a")], "v1", "ConfigMap")
-    assert heads([seen("1", "f:a")], "v1", "ConfigMap", before)[ObjectId.of(A)] is before[ObjectId.of(A)]
-    assert heads([seen("2", "f:b")], "v1", "ConfigMap", before) == heads(
-        [seen("2", "f:b")], "v1", "ConfigMap"
+    before = live_objects([manifest("1", "f:a")], "v1", "ConfigMap")
+    assert (
+        live_objects([manifest("1", "f:a")], "v1", "ConfigMap", before)[ObjectId.of(A)]
+        is before[ObjectId.of(A)]
+    )
+    assert live_objects([manifest("2", "f:b")], "v1", "ConfigMap", before) == live_objects(
+        [manifest("2", "f:b")], "v1", "ConfigMap"
     )
 
 
@@ -74,7 +84,7 @@ POD = {
 
 
 @pytest.mark.parametrize(
-    ("path", "left"),
+    ("path", "expected"),
     [
         (".metadata.labels.app.kubernetes.io/name", {**POD, "metadata": {"labels": {"app": "x"}}}),
         (
@@ -89,22 +99,22 @@ POD = {
         (".spec.nothing", None),
     ],
 )
-def test_a_field_that_stays_with_others_is_left_out(path, left):
-    assert without(POD, [path]) == left
+def test_without_fields_removes_the_field_at_a_conflict_path(path, expected):
+    assert without_fields(POD, [path]) == expected
 
 
 def cause(message, field=".spec.replicas"):
     return {"reason": "FieldManagerConflict", "message": message, "field": field}
 
 
-def test_who_applies_a_field_keeps_it_and_who_edited_it_does_not():
-    found = conflict(
+def test_conflict_cedes_applied_fields_and_reverts_manual_edits():
+    conflicts = classify_conflicts(
         [
             cause('conflict with "their-operator"', ".data.a"),
             cause('conflict with "kubectl-edit" using v1 at 2026-01-01T00:00:00Z', ".data.b"),
             cause('conflict with "kubectl" with subresource "scale" using apps/v1'),
         ]
     )
-    assert found.left == ((".data.a", "their-operator"),)
-    assert found.undone == ((".data.b", "kubectl-edit"), (".spec.replicas", "kubectl"))
-    assert conflict([{"reason": "FieldValueInvalid", "message": "no", "field": "a"}]).undone == ()
+    assert conflicts.ceded == ((".data.a", "their-operator"),)
+    assert conflicts.reverted == ((".data.b", "kubectl-edit"), (".spec.replicas", "kubectl"))
+    assert classify_conflicts([{"reason": "FieldValueInvalid", "message": "no", "field": "a"}]).reverted == ()

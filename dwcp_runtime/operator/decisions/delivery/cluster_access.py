@@ -17,160 +17,172 @@ import yaml
 
 from charts_py.contract import labels
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.operator.decisions.conditions import HinderedError
+from dwcp_runtime.operator.decisions.conditions import ReconcileBlockedError
 
 KUBECONFIG: Final = "kubeconfig"
 
-_ALLOWED: Final = (
+_EXPECTED_FORMATS: Final = (
     "expected the key kubeconfig, the keys server, token and ca.crt, or an Argo CD cluster Secret"
 )
 
 
 @dataclass(frozen=True, kw_only=True)
-class Access:
+class ClusterAccess:
     """An API server and by what we are known there."""
 
     server: str
     token: str | None = field(default=None, repr=False)
-    authority: str | None = None
+    ca_certificate: str | None = None
     """Who signs the server's certificate, in PEM; None: any authority of the machine."""
     certificate: str | None = None
     """Our own, in PEM, where there is no token."""
     key: str | None = field(default=None, repr=False)
 
 
-def region_of(secret: Manifest) -> str | None:
+def registered_region(secret: Manifest) -> str | None:
     """The region whose cluster a Secret registers; None if it registers none. Argo CD's names its cluster,
     which is called as the region."""
-    marks = secret["metadata"].get("labels") or {}
-    if region := marks.get(labels.REGION):
+    secret_labels = secret["metadata"].get("labels") or {}
+    if region := secret_labels.get(labels.REGION):
         return str(region)
-    if marks.get(labels.ARGOCD_SECRET) != "cluster":
+    if secret_labels.get(labels.ARGOCD_SECRET) != "cluster":
         return None
     try:
-        return _text(secret, "name")
-    except HinderedError:
+        return _required_text(secret, "name")
+    except ReconcileBlockedError:
         return None
 
 
-def access_of(secret: Manifest) -> Access:
+def access_from_secret(secret: Manifest) -> ClusterAccess:
     """Raises HinderedError. Its message never holds a value of the Secret."""
     data = secret.get("data") or {}
     if KUBECONFIG in data:
-        found = _kubeconfig(_text(secret, KUBECONFIG), secret)
+        access = _from_kubeconfig(_required_text(secret, KUBECONFIG), secret)
     elif "config" in data:
-        found = _argocd(secret)
+        access = _from_argocd_secret(secret)
     elif "server" in data:
-        found = Access(
-            server=_text(secret, "server"),
-            token=_text(secret, "token") if "token" in data else None,
-            authority=_text(secret, "ca.crt") if "ca.crt" in data else None,
+        access = ClusterAccess(
+            server=_required_text(secret, "server"),
+            token=_required_text(secret, "token") if "token" in data else None,
+            ca_certificate=_required_text(secret, "ca.crt") if "ca.crt" in data else None,
         )
     else:
-        raise _error(secret, f"contains no cluster credentials; {_ALLOWED}")
-    if not found.server.startswith("https://"):
-        raise _error(secret, "has a server URL that does not start with https://")
-    if found.token is None and (found.certificate is None or found.key is None):
-        raise _error(secret, "has neither a token nor a client certificate and key")
-    return Access(**{**vars(found), "server": found.server.rstrip("/")})
+        raise _unusable_secret_error(secret, f"contains no cluster credentials; {_EXPECTED_FORMATS}")
+    if not access.server.startswith("https://"):
+        raise _unusable_secret_error(secret, "has a server URL that does not start with https://")
+    if access.token is None and (access.certificate is None or access.key is None):
+        raise _unusable_secret_error(secret, "has neither a token nor a client certificate and key")
+    return ClusterAccess(**{**vars(access), "server": access.server.rstrip("/")})
 
 
-def _argocd(secret: Manifest) -> Access:
+def _from_argocd_secret(secret: Manifest) -> ClusterAccess:
     try:
-        config = json.loads(_text(secret, "config"))
+        config = json.loads(_required_text(secret, "config"))
     except ValueError as error:
-        raise _error(secret, f"has a config that is not valid JSON: {error}") from None
+        raise _unusable_secret_error(secret, f"has a config that is not valid JSON: {error}") from None
     if not isinstance(config, Mapping):
-        raise _error(secret, "has a config that is not a JSON object")
+        raise _unusable_secret_error(secret, "has a config that is not a JSON object")
     for key in ("awsAuthConfig", "execProviderConfig", "username"):
         if config.get(key):
-            raise _error(
+            raise _unusable_secret_error(
                 secret, f"authenticates with {key}, which only Argo CD supports; use a bearerToken instead"
             )
     tls = config.get("tlsClientConfig") or {}
-    _refuse_unsafe(secret, tls.get("insecure"), tls.get("serverName"))
-    return Access(
-        server=_text(secret, "server"),
+    _reject_unsafe_tls(secret, tls.get("insecure"), tls.get("serverName"))
+    return ClusterAccess(
+        server=_required_text(secret, "server"),
         token=config.get("bearerToken") or None,
-        authority=_decoded(secret, "config", tls.get("caData")),
-        certificate=_decoded(secret, "config", tls.get("certData")),
-        key=_decoded(secret, "config", tls.get("keyData")),
+        ca_certificate=_decode(secret, "config", tls.get("caData")),
+        certificate=_decode(secret, "config", tls.get("certData")),
+        key=_decode(secret, "config", tls.get("keyData")),
     )
 
 
-def _kubeconfig(text: str, secret: Manifest) -> Access:
+def _from_kubeconfig(text: str, secret: Manifest) -> ClusterAccess:
     try:
         config = yaml.safe_load(text)
     except yaml.YAMLError:
-        raise _error(secret, "has a kubeconfig that is not valid YAML") from None
+        raise _unusable_secret_error(secret, "has a kubeconfig that is not valid YAML") from None
     if not isinstance(config, Mapping):
-        raise _error(secret, "has an empty kubeconfig")
+        raise _unusable_secret_error(secret, "has an empty kubeconfig")
     contexts = config.get("contexts") or []
-    context = _entry(secret, config, "contexts", config.get("current-context") or _only(contexts), "context")
-    cluster = _entry(secret, config, "clusters", context.get("cluster"), "cluster")
-    user = _entry(secret, config, "users", context.get("user"), "user")
-    _refuse_unsafe(secret, cluster.get("insecure-skip-tls-verify"), cluster.get("tls-server-name"))
+    context = _kubeconfig_entry(
+        secret, config, "contexts", config.get("current-context") or _sole_entry_name(contexts), "context"
+    )
+    cluster = _kubeconfig_entry(secret, config, "clusters", context.get("cluster"), "cluster")
+    user = _kubeconfig_entry(secret, config, "users", context.get("user"), "user")
+    _reject_unsafe_tls(secret, cluster.get("insecure-skip-tls-verify"), cluster.get("tls-server-name"))
     for entry, keys in (
         (cluster, ("certificate-authority", "proxy-url")),
         (user, ("client-certificate", "client-key", "tokenFile", "exec", "auth-provider", "username")),
     ):
         for key in keys:
             if entry.get(key):
-                raise _error(
+                raise _unusable_secret_error(
                     secret,
                     f"has a kubeconfig that uses {key}, which depends on something outside the Secret. "
                     "Create a self-contained kubeconfig that has a token or a client certificate with "
                     "`kubectl config view --raw --minify --flatten`",
                 )
-    return Access(
+    return ClusterAccess(
         server=str(cluster.get("server") or ""),
         token=user.get("token") or None,
-        authority=_decoded(secret, KUBECONFIG, cluster.get("certificate-authority-data")),
-        certificate=_decoded(secret, KUBECONFIG, user.get("client-certificate-data")),
-        key=_decoded(secret, KUBECONFIG, user.get("client-key-data")),
+        ca_certificate=_decode(secret, KUBECONFIG, cluster.get("certificate-authority-data")),
+        certificate=_decode(secret, KUBECONFIG, user.get("client-certificate-data")),
+        key=_decode(secret, KUBECONFIG, user.get("client-key-data")),
     )
 
 
-def _refuse_unsafe(secret: Manifest, insecure: Any, server_name: Any) -> None:
+def _reject_unsafe_tls(secret: Manifest, insecure: Any, server_name: Any) -> None:
     if insecure:
-        raise _error(secret, "disables TLS verification; provide the cluster's CA certificate instead")
+        raise _unusable_secret_error(
+            secret, "disables TLS verification; provide the cluster's CA certificate instead"
+        )
     if server_name:
-        raise _error(
+        raise _unusable_secret_error(
             secret,
             "overrides the TLS server name, which is not supported; use an address that matches the "
             "server's certificate",
         )
 
 
-def _only(entries: Any) -> Any:
+def _sole_entry_name(entries: Any) -> Any:
     return entries[0].get("name") if isinstance(entries, list) and len(entries) == 1 else None
 
 
-def _entry(secret: Manifest, config: Mapping[str, Any], key: str, name: Any, inside: str) -> dict[str, Any]:
-    for each in config.get(key) or ():
-        if isinstance(each, Mapping) and each.get("name") == name and isinstance(each.get(inside), Mapping):
-            return dict(each[inside])
-    raise _error(secret, f"has a kubeconfig without the {inside} {name!r}")
+def _kubeconfig_entry(
+    secret: Manifest, config: Mapping[str, Any], key: str, name: Any, entry_type: str
+) -> dict[str, Any]:
+    for entry in config.get(key) or ():
+        if (
+            isinstance(entry, Mapping)
+            and entry.get("name") == name
+            and isinstance(entry.get(entry_type), Mapping)
+        ):
+            return dict(entry[entry_type])
+    raise _unusable_secret_error(secret, f"has a kubeconfig without the {entry_type} {name!r}")
 
 
-def _text(secret: Manifest, key: str) -> str:
-    found = _decoded(secret, key, (secret.get("data") or {}).get(key))
-    if not found or not found.strip():
-        raise _error(secret, f"has no value for {key}")
-    return found.strip() if key != KUBECONFIG else found
+def _required_text(secret: Manifest, key: str) -> str:
+    text = _decode(secret, key, (secret.get("data") or {}).get(key))
+    if not text or not text.strip():
+        raise _unusable_secret_error(secret, f"has no value for {key}")
+    return text.strip() if key != KUBECONFIG else text
 
 
-def _decoded(secret: Manifest, key: str, value: Any) -> str | None:
+def _decode(secret: Manifest, key: str, value: Any) -> str | None:
     if not value:
         return None
     try:
         return base64.b64decode(value, validate=True).decode("utf-8-sig")
     except (binascii.Error, ValueError, TypeError):
-        raise _error(secret, f"has a value for {key} that is not base64-encoded text") from None
+        raise _unusable_secret_error(
+            secret, f"has a value for {key} that is not base64-encoded text"
+        ) from None
 
 
-def _error(secret: Manifest, what: str) -> HinderedError:
+def _unusable_secret_error(secret: Manifest, problem: str) -> ReconcileBlockedError:
     metadata = secret["metadata"]
-    return HinderedError(
-        f"Secret {metadata.get('namespace', '')}/{metadata['name']} {what}", reason="ClusterNotUsable"
+    return ReconcileBlockedError(
+        f"Secret {metadata.get('namespace', '')}/{metadata['name']} {problem}", reason="ClusterNotUsable"
     )

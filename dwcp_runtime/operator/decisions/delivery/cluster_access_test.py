@@ -5,8 +5,12 @@ import pytest
 import yaml
 
 from charts_py.contract import labels
-from dwcp_runtime.operator.decisions.conditions import HinderedError
-from dwcp_runtime.operator.decisions.delivery.cluster_access import Access, access_of, region_of
+from dwcp_runtime.operator.decisions.conditions import ReconcileBlockedError
+from dwcp_runtime.operator.decisions.delivery.cluster_access import (
+    ClusterAccess,
+    access_from_secret,
+    registered_region,
+)
 
 SERVER = "https://10.0.0.1:6443"
 
@@ -15,22 +19,22 @@ def encoded(text):
     return base64.b64encode(text.encode()).decode()
 
 
-def secret(marks=None, **data):
-    metadata = {"name": "us", "namespace": "novacron-system", "labels": marks or {}}
+def secret(secret_labels=None, **data):
+    metadata = {"name": "us", "namespace": "novacron-system", "labels": secret_labels or {}}
     return {
         "metadata": metadata,
         "data": {key.replace("_", "."): encoded(value) for key, value in data.items()},
     }
 
 
-def kubeconfig(cluster=None, user=None, **more):
+def kubeconfig(cluster=None, user=None, **extra):
     return yaml.safe_dump(
         {
             "clusters": [{"name": "c", "cluster": {"server": SERVER, **(cluster or {})}}],
             "users": [{"name": "u", "user": user or {"token": "t"}}],
             "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}],
             "current-context": "x",
-            **more,
+            **extra,
         }
     )
 
@@ -40,7 +44,7 @@ def argocd(**config):
 
 
 @pytest.mark.parametrize(
-    "found",
+    "cluster_secret",
     [
         secret(kubeconfig=kubeconfig({"certificate-authority-data": encoded("CA")})),
         secret(kubeconfig="\ufeff" + kubeconfig({"certificate-authority-data": encoded("CA")})),
@@ -49,24 +53,24 @@ def argocd(**config):
     ],
     ids=["kubeconfig", "kubeconfig with a BOM", "server and token", "Argo CD's"],
 )
-def test_a_cluster_is_found_by_each_form_of_secret(found):
-    assert access_of(found) == Access(server=SERVER, token="t", authority="CA")
+def test_every_secret_format_yields_the_same_cluster_access(cluster_secret):
+    assert access_from_secret(cluster_secret) == ClusterAccess(server=SERVER, token="t", ca_certificate="CA")
 
 
-def test_a_client_certificate_does_as_well_as_a_token():
+def test_client_certificate_is_accepted_instead_of_a_token():
     user = {"client-certificate-data": encoded("C"), "client-key-data": encoded("K")}
-    found = access_of(secret(kubeconfig=kubeconfig(user=user)))
-    assert (found.token, found.certificate, found.key) == (None, "C", "K")
+    access = access_from_secret(secret(kubeconfig=kubeconfig(user=user)))
+    assert (access.token, access.certificate, access.key) == (None, "C", "K")
 
 
-def test_a_secret_says_which_region_it_is_for():
-    assert region_of(secret({labels.REGION: "eu"})) == "eu"
-    assert region_of(secret({labels.ARGOCD_SECRET: "cluster"}, name="eu")) == "eu"
-    assert region_of(secret({labels.ARGOCD_SECRET: "repository"}, name="eu")) is None
+def test_region_name_comes_from_the_label_or_the_argocd_cluster_name():
+    assert registered_region(secret({labels.REGION: "eu"})) == "eu"
+    assert registered_region(secret({labels.ARGOCD_SECRET: "cluster"}, name="eu")) == "eu"
+    assert registered_region(secret({labels.ARGOCD_SECRET: "repository"}, name="eu")) is None
 
 
 @pytest.mark.parametrize(
-    ("found", "words"),
+    ("cluster_secret", "message"),
     [
         (secret(), "no cluster credentials"),
         (secret(kubeconfig="a: [b"), "not valid YAML"),
@@ -81,11 +85,11 @@ def test_a_secret_says_which_region_it_is_for():
         (secret(server=SERVER, config=argocd(awsAuthConfig={"clusterName": "a"})), "only Argo CD supports"),
     ],
 )
-def test_a_secret_that_leads_nowhere_is_told_of_without_its_content(found, words):
-    with pytest.raises(HinderedError, match=words) as error:
-        access_of(found)
+def test_unusable_secret_is_rejected_with_its_name_and_the_cause(cluster_secret, message):
+    with pytest.raises(ReconcileBlockedError, match=message) as error:
+        access_from_secret(cluster_secret)
     assert "novacron-system/us" in str(error.value)
 
 
-def test_nothing_secret_is_in_what_is_logged_of_an_access():
-    assert "hidden" not in repr(Access(server=SERVER, token="hidden", key="hidden"))
+def test_access_repr_hides_token_and_key():
+    assert "hidden" not in repr(ClusterAccess(server=SERVER, token="hidden", key="hidden"))

@@ -1,9 +1,13 @@
 import pytest
 
 from charts_py.contract.region import Region
-from dwcp_runtime.operator.decisions.delivery.federation import federated, federations_of, links
+from dwcp_runtime.operator.decisions.delivery.federation import (
+    federations_for_cluster,
+    linked_pairs,
+    with_peers,
+)
 
-ABOVE = {"b": "a", "c": "a", "d": "b"}
+PARENTS = {"b": "a", "c": "a", "d": "b"}
 
 
 def federation(*regions, name="p", at="2026-01-01T00:00:00Z", parents=None, **spec):
@@ -25,41 +29,43 @@ def region(name):
     [
         ({}, "ab ac ad bc bd cd"),
         ({"topology": "HubAndSpoke", "hub": "b"}, "ab bc bd"),
-        ({"topology": "Hierarchy", "parents": ABOVE}, "ab ac bd"),
+        ({"topology": "Hierarchy", "parents": PARENTS}, "ab ac bd"),
         ({"topology": "Hierarchy", "parents": {"c": "a", "d": "b"}}, "ab ac bd"),
     ],
     ids=["mesh", "hub and spoke", "one top", "two tops"],
 )
-def test_a_topology_says_which_regions_exchange_data(spec, linked):
-    (found,) = federations_of("p", [federation(*"abcd", **spec)])
-    assert " ".join("".join(pair) for pair in links(found.spec)) == linked
+def test_topology_determines_which_regions_are_linked(spec, linked):
+    (parsed,) = federations_for_cluster("p", [federation(*"abcd", **spec)])
+    assert " ".join("".join(pair) for pair in linked_pairs(parsed.spec)) == linked
 
 
-def test_a_regions_agents_know_those_it_is_linked_with_and_no_others():
-    found = federations_of("p", [federation(*"abc", topology="HubAndSpoke", hub="a")])
-    spoke = federated(region("b"), found)
+def test_region_gets_only_its_linked_regions_as_peers():
+    federations = federations_for_cluster("p", [federation(*"abc", topology="HubAndSpoke", hub="a")])
+    spoke = with_peers(region("b"), federations)
     assert [(peer.region, peer.endpoint, peer.cidrs) for peer in spoke.peers] == [
         ("a", "a.example:8888", ("10.0.0.0/8",))
     ]
     assert spoke.network.dwcp_endpoint == "b.example:8888"
-    assert [peer.region for peer in federated(region("a"), found).peers] == ["b", "c"]
-    assert federated(region("x"), found) == region("x")
+    assert [peer.region for peer in with_peers(region("a"), federations).peers] == ["b", "c"]
+    assert with_peers(region("x"), federations) == region("x")
 
 
-def test_a_federation_is_about_the_cluster_that_it_names_or_is_called_as():
+def test_federation_selects_its_cluster_by_spec_or_by_its_own_name():
     named = federation(*"ab", name="links", cluster="p")
-    assert [each.name for each in federations_of("p", [named, federation(*"cd", name="q")])] == ["links"]
+    assert [each.name for each in federations_for_cluster("p", [named, federation(*"cd", name="q")])] == [
+        "links"
+    ]
 
 
-def test_a_region_is_in_one_federation_the_older_one():
+def test_newer_federation_with_an_already_federated_region_is_rejected():
     newer = federation(*"bc", name="a", cluster="p", at="2026-01-02T00:00:00Z")
-    first, second = federations_of("p", [newer, federation(*"ab")])
-    assert (first.name, first.refused) == ("p", None)
-    assert "b already belongs to DWCPFederation p" in second.refused
-    assert federated(region("c"), (first, second)) == region("c")
+    first, second = federations_for_cluster("p", [newer, federation(*"ab")])
+    assert (first.name, first.rejection) == ("p", None)
+    assert "b already belongs to DWCPFederation p" in second.rejection
+    assert with_peers(region("c"), (first, second)) == region("c")
 
 
-def test_a_hierarchy_has_a_top():
-    circle = federation(*"abc", topology="Hierarchy", parents={"a": "b", "b": "a"})
-    (found,) = federations_of("p", [circle])
-    assert "its own ancestor" in found.refused
+def test_hierarchy_with_a_cycle_is_rejected():
+    cyclic = federation(*"abc", topology="Hierarchy", parents={"a": "b", "b": "a"})
+    (parsed,) = federations_for_cluster("p", [cyclic])
+    assert "its own ancestor" in parsed.rejection

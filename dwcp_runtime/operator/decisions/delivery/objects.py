@@ -15,34 +15,34 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Dashboards, Issuer, Monitoring, Security, ServiceMesh, Traces
 from charts_py.resources import region_layers
 from dwcp_runtime.operator.decisions.delivery.ownership import Owner
-from dwcp_runtime.operator.kube.kind import Kind, reference
+from dwcp_runtime.operator.kube.kind import Kind, object_reference
 
 REGION_KIND: Final = "NovaCronRegion"
 
-_FIRST: Final = ("Namespace", "CustomResourceDefinition", "PriorityClass")
+_PREREQUISITE_KINDS: Final = ("Namespace", "CustomResourceDefinition", "PriorityClass")
 """Kinds that others need, in their order. No NovaCronRegion can own them."""
 
 
-def of_region(region: Region) -> list[Manifest]:
+def region_manifests(region: Region) -> list[Manifest]:
     """All that the tree has for the region's own cluster. Another one gets the part of the federation."""
-    found = region_layers.manifests(region)
+    layers = region_layers.manifests(region)
     return [
-        each
-        for part, components in found.items()
-        if part != names.FEDERATION
+        manifest
+        for layer, components in layers.items()
+        if layer != names.FEDERATION
         for component in components.values()
-        for each in component
+        for manifest in component
     ]
 
 
-def objects(region: Region, owner: Owner) -> list[Manifest]:
+def owned_manifests(region: Region, owner: Owner) -> list[Manifest]:
     """All of them in the order in which they are applied."""
-    found = [_marked(each, owner.marks) for each in of_region(region)]
-    return sorted(found, key=_order)
+    manifests = [_with_labels(each, owner.ownership_labels) for each in region_manifests(region)]
+    return sorted(manifests, key=_apply_order)
 
 
 @cache
-def kinds() -> tuple[Kind, ...]:
+def managed_kinds() -> tuple[Kind, ...]:
     """Every kind that `objects` gives for some region: what is looked through for objects that must go."""
     everything = Region(
         environment="all",
@@ -55,32 +55,32 @@ def kinds() -> tuple[Kind, ...]:
         dashboards=Dashboards(),
         traces=Traces(),
     )
-    return listed(of_region(everything))
+    return kinds_of(region_manifests(everything))
 
 
-def listed(found: Iterable[Manifest]) -> tuple[Kind, ...]:
-    return tuple(sorted({Kind(each["apiVersion"], each["kind"], None) for each in found}))
+def kinds_of(manifests: Iterable[Manifest]) -> tuple[Kind, ...]:
+    return tuple(sorted({Kind(each["apiVersion"], each["kind"], None) for each in manifests}))
 
 
-def owned(found: Manifest, owner: Manifest) -> Manifest:
+def with_owner_reference(manifest: Manifest, owner: Manifest) -> Manifest:
     """The object with the NovaCronRegion `owner` as its owner, where Kubernetes allows it: both are in one
     namespace then. The others go by their mark."""
-    metadata = found["metadata"]
-    if metadata.get("namespace") != names.NAMESPACE or found["kind"] == REGION_KIND:
-        return found
-    return {**found, "metadata": {**metadata, "ownerReferences": [reference(owner)]}}
+    metadata = manifest["metadata"]
+    if metadata.get("namespace") != names.NAMESPACE or manifest["kind"] == REGION_KIND:
+        return manifest
+    return {**manifest, "metadata": {**metadata, "ownerReferences": [object_reference(owner)]}}
 
 
-def _marked(found: Manifest, marks: Mapping[str, str]) -> Manifest:
-    metadata: dict[str, Any] = found["metadata"]
-    return {**found, "metadata": {**metadata, "labels": {**metadata.get("labels", {}), **marks}}}
+def _with_labels(manifest: Manifest, extra_labels: Mapping[str, str]) -> Manifest:
+    metadata: dict[str, Any] = manifest["metadata"]
+    return {**manifest, "metadata": {**metadata, "labels": {**metadata.get("labels", {}), **extra_labels}}}
 
 
-def _order(found: Manifest) -> tuple[int, int]:
-    kind = found["kind"]
-    if kind in _FIRST:
-        return _FIRST.index(kind), 0
+def _apply_order(manifest: Manifest) -> tuple[int, int]:
+    kind = manifest["kind"]
+    if kind in _PREREQUISITE_KINDS:
+        return _PREREQUISITE_KINDS.index(kind), 0
     if kind == REGION_KIND:
-        return len(_FIRST), 0
-    annotations = found["metadata"].get("annotations", {})
-    return len(_FIRST) + 1, int(annotations.get(labels.SYNC_WAVE, "0"))
+        return len(_PREREQUISITE_KINDS), 0
+    annotations = manifest["metadata"].get("annotations", {})
+    return len(_PREREQUISITE_KINDS) + 1, int(annotations.get(labels.SYNC_WAVE, "0"))

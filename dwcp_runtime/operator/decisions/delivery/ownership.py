@@ -14,13 +14,13 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import ObjectId
-from dwcp_runtime.operator.decisions.delivery.changes import KEPT, MARKS
+from dwcp_runtime.operator.decisions.delivery.changes import NEVER_PRUNED_KINDS, OWNERSHIP_LABELS
 
 Metadata = Mapping[str, Any]
 
-GROUND: Final = ObjectId(group="", kind="Namespace", namespace="", name=names.NAMESPACE)
+REGION_NAMESPACE: Final = ObjectId(group="", kind="Namespace", namespace="", name=names.NAMESPACE)
 
-_OWN_NAMESPACES: Final = frozenset({names.NAMESPACE, names.SYSTEM_NAMESPACE, names.DRILL_NAMESPACE})
+_RESERVED_NAMESPACES: Final = frozenset({names.NAMESPACE, names.SYSTEM_NAMESPACE, names.DRILL_NAMESPACE})
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,155 +33,185 @@ class Owner:
     uid: str
     """Of the NovaCronCluster."""
     region: str
-    since: str = ""
+    created_at: str = ""
     """When the NovaCronCluster was made."""
 
     @property
-    def marks(self) -> dict[str, str]:
+    def ownership_labels(self) -> dict[str, str]:
         """The labels of all that belongs to it."""
-        return dict(zip(MARKS, (self.platform, self.uid, self.hub, self.region), strict=True))
+        return dict(zip(OWNERSHIP_LABELS, (self.platform, self.uid, self.hub, self.region), strict=True))
 
     @property
-    def word(self) -> str:
+    def handover_token(self) -> str:
         """By which people hand something over to it."""
         return f"{self.uid}/{self.region}"
 
 
-class Whose(Enum):
+class Ownership(Enum):
     OURS = "ours"
-    LEFT = "left"
+    ORPHANED = "left"
     """Of a NovaCronCluster that had our name on our hub. It is gone, since there is one of a name."""
-    RELEASED = "released"
+    LEGACY = "released"
     """It has our name, as the first releases marked objects, and nothing that says which of that name."""
-    NOBODYS = "nobody's"
+    UNOWNED = "nobody's"
     """Without a mark."""
-    OTHERS = "others'"
+    FOREIGN = "others'"
 
 
-def whose(metadata: Metadata, owner: Owner) -> Whose:
-    found = marks(metadata)
-    if not found:
-        return Whose.NOBODYS
-    if labels.OWNER not in found:
-        return Whose.RELEASED if found == {labels.DELIVERED_BY: owner.platform} else Whose.OTHERS
-    if found == owner.marks:
-        return Whose.OURS
-    return Whose.LEFT if {**found, labels.OWNER: owner.uid} == owner.marks else Whose.OTHERS
+def ownership_of(metadata: Metadata, owner: Owner) -> Ownership:
+    owner_labels = ownership_labels_of(metadata)
+    if not owner_labels:
+        return Ownership.UNOWNED
+    if labels.OWNER not in owner_labels:
+        return (
+            Ownership.LEGACY if owner_labels == {labels.DELIVERED_BY: owner.platform} else Ownership.FOREIGN
+        )
+    if owner_labels == owner.ownership_labels:
+        return Ownership.OURS
+    return (
+        Ownership.ORPHANED
+        if {**owner_labels, labels.OWNER: owner.uid} == owner.ownership_labels
+        else Ownership.FOREIGN
+    )
 
 
-def marks(metadata: Metadata) -> dict[str, str]:
-    own = metadata.get("labels") or {}
-    return {key: own[key] for key in MARKS if key in own}
+def ownership_labels_of(metadata: Metadata) -> dict[str, str]:
+    object_labels = metadata.get("labels") or {}
+    return {key: object_labels[key] for key in OWNERSHIP_LABELS if key in object_labels}
 
 
 @dataclass(frozen=True, kw_only=True)
-class Judged:
+class OwnershipReport:
     """What follows from all that is there of a region, before anything is sent."""
 
-    taken: tuple[ObjectId, ...] = ()
+    to_adopt: tuple[ObjectId, ...] = ()
     """What gets our marks, in this order."""
-    given: frozenset[ObjectId] = frozenset()
+    handed_over: frozenset[ObjectId] = frozenset()
     """What of it people have handed over."""
-    others: tuple[ObjectId, ...] = ()
+    foreign: tuple[ObjectId, ...] = ()
     """What is somebody else's. With any, nothing is sent."""
     shared: frozenset[ObjectId] = frozenset()
     """Namespaces of others that the region uses as they are."""
 
 
-def judged(
-    found: Mapping[ObjectId, Metadata],
+def check_ownership(
+    existing: Mapping[ObjectId, Metadata],
     owner: Owner,
     *,
     delivered: bool,
-    stored: Collection[ObjectId] = (),
-) -> Judged:
+    region_data: Collection[ObjectId] = (),
+) -> OwnershipReport:
     """found: every object that is there and belongs to a region, whoever's it is. delivered: whether the
     status of the NovaCronCluster says that it has delivered the region before. stored: those of `found` that
     a region's own programs have made. They have no mark, and are whose the namespace is."""
-    ground = found.get(GROUND, {})
-    holds = whose(ground, owner) in (Whose.OURS, Whose.LEFT)
-    released = holds or (delivered and _is_maker(found, owner))
-    holds = holds or (released and whose(ground, owner) is Whose.RELEASED)
-    whole = names_us(ground, owner)
-    taken, others, shared, handed = [], [], set(), set()
-    for identity, metadata in found.items():
-        of = whose(metadata, owner)
-        given = names_us(metadata, owner) or (whole and marks(metadata) == marks(ground))
-        if identity.kind == "NovaCronRegion" and identity.name != owner.region and not given:
-            others.append(identity)
-        elif of is Whose.OURS or (of is Whose.NOBODYS and identity in stored and holds):
+    namespace = existing.get(REGION_NAMESPACE, {})
+    owns_namespace = ownership_of(namespace, owner) in (Ownership.OURS, Ownership.ORPHANED)
+    adopt_legacy = owns_namespace or (delivered and _could_have_created(existing, owner))
+    owns_namespace = owns_namespace or (adopt_legacy and ownership_of(namespace, owner) is Ownership.LEGACY)
+    namespace_handed_over = is_handed_over(namespace, owner)
+    to_adopt, foreign, shared, handed_over = [], [], set(), set()
+    for identity, metadata in existing.items():
+        ownership = ownership_of(metadata, owner)
+        was_handed_over = is_handed_over(metadata, owner) or (
+            namespace_handed_over and ownership_labels_of(metadata) == ownership_labels_of(namespace)
+        )
+        if identity.kind == "NovaCronRegion" and identity.name != owner.region and not was_handed_over:
+            foreign.append(identity)
+        elif ownership is Ownership.OURS or (
+            ownership is Ownership.UNOWNED and identity in region_data and owns_namespace
+        ):
             continue
-        elif of is Whose.LEFT or given or (of is Whose.RELEASED and released):
-            taken.append(identity)
-            if given:
-                handed.add(identity)
-        elif of is Whose.NOBODYS and identity.kind in KEPT:
-            if identity.kind == "Namespace" and identity.name not in _OWN_NAMESPACES:
+        elif (
+            ownership is Ownership.ORPHANED
+            or was_handed_over
+            or (ownership is Ownership.LEGACY and adopt_legacy)
+        ):
+            to_adopt.append(identity)
+            if was_handed_over:
+                handed_over.add(identity)
+        elif ownership is Ownership.UNOWNED and identity.kind in NEVER_PRUNED_KINDS:
+            if identity.kind == "Namespace" and identity.name not in _RESERVED_NAMESPACES:
                 shared.add(identity)
             else:
-                (taken if _is_generated(metadata) else others).append(identity)
+                (to_adopt if _is_generated(metadata) else foreign).append(identity)
         else:
-            others.append(identity)
+            foreign.append(identity)
     # Whoever marks the namespace has the cluster, so it comes first. But what is handed over with it is known
     # by its old marks until the end.
-    taken.sort(key=lambda each: (each == GROUND) == whole)
-    return Judged(
-        taken=tuple(taken), given=frozenset(handed), others=tuple(sorted(others)), shared=frozenset(shared)
+    to_adopt.sort(key=lambda each: (each == REGION_NAMESPACE) == namespace_handed_over)
+    return OwnershipReport(
+        to_adopt=tuple(to_adopt),
+        handed_over=frozenset(handed_over),
+        foreign=tuple(sorted(foreign)),
+        shared=frozenset(shared),
     )
 
 
-def _is_maker(found: Mapping[ObjectId, Metadata], owner: Owner) -> bool:
+def _could_have_created(existing: Mapping[ObjectId, Metadata], owner: Owner) -> bool:
     """Whether the one region that is there can be ours: no other is there, and it is younger than we."""
-    regions = [identity for identity in found if identity.kind == "NovaCronRegion"]
+    regions = [identity for identity in existing if identity.kind == "NovaCronRegion"]
     return all(
-        identity.name == owner.region and found[identity].get("creationTimestamp", "") >= owner.since
+        identity.name == owner.region and existing[identity].get("creationTimestamp", "") >= owner.created_at
         for identity in regions
     )
 
 
-def names_us(metadata: Metadata, owner: Owner) -> bool:
+def is_handed_over(metadata: Metadata, owner: Owner) -> bool:
     """Whether people have handed the object over to us. The namespace stands for all that has its marks."""
-    return bool((metadata.get("annotations") or {}).get(labels.HAND_OVER) == owner.word)
+    return bool((metadata.get("annotations") or {}).get(labels.HAND_OVER) == owner.handover_token)
 
 
 def _is_generated(metadata: Metadata) -> bool:
     """Whether it was made by `novacron operator`, which prepares a cluster for everybody."""
-    own = metadata.get("labels") or {}
-    return bool(own.get(labels.MANAGED_BY_KEY) == labels.MANAGED_BY)
+    object_labels = metadata.get("labels") or {}
+    return bool(object_labels.get(labels.MANAGED_BY_KEY) == labels.MANAGED_BY)
 
 
-def why(others: Sequence[ObjectId], found: Mapping[ObjectId, Metadata], owner: Owner) -> str:
+def conflict_message(foreign: Sequence[ObjectId], existing: Mapping[ObjectId, Metadata], owner: Owner) -> str:
     """Whose the region is, and what to do, for people."""
-    first, *more = others
-    at = GROUND if whose(found.get(GROUND, {}), owner) is not Whose.OURS and GROUND in found else first
-    resource = f"{at.kind}.{at.group}" if at.group else at.kind
-    where = f"{resource.lower()} {at.name}" + (f" -n {at.namespace}" if at.namespace else "")
-    count = f" and {len(more)} more" if more else ""
+    first, *rest = foreign
+    target = (
+        REGION_NAMESPACE
+        if ownership_of(existing.get(REGION_NAMESPACE, {}), owner) is not Ownership.OURS
+        and REGION_NAMESPACE in existing
+        else first
+    )
+    resource = f"{target.kind}.{target.group}" if target.group else target.kind
+    kubectl_target = f"{resource.lower()} {target.name}" + (
+        f" -n {target.namespace}" if target.namespace else ""
+    )
+    count = f" and {len(rest)} more" if rest else ""
     return (
-        f"{first}{count} already {'exist' if more else 'exists'}, and {_maker(found[first])}. Nothing was "
-        f"applied. To transfer ownership, run `kubectl annotate {where} {labels.HAND_OVER}={owner.word}`"
+        f"{first}{count} already {'exist' if rest else 'exists'}, and {_describe_owner(existing[first])}. Nothing was "
+        f"applied. To transfer ownership, run `kubectl annotate {kubectl_target} {labels.HAND_OVER}={owner.handover_token}`"
     )
 
 
-def _maker(metadata: Metadata) -> str:
-    found = marks(metadata)
-    if labels.OWNER in found:
+def _describe_owner(metadata: Metadata) -> str:
+    owner_labels = ownership_labels_of(metadata)
+    if labels.OWNER in owner_labels:
         return (
-            f"the owner is NovaCronCluster {found.get(labels.DELIVERED_BY)} with the UID "
-            f"{found[labels.OWNER]}"
+            f"the owner is NovaCronCluster {owner_labels.get(labels.DELIVERED_BY)} with the UID "
+            f"{owner_labels[labels.OWNER]}"
         )
-    if found:
-        return f"the owner is a NovaCronCluster named {found[labels.DELIVERED_BY]} whose UID is not recorded"
+    if owner_labels:
+        return f"the owner is a NovaCronCluster named {owner_labels[labels.DELIVERED_BY]} whose UID is not recorded"
     return "the owner is not a NovaCronCluster"
 
 
-def tenant(found: Mapping[ObjectId, Metadata], owner: Owner) -> str | None:
+def describe_occupant(existing: Mapping[ObjectId, Metadata], owner: Owner) -> str | None:
     """The other region whose cluster this is, in words; None if no NovaCronCluster has it."""
-    ground = found.get(GROUND, {})
-    if whose(ground, owner) is Whose.OTHERS and labels.OF_REGION in (by := marks(ground)):
-        hub = "" if by.get(labels.HUB) == owner.hub else f" on the hub with the UID {by.get(labels.HUB)}"
-        return f"region {by[labels.OF_REGION]} of NovaCronCluster {by.get(labels.DELIVERED_BY)}{hub}"
+    namespace = existing.get(REGION_NAMESPACE, {})
+    if ownership_of(namespace, owner) is Ownership.FOREIGN and labels.DELIVERED_REGION in (
+        owner_labels := ownership_labels_of(namespace)
+    ):
+        hub = (
+            ""
+            if owner_labels.get(labels.HUB) == owner.hub
+            else f" on the hub with the UID {owner_labels.get(labels.HUB)}"
+        )
+        return f"region {owner_labels[labels.DELIVERED_REGION]} of NovaCronCluster {owner_labels.get(labels.DELIVERED_BY)}{hub}"
     regions = sorted(
-        each.name for each in found if each.kind == "NovaCronRegion" and each.name != owner.region
+        each.name for each in existing if each.kind == "NovaCronRegion" and each.name != owner.region
     )
     return f"region {' and region '.join(regions)}" if regions else None

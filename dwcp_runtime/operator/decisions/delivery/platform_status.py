@@ -8,30 +8,36 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.operator.decisions.conditions import Part, State, condition, holds, judged
-from dwcp_runtime.operator.decisions.delivery.upgrade_order import Running
-from dwcp_runtime.operator.decisions.region_status import progressed
+from dwcp_runtime.operator.decisions.conditions import (
+    ComponentHealth,
+    Health,
+    build_conditions,
+    find_condition,
+    is_condition_true,
+)
+from dwcp_runtime.operator.decisions.delivery.upgrade_order import RegionVersion
+from dwcp_runtime.operator.decisions.region_status import last_progress_time
 
-REMARKS: Final = "WithoutAddOns"
+WITHOUT_ADD_ONS: Final = "WithoutAddOns"
 """The reason of a ready platform that does without something."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Seen:
+class ObservedRegion:
     name: str
     region: Manifest | None = None
     """Its NovaCronRegion, as last seen."""
-    problem: Part | None = None
+    problem: ComponentHealth | None = None
     """What keeps the operator from bringing it about. The region itself may run."""
     settling: bool = False
     """Whether something was sent just now, of which the region's own status can't speak yet."""
-    waits: str | None = None
+    upgrade_wait_reason: str | None = None
     """What its new version waits for."""
-    loses: str | None = None
+    deferred_scale_down: str | None = None
     """What it keeps until it is its turn to lose it."""
-    remarks: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
     """What it does without, and fields that others keep."""
-    without: tuple[str, ...] = ()
+    skipped_settings: tuple[str, ...] = ()
     """Settings that its cluster has no add-on for."""
     last_seen: str | None = None
     """When its cluster answered last, where it doesn't now."""
@@ -39,42 +45,42 @@ class Seen:
     """That of an earlier status, until the region is seen. A region without one was never delivered."""
 
 
-def kept(region: Manifest) -> Manifest:
+def trim_region(region: Manifest) -> Manifest:
     """What of a NovaCronRegion is looked at. There may be hundreds."""
     metadata, spec = region["metadata"], region["spec"]
     return {
         **{key: region[key] for key in ("apiVersion", "kind", "status") if key in region},
-        "metadata": {key: metadata[key] for key in _KEPT_OF_METADATA if key in metadata},
-        "spec": {key: spec[key] for key in _KEPT_OF_SPEC if key in spec},
+        "metadata": {key: metadata[key] for key in _METADATA_KEYS if key in metadata},
+        "spec": {key: spec[key] for key in _SPEC_KEYS if key in spec},
     }
 
 
-_KEPT_OF_METADATA: Final = ("name", "uid", "generation", "resourceVersion", "labels")
-_KEPT_OF_SPEC: Final = ("version", "serviceMesh", "dwcp")
+_METADATA_KEYS: Final = ("name", "uid", "generation", "resourceVersion", "labels")
+_SPEC_KEYS: Final = ("version", "serviceMesh", "dwcp")
 
 
-def not_registered(region: str) -> Part:
+def not_registered(region: str) -> ComponentHealth:
     """Nobody has said where the region's cluster is."""
-    where = f"{region} -n {names.SYSTEM_NAMESPACE}"
-    return Part(
-        State.BROKEN,
+    secret_args = f"{region} -n {names.SYSTEM_NAMESPACE}"
+    return ComponentHealth(
+        Health.DEGRADED,
         "ClusterNotRegistered",
         f"no Secret in {names.SYSTEM_NAMESPACE} registers the region's cluster. Create one from its "
-        f"kubeconfig with `kubectl create secret generic {where} --from-file=kubeconfig=FILE` and `kubectl "
-        f"label secret {where} {labels.REGION}={region}`",
+        f"kubeconfig with `kubectl create secret generic {secret_args} --from-file=kubeconfig=FILE` and `kubectl "
+        f"label secret {secret_args} {labels.REGION}={region}`",
     )
 
 
-def taken(region: str, secret: Manifest, tenant: str) -> str:
+def cluster_taken_message(region: str, secret: Manifest, occupant: str) -> str:
     """What to do where another region has the cluster already."""
     name = f"{secret['metadata'].get('namespace', names.SYSTEM_NAMESPACE)}/{secret['metadata']['name']}"
     return (
-        f"Secret {name} points to the cluster of {tenant}, and a cluster can host only one region. Nothing "
+        f"Secret {name} points to the cluster of {occupant}, and a cluster can host only one region. Nothing "
         f"was applied. Point the Secret to the cluster of {region}"
     )
 
 
-def failing(error: str) -> str:
+def server_error_message(error: str) -> str:
     """What to do where an API server answers that something went wrong there."""
     if "webhook" not in error:
         return f"the cluster's API server returned an error: {error}"
@@ -84,94 +90,98 @@ def failing(error: str) -> str:
     )
 
 
-def running(seen: Seen) -> Running:
+def region_version(observed: ObservedRegion) -> RegionVersion:
     """Its version. The region must have been seen."""
-    region = seen.region or {}
-    return Running(
-        name=seen.name,
-        asked=region["spec"]["version"],
-        settled=(region.get("status") or {}).get("version"),
-        ready=seen.problem is None and _of_region(replace(seen, waits=None, loses=None)).state is State.READY,
+    region = observed.region or {}
+    return RegionVersion(
+        name=observed.name,
+        spec_version=region["spec"]["version"],
+        status_version=(region.get("status") or {}).get("version"),
+        ready=observed.problem is None
+        and _region_health(replace(observed, upgrade_wait_reason=None, deferred_scale_down=None)).state
+        is Health.READY,
     )
 
 
-def status(
+def build_status(
     cluster: Manifest,
-    regions: Sequence[Seen],
+    regions: Sequence[ObservedRegion],
     now: float,
     *,
     paused: bool = False,
     removal: Mapping[str, str] | None = None,
 ) -> dict[str, Any]:
     """The whole `status`. removal: of a region that the spec doesn't name any more."""
-    parts = {each.name: each.problem or _of_region(each) for each in regions}
-    told = []
+    health_by_region = {each.name: each.problem or _region_health(each) for each in regions}
+    components = []
     if paused:
-        why = f"paused: no changes are applied while the annotation {labels.PAUSED} is true"
-        told.append(Part(State.READY, "Paused", why, notable=True))
-    for name, part in parts.items():
-        if part.state is not State.READY:
-            told.append(replace(part, message=f"{name}: {part.message}"))
+        message = f"paused: no changes are applied while the annotation {labels.PAUSED} is true"
+        components.append(ComponentHealth(Health.READY, "Paused", message, notable=True))
+    for name, health in health_by_region.items():
+        if health.state is not Health.READY:
+            components.append(replace(health, message=f"{name}: {health.message}"))
     # All of them in one, since there may be a hundred.
-    if ready := ", ".join(name for name, part in parts.items() if part.state is State.READY):
-        told.append(Part(State.READY, "RegionsReady", f"ready: {ready}"))
-    told += _remarks(regions)
-    further = max((progressed((each.region or {}).get("status") or {}) for each in regions), default=0.0)
-    found: dict[str, Any] = {
-        **judged(cluster, told, now, progressed=further),
-        "regions": [_entry(each, parts[each.name]) for each in regions],
+    if ready := ", ".join(name for name, health in health_by_region.items() if health.state is Health.READY):
+        components.append(ComponentHealth(Health.READY, "RegionsReady", f"ready: {ready}"))
+    components += _grouped_notes(regions)
+    last_progress = max(
+        (last_progress_time((each.region or {}).get("status") or {}) for each in regions), default=0.0
+    )
+    status: dict[str, Any] = {
+        **build_conditions(cluster, components, now, last_progress=last_progress),
+        "regions": [_status_entry(each, health_by_region[each.name]) for each in regions],
     }
-    return found if removal is None else {**found, "removal": dict(removal)}
+    return status if removal is None else {**status, "removal": dict(removal)}
 
 
-def _remarks(regions: Sequence[Seen]) -> list[Part]:
+def _grouped_notes(regions: Sequence[ObservedRegion]) -> list[ComponentHealth]:
     """Each once, with the regions that it is about unless it is about all."""
-    by_remark: dict[str, list[str]] = {}
+    regions_by_note: dict[str, list[str]] = {}
     for each in regions:
-        for remark in each.remarks:
-            by_remark.setdefault(remark, []).append(each.name)
-    told = [
-        remark if len(about) == len(regions) else f"{', '.join(about)}: {remark}"
-        for remark, about in by_remark.items()
+        for note in each.notes:
+            regions_by_note.setdefault(note, []).append(each.name)
+    messages = [
+        note if len(region_names) == len(regions) else f"{', '.join(region_names)}: {note}"
+        for note, region_names in regions_by_note.items()
     ]
-    return [Part(State.READY, REMARKS, each, notable=True) for each in told]
+    return [ComponentHealth(Health.READY, WITHOUT_ADD_ONS, each, notable=True) for each in messages]
 
 
-def _entry(seen: Seen, part: Part) -> dict[str, Any]:
-    asked = ((seen.region or {}).get("spec") or {}).get("version")
-    found = {
-        "name": seen.name,
-        "ready": part.state is State.READY,
-        "message": "; ".join([part.message, *seen.remarks]),
-        "version": asked or seen.version,
-        "without": list(seen.without),
-        "lastSeen": seen.last_seen,
+def _status_entry(observed: ObservedRegion, health: ComponentHealth) -> dict[str, Any]:
+    spec_version = ((observed.region or {}).get("spec") or {}).get("version")
+    entry = {
+        "name": observed.name,
+        "ready": health.state is Health.READY,
+        "message": "; ".join([health.message, *observed.notes]),
+        "version": spec_version or observed.version,
+        "without": list(observed.skipped_settings),
+        "lastSeen": observed.last_seen,
     }
-    return {key: value for key, value in found.items() if value not in (None, [])}
+    return {key: value for key, value in entry.items() if value not in (None, [])}
 
 
-def _of_region(seen: Seen) -> Part:
+def _region_health(observed: ObservedRegion) -> ComponentHealth:
     """What the region's own operator says of it, as far as that speaks of what is wanted now."""
-    if seen.region is None:
-        return Part(State.CHANGING, "Delivering", "applying the region's objects")
-    found = seen.region.get("status") or {}
-    ready = condition(found, "Ready")
-    is_old = found.get("observedGeneration") != seen.region["metadata"]["generation"]
-    if seen.settling or not ready or is_old:
-        return Part(
-            State.CHANGING,
+    if observed.region is None:
+        return ComponentHealth(Health.PROGRESSING, "Delivering", "applying the region's objects")
+    status = observed.region.get("status") or {}
+    ready = find_condition(status, "Ready")
+    is_stale = status.get("observedGeneration") != observed.region["metadata"]["generation"]
+    if observed.settling or not ready or is_stale:
+        return ComponentHealth(
+            Health.PROGRESSING,
             "Delivering",
             "the objects were applied; waiting for the region's operator to reconcile them",
         )
-    if holds(found, "Ready"):
-        if seen.waits is not None:
-            return Part(State.CHANGING, "VersionWaits", seen.waits)
-        if seen.loses is not None:
-            told = (
-                f"the region keeps {seen.loses} for now, because only one region is scaled down or removed "
+    if is_condition_true(status, "Ready"):
+        if observed.upgrade_wait_reason is not None:
+            return ComponentHealth(Health.PROGRESSING, "VersionWaits", observed.upgrade_wait_reason)
+        if observed.deferred_scale_down is not None:
+            message = (
+                f"the region keeps {observed.deferred_scale_down} for now, because only one region is scaled down or removed "
                 "per hour"
             )
-            return Part(State.CHANGING, "LossWaits", told)
-        return Part(State.READY, "RegionReady", ready["message"])
-    state = State.BROKEN if holds(found, "Degraded") else State.CHANGING
-    return Part(state, ready["reason"], ready["message"])
+            return ComponentHealth(Health.PROGRESSING, "LossWaits", message)
+        return ComponentHealth(Health.READY, "RegionReady", ready["message"])
+    state = Health.DEGRADED if is_condition_true(status, "Degraded") else Health.PROGRESSING
+    return ComponentHealth(state, ready["reason"], ready["message"])

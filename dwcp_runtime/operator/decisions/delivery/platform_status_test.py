@@ -1,12 +1,12 @@
 import pytest
 
-from dwcp_runtime.operator.decisions.conditions import Part, State, stamp
+from dwcp_runtime.operator.decisions.conditions import ComponentHealth, Health, format_time
 from dwcp_runtime.operator.decisions.delivery.platform_status import (
-    Seen,
-    kept,
+    ObservedRegion,
+    build_status,
     not_registered,
-    running,
-    status,
+    region_version,
+    trim_region,
 )
 
 NOW = 1e9
@@ -25,18 +25,18 @@ def region(*, ready="True", observed=2, degraded="False"):
     }
 
 
-def condition(found, kind="Ready"):
-    (each,) = [each for each in found["conditions"] if each["type"] == kind]
+def condition(status, kind="Ready"):
+    (each,) = [each for each in status["conditions"] if each["type"] == kind]
     return each["status"], each["reason"]
 
 
-WELL = Seen(name="us", region=region())
+HEALTHY = ObservedRegion(name="us", region=region())
 
 
-def test_a_platform_is_ready_when_all_of_its_regions_are():
-    found = status(CLUSTER, [WELL, Seen(name="eu", region=region())], NOW)
-    assert condition(found) == ("True", "AllReady")
-    assert [(each["name"], each["ready"], each["version"]) for each in found["regions"]] == [
+def test_platform_is_ready_when_all_regions_are_ready():
+    status = build_status(CLUSTER, [HEALTHY, ObservedRegion(name="eu", region=region())], NOW)
+    assert condition(status) == ("True", "AllReady")
+    assert [(each["name"], each["ready"], each["version"]) for each in status["regions"]] == [
         ("us", True, "3.0.0"),
         ("eu", True, "3.0.0"),
     ]
@@ -45,14 +45,18 @@ def test_a_platform_is_ready_when_all_of_its_regions_are():
 @pytest.mark.parametrize(
     ("other", "reason", "degraded"),
     [
-        (Seen(name="eu"), "Delivering", "False"),
-        (Seen(name="eu", region=region(observed=1)), "Delivering", "False"),
-        (Seen(name="eu", region=region(), settling=True), "Delivering", "False"),
-        (Seen(name="eu", region=region(ready="False")), "R", "False"),
-        (Seen(name="eu", region=region(ready="False", degraded="True")), "R", "True"),
-        (Seen(name="eu", region=region(ready="Unknown")), "R", "False"),
-        (Seen(name="eu", region=region(), waits="it stays at 3.0.0"), "VersionWaits", "False"),
-        (Seen(name="eu", problem=not_registered("eu")), "ClusterNotRegistered", "True"),
+        (ObservedRegion(name="eu"), "Delivering", "False"),
+        (ObservedRegion(name="eu", region=region(observed=1)), "Delivering", "False"),
+        (ObservedRegion(name="eu", region=region(), settling=True), "Delivering", "False"),
+        (ObservedRegion(name="eu", region=region(ready="False")), "R", "False"),
+        (ObservedRegion(name="eu", region=region(ready="False", degraded="True")), "R", "True"),
+        (ObservedRegion(name="eu", region=region(ready="Unknown")), "R", "False"),
+        (
+            ObservedRegion(name="eu", region=region(), upgrade_wait_reason="it stays at 3.0.0"),
+            "VersionWaits",
+            "False",
+        ),
+        (ObservedRegion(name="eu", problem=not_registered("eu")), "ClusterNotRegistered", "True"),
     ],
     ids=[
         "not there",
@@ -65,40 +69,46 @@ def test_a_platform_is_ready_when_all_of_its_regions_are():
         "no Secret",
     ],
 )
-def test_a_platform_is_not_ready_while_one_region_is_not(other, reason, degraded):
-    found = status(CLUSTER, [WELL, other], NOW)
-    assert condition(found) == ("False", reason)
-    assert condition(found, "Degraded")[0] == degraded
+def test_platform_is_not_ready_while_one_region_is_not(other, reason, degraded):
+    status = build_status(CLUSTER, [HEALTHY, other], NOW)
+    assert condition(status) == ("False", reason)
+    assert condition(status, "Degraded")[0] == degraded
 
 
-def test_a_cluster_that_is_away_is_told_with_the_time_when_it_was_last_seen():
-    away = Part(State.BROKEN, "ClusterAway", "its cluster doesn't answer")
-    found = status(CLUSTER, [WELL, Seen(name="eu", problem=away, last_seen=stamp(5))], NOW)
-    assert condition(found, "Degraded") == ("True", "ClusterAway")
-    assert found["regions"][1]["lastSeen"] == stamp(5)
+def test_unreachable_cluster_is_degraded_and_reports_last_seen():
+    unreachable = ComponentHealth(Health.DEGRADED, "ClusterAway", "its cluster doesn't answer")
+    status = build_status(
+        CLUSTER, [HEALTHY, ObservedRegion(name="eu", problem=unreachable, last_seen=format_time(5))], NOW
+    )
+    assert condition(status, "Degraded") == ("True", "ClusterAway")
+    assert status["regions"][1]["lastSeen"] == format_time(5)
 
 
-def test_what_all_regions_do_without_is_said_once():
-    found = status(CLUSTER, [Seen(name=name, region=region(), remarks=("no Istio",)) for name in "ab"], NOW)
-    assert condition(found) == ("True", "WithoutAddOns")
-    assert found["conditions"][0]["message"] == "no Istio; ready: a, b"
+def test_note_shared_by_all_regions_is_reported_once():
+    status = build_status(
+        CLUSTER, [ObservedRegion(name=name, region=region(), notes=("no Istio",)) for name in "ab"], NOW
+    )
+    assert condition(status) == ("True", "WithoutAddOns")
+    assert status["conditions"][0]["message"] == "no Istio; ready: a, b"
 
 
-def test_a_paused_platform_says_so():
-    assert condition(status(CLUSTER, [WELL], NOW, paused=True)) == ("True", "Paused")
+def test_paused_platform_is_ready_with_reason_paused():
+    assert condition(build_status(CLUSTER, [HEALTHY], NOW, paused=True)) == ("True", "Paused")
 
 
-def test_a_region_that_waits_for_its_turn_counts_as_well():
-    assert running(Seen(name="us", region=region(), waits="it waits")).ready
-    assert not running(Seen(name="us", region=region(ready="False"))).ready
+def test_region_waiting_for_its_upgrade_counts_as_ready():
+    assert region_version(ObservedRegion(name="us", region=region(), upgrade_wait_reason="it waits")).ready
+    assert not region_version(ObservedRegion(name="us", region=region(ready="False"))).ready
 
 
-def test_what_is_kept_of_a_region_says_as_much_as_all_of_it():
-    whole = region()
-    whole["metadata"]["managedFields"] = [{"manager": "m"}]
-    whole["spec"]["api"] = {"minReplicas": 3}
-    small = kept(whole)
-    assert "managedFields" not in small["metadata"]
-    assert "api" not in small["spec"]
-    assert status(CLUSTER, [Seen(name="us", region=small)], NOW) == status(CLUSTER, [WELL], NOW)
-    assert running(Seen(name="us", region=small)) == running(WELL)
+def test_trimmed_region_yields_the_same_status_as_the_full_object():
+    full = region()
+    full["metadata"]["managedFields"] = [{"manager": "m"}]
+    full["spec"]["api"] = {"minReplicas": 3}
+    trimmed = trim_region(full)
+    assert "managedFields" not in trimmed["metadata"]
+    assert "api" not in trimmed["spec"]
+    assert build_status(CLUSTER, [ObservedRegion(name="us", region=trimmed)], NOW) == build_status(
+        CLUSTER, [HEALTHY], NOW
+    )
+    assert region_version(ObservedRegion(name="us", region=trimmed)) == region_version(HEALTHY)

@@ -14,33 +14,33 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import ObjectId
 from dwcp_runtime.operator.decisions import issued_secrets
-from dwcp_runtime.operator.kube.kind import CLAIMS, LEASES, OWN_CONFIG_MAPS, OWN_SECRETS, SECRETS
+from dwcp_runtime.operator.kube.kind import LEASES, PVCS, SECRETS, SYSTEM_CONFIG_MAPS, SYSTEM_SECRETS
 
-CLAIMS_SELECTOR: Final = f"{labels.APP} in ({names.CONSENSUS},{names.DWCP_STORE})"
+PVC_SELECTOR: Final = f"{labels.APP} in ({names.CONSENSUS},{names.DWCP_STORE})"
 
-_FOUNDING: Final = replace(LEASES, namespace=names.NAMESPACE)
+_BOOTSTRAP_LEASES: Final = replace(LEASES, namespace=names.NAMESPACE)
 
-SINGLE: Final = (
-    (_FOUNDING, names.CONSENSUS_FOUNDING),
-    (OWN_CONFIG_MAPS, names.OPERATOR_KNOWN_GROUP),
-    (OWN_SECRETS, names.OPERATOR_AUTHORITY),
+NAMED_OBJECTS: Final = (
+    (_BOOTSTRAP_LEASES, names.CONSENSUS_FOUNDING),
+    (SYSTEM_CONFIG_MAPS, names.OPERATOR_KNOWN_GROUP),
+    (SYSTEM_SECRETS, names.OPERATOR_AUTHORITY),
     *((SECRETS, names.tls_secret(app)) for app in (names.CONSENSUS, names.DWCP, names.API)),
     (SECRETS, names.DWCP_TOKEN),
 )
 """What has one name in every region, beside volume claims."""
 
-KINDS: Final = (CLAIMS, SECRETS, OWN_CONFIG_MAPS, LEASES)
+KINDS: Final = (PVCS, SECRETS, SYSTEM_CONFIG_MAPS, LEASES)
 
-_CLAIM: Final = re.compile(rf"{names.CONSENSUS_DATA}-({names.CONSENSUS}|{names.DWCP_STORE})-\d+")
+_PVC_NAME: Final = re.compile(rf"{names.CONSENSUS_DATA}-({names.CONSENSUS}|{names.DWCP_STORE})-\d+")
 
 
-def is_made_by_region(identity: ObjectId, metadata: Mapping[str, Any]) -> bool:
+def is_region_data(identity: ObjectId, metadata: Mapping[str, Any]) -> bool:
     """Whether a region's programs have made it. People may have put something of theirs under its name."""
     match identity.kind:
         case "PersistentVolumeClaim":
-            found = _CLAIM.fullmatch(identity.name)
-            return found is not None and (metadata.get("labels") or {}).get(labels.APP) == found[1]
+            name_match = _PVC_NAME.fullmatch(identity.name)
+            return name_match is not None and (metadata.get("labels") or {}).get(labels.APP) == name_match[1]
         case "Lease":
             return True
         case _:
-            return issued_secrets.for_region(metadata)
+            return issued_secrets.is_issued_for_region(metadata)

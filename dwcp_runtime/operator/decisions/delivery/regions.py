@@ -22,30 +22,30 @@ PROMETHEUS: Final = "monitoring.coreos.com"
 OPEN_TELEMETRY: Final = "opentelemetry.io"
 CERT_MANAGER: Final = "cert-manager.io"
 
-_LONGEST_NAME: Final = 31
+_MAX_NAME_LENGTH: Final = 31
 
 
-def regions_of(cluster: Manifest) -> tuple[Region, ...]:
+def regions_from_cluster(cluster: Manifest) -> tuple[Region, ...]:
     """In the order of the spec. ValueError if the object's name can't be that of an environment."""
     name: str = cluster["metadata"]["name"]
-    if not matches(REGION_NAME, name) or len(name) > _LONGEST_NAME:
+    if not matches(REGION_NAME, name) or len(name) > _MAX_NAME_LENGTH:
         raise ValueError(
-            f"{name!r} is not a valid environment name: use at most {_LONGEST_NAME} lowercase letters, "
+            f"{name!r} is not a valid environment name: use at most {_MAX_NAME_LENGTH} lowercase letters, "
             "digits and single hyphens, starting with a letter. Recreate the object with another name"
         )
     spec = load(NovaCronClusterSpec, cluster["spec"])
-    return tuple(_region(name, spec, each, position) for position, each in enumerate(spec.regions))
+    return tuple(_build_region(name, spec, each, position) for position, each in enumerate(spec.regions))
 
 
-def _region(environment: str, spec: NovaCronClusterSpec, own: ClusterRegion, position: int) -> Region:
+def _build_region(environment: str, spec: NovaCronClusterSpec, entry: ClusterRegion, position: int) -> Region:
     return Region(
         environment=environment,
-        name=own.name,
-        cluster=own.name,
+        name=entry.name,
+        cluster=entry.name,
         version=spec.version,
         position=position,
-        api=_api(own),
-        dwcp=replace(spec.dwcp, acp=own.acp or spec.dwcp.acp),
+        api=_api_settings(entry),
+        dwcp=replace(spec.dwcp, acp=entry.acp or spec.dwcp.acp),
         monitoring=Monitoring(prometheus=spec.monitoring.prometheus),
         dashboards=Dashboards() if spec.monitoring.grafana else None,
         traces=Traces() if spec.monitoring.jaeger else None,
@@ -54,48 +54,48 @@ def _region(environment: str, spec: NovaCronClusterSpec, own: ClusterRegion, pos
     )
 
 
-def _api(own: ClusterRegion) -> Api:
-    usual = Api()
-    most = own.max_replicas or usual.max_replicas
-    fewest = own.min_replicas or own.replicas or min(usual.min_replicas, most)
+def _api_settings(entry: ClusterRegion) -> Api:
+    defaults = Api()
+    max_replicas = entry.max_replicas or defaults.max_replicas
+    min_replicas = entry.min_replicas or entry.replicas or min(defaults.min_replicas, max_replicas)
     return Api(
-        min_replicas=fewest,
-        max_replicas=max(fewest, most),
-        resources=own.resources or usual.resources,
+        min_replicas=min_replicas,
+        max_replicas=max(min_replicas, max_replicas),
+        resources=entry.resources or defaults.resources,
     )
 
 
 @dataclass(frozen=True, kw_only=True)
-class Missing:
+class SkippedSetting:
     setting: str
     """Its key in a fleet file."""
-    why: str
+    reason: str
 
 
-def as_possible(
-    region: Region, groups: Set[str], running: Mapping[str, Any] | None
-) -> tuple[Region, tuple[Missing, ...]]:
+def without_missing_add_ons(
+    region: Region, groups: Set[str], running_spec: Mapping[str, Any] | None
+) -> tuple[Region, tuple[SkippedSetting, ...]]:
     """The region without what its cluster has no add-on for.
 
     groups: API groups that the cluster knows. running: `spec` of the NovaCronRegion that is there. A region
     that is in the mesh stays in it: its members rely on the sidecars.
     """
-    missing = []
+    skipped = []
 
-    def lacks(setting: str, why: str) -> None:
-        missing.append(Missing(setting=setting, why=why))
+    def skip(setting: str, reason: str) -> None:
+        skipped.append(SkippedSetting(setting=setting, reason=reason))
 
-    in_mesh = bool(((running or {}).get("serviceMesh") or {}).get("enabled"))
+    in_mesh = bool(((running_spec or {}).get("serviceMesh") or {}).get("enabled"))
     if region.service_mesh.enabled and not in_mesh and not groups >= ISTIO:
         region = replace(region, service_mesh=ServiceMesh())
-        lacks("serviceMesh", "Istio is not installed, so NovaCron's own certificates protect the connections")
+        skip("serviceMesh", "Istio is not installed, so NovaCron's own certificates protect the connections")
     if region.monitoring.prometheus and PROMETHEUS not in groups:
         region = replace(region, monitoring=Monitoring())
-        lacks("monitoring", "the Prometheus Operator is not installed, so no metrics are scraped")
+        skip("monitoring", "the Prometheus Operator is not installed, so no metrics are scraped")
     if region.dashboards is not None and not region.monitoring.prometheus:
         region = replace(region, dashboards=None)
-        lacks("dashboards", "dashboards are skipped, because they need Prometheus")
+        skip("dashboards", "dashboards are skipped, because they need Prometheus")
     if region.traces is not None and OPEN_TELEMETRY not in groups:
         region = replace(region, traces=None)
-        lacks("traces", "the OpenTelemetry operator is not installed, so Jaeger is skipped")
-    return region, tuple(missing)
+        skip("traces", "the OpenTelemetry operator is not installed, so Jaeger is skipped")
+    return region, tuple(skipped)
