@@ -97,7 +97,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--sample",
         type=float,
         metavar="SECONDS",
-        help="only tests marked as long, drawn by the variable SEED until they fill SECONDS",
+        help="run a random sample of the long tests that fits in SECONDS; $SEED selects it",
     )
 
 

@@ -39,7 +39,7 @@ class Benchmark:
                 type=positive_int,
                 default=runs,
                 metavar="N",
-                help=f"of ours at least (default: {runs})",
+                help=f"minimum runs of NovaCron (default: {runs})",
             )
 
     def add_option(self, flag: str, **kwargs: object) -> None:
@@ -47,7 +47,7 @@ class Benchmark:
 
     def add_filter(self, flag: str, description: str, **kwargs: object) -> None:
         """An option that chooses of what is measured otherwise. None where it isn't given."""
-        self.add_option(flag, action="append", help=f"only {description}; may be given again", **kwargs)
+        self.add_option(flag, action="append", help=f"only {description}; repeatable", **kwargs)
 
     def read_report(self) -> str:
         """The page as it is; empty where there is none."""
@@ -92,7 +92,7 @@ class Benchmark:
             print(f"{self._parser.prog}: {error}", file=sys.stderr)
             return 1
         except (KeyboardInterrupt, Interrupted):
-            print("interrupted; what was measured before stays", file=sys.stderr)
+            print("interrupted; earlier results are kept", file=sys.stderr)
             return 130
         finally:
             print(text, end="")

@@ -19,7 +19,7 @@ from tests.e2e.kubectl import CommandError as KubectlError
 from tests.harness.processes import ProcessDiedError
 from tests.harness.toolchain import MissingToolError
 
-T = TypeVar("Found")
+T = TypeVar("T")
 
 _PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
 SAMPLE_INTERVAL_SECONDS = 0.02

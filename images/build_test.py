@@ -79,7 +79,7 @@ def test_images_share_all_layers_except_etcd(images):
     assert layers["api"] == layers["dwcp-network"] == layers["operator"] == layers["consensus"][:-1]
 
 
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a program another root folder")
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="chroot requires root")
 
 
 @needs_root

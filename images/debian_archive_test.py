@@ -56,7 +56,7 @@ def test_setuid_bit_is_cleared():
 
 
 @pytest.mark.parametrize(
-    "data", [b"", b"<html>", b"!<arch>\n", make_deb()[:-40]], ids=["empty", "page", "bare", "cut"]
+    "data", [b"", b"<html>", b"!<arch>\n", make_deb()[:-40]], ids=["empty", "html", "magic-only", "truncated"]
 )
 def test_invalid_package_raises_an_error_that_names_the_file(data):
     with pytest.raises(UserError, match=r"tool\.deb: .*delete it"):

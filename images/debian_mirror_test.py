@@ -103,7 +103,7 @@ def test_concurrent_builds_never_run_apt_at_the_same_time(tmp_path, monkeypatch)
     content, running = b"a package", threading.Lock()
 
     def apt(*command, cwd=None, **_):
-        assert running.acquire(blocking=False), "apt-get was started twice in one folder"
+        assert running.acquire(blocking=False), "apt-get was started twice in one directory"
         time.sleep(0.01)
         if "download" in command:
             (cwd / "bash_1_amd64.deb").write_bytes(content)

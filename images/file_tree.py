@@ -11,7 +11,7 @@ from typing import Final, Literal
 
 import zstandard
 
-Kind = Literal["file", "folder", "link"]
+Kind = Literal["file", "directory", "link"]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,7 +34,7 @@ def file(data: bytes, *, mode: int = 0o644) -> Entry:
 
 
 def directory(mode: int = 0o755) -> Entry:
-    return Entry(kind="folder", mode=mode)
+    return Entry(kind="directory", mode=mode)
 
 
 def link(target: str) -> Entry:
@@ -62,7 +62,7 @@ def without(tree: Tree, is_excluded: Callable[[str], bool]) -> dict[str, Entry]:
     remaining = {path: entry for path, entry in tree.items() if not is_excluded(path)}
     parents_of_removed = {parent for path in tree.keys() - remaining.keys() for parent in parents(path)}
     nonempty = {
-        parent for path, entry in remaining.items() if entry.kind != "folder" for parent in parents(path)
+        parent for path, entry in remaining.items() if entry.kind != "directory" for parent in parents(path)
     }
     return {
         path: entry for path, entry in remaining.items() if path in nonempty or path not in parents_of_removed
@@ -119,5 +119,5 @@ def _tar_header(path: str, entry: Entry) -> tarfile.TarInfo:
     header.mode = entry.mode
     header.size = len(entry.data)
     header.linkname = entry.target
-    header.type = {"file": tarfile.REGTYPE, "folder": tarfile.DIRTYPE, "link": tarfile.SYMTYPE}[entry.kind]
+    header.type = {"file": tarfile.REGTYPE, "directory": tarfile.DIRTYPE, "link": tarfile.SYMTYPE}[entry.kind]
     return header

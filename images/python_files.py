@@ -168,7 +168,7 @@ def _run_image_python(
 def _write_tree(tree: Tree, directory: Path) -> None:
     for path, entry in file_tree.with_parent_directories(tree).items():
         destination = directory / path
-        if entry.kind == "folder":
+        if entry.kind == "directory":
             destination.mkdir(parents=True, exist_ok=True)
         elif entry.kind == "link":
             destination.symlink_to(entry.target)

@@ -20,9 +20,9 @@ def test_guide_for_adding_a_component_works_as_written(tmp_path):
     resources = tmp_path / "charts_py" / "resources"
     (resources / "region_info.py").write_text(module)
     (resources / "region_info_test.py").write_text(test)
-    layers_file = resources / "parts.py"
+    layers_file = resources / "region_layers.py"
     text = layers_file.read_text().replace("    namespaces,\n", "    namespaces,\n    region_info,\n")
-    last_entry = "    additions.OWN: "
+    last_entry = "    additions.USER_COMPONENT: "
     assert last_entry in text
     layers_file.write_text(text.replace(last_entry, line + last_entry))
 

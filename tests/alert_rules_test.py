@@ -111,8 +111,8 @@ def replication_due(vm: str) -> str:
 def job_down_cases(job: str) -> tuple[Case, ...]:
     return (
         fires("there is no pod", {}),
-        fires("each pod is gone or mute", series_of("up", job, "1x10", "0x40")),
-        does_not_fire("one pod of three answers", series_of("up", job, "1x10", "0x40", "1x40")),
+        fires("every pod is gone or unresponsive", series_of("up", job, "1x10", "0x40")),
+        does_not_fire("one pod of three responds", series_of("up", job, "1x10", "0x40", "1x40")),
     )
 
 
@@ -267,12 +267,12 @@ CASES = {
     "NovaCronApiErrorRate": (
         fires("one request in seven fails", requests(60, 10)),
         does_not_fire("one in a hundred fails", requests(99, 1)),
-        does_not_fire("nobody asks", requests(0, 0)),
+        does_not_fire("there are no requests", requests(0, 0)),
     ),
     "NovaCronApiErrorBudget": (
         fires("two of a hundred requests fail", requests(98, 2)),
         does_not_fire(
-            "two of a hundred requests find the store away",
+            "two of a hundred requests find the replica store down",
             requests(98, 2) | {f"novacron_api_store_away_total{{{API}}}": "0+2x40"},
         ),
         does_not_fire("one of two thousand fails", requests(1999, 1)),
@@ -299,8 +299,8 @@ CASES = {
     ),
     "NovaCronRegionNotReady": (
         fires("it is broken", region("1x5 0x35", "0x5 1x35")),
-        fires("nobody knows how it is", {}),
-        does_not_fire("a roll-out takes long and gets further", region("0x40", "0x40")),
+        fires("its status is unknown", {}),
+        does_not_fire("a slow rollout makes progress", region("0x40", "0x40")),
         does_not_fire("it is ready", region("1x40", "0x40")),
     ),
     "NovaCronPodNotStarting": (
@@ -317,23 +317,23 @@ CASES = {
         ),
         fires("it fits on no node", unscheduled("novacron-api-0")),
         does_not_fire(
-            "it keeps room free, or crashes",
+            "it is a spare pod, or it crashes",
             unscheduled("novacron-spare-room-6c5d-x2x") | waiting("CrashLoopBackOff"),
         ),
     ),
     "NovaCronConsensusFoundedAnew": (
-        fires("nobody has said that it is right", {REINITIALIZED: "0x10 1x30"}),
-        does_not_fire("it is the group that was there", {REINITIALIZED: "0x40"}),
+        fires("nobody has acknowledged it", {REINITIALIZED: "0x10 1x30"}),
+        does_not_fire("it is still the same cluster", {REINITIALIZED: "0x40"}),
     ),
     "NovaCronConsensusMemberAway": (
-        fires("one of three is away", voters("0x5 1x35")),
+        fires("one of three is down", voters("0x5 1x35")),
         does_not_fire("its node restarts", voters("0x20 1x5 0x15")),
     ),
     "NovaCronConsensusQuorumLost": (
         fires("every member is gone", {}),
         fires("every member vanished after a while", leaders("1x10", "1x10", "1x10")),
-        fires("the members left see no leader", leaders("1x10 0x30", "1x10", "1x10")),
-        does_not_fire("one member of three is gone and one is cut off", leaders("1x40", "0x40", "1x10")),
+        fires("the remaining members see no leader", leaders("1x10 0x30", "1x10", "1x10")),
+        does_not_fire("one member of three is gone and one is partitioned", leaders("1x40", "0x40", "1x10")),
     ),
     "NovaCronConsensusCommitLatency": (
         fires(
@@ -349,35 +349,34 @@ CASES = {
         fires(
             "a leader every five minutes", {LEADER_CHANGES: "0x4 1x4 2x4 3x4 4x4 5x4 6x4 7x4 8x4"}, minute=44
         ),
-        does_not_fire("a roll-out moves the leader twice", {LEADER_CHANGES: "0x10 1x10 2x20"}, minute=40),
+        does_not_fire("a rollout moves the leader twice", {LEADER_CHANGES: "0x10 1x10 2x20"}, minute=40),
     ),
     "NovaCronConsensusStoreFilling": (
         fires("nine tenths are in use", etcd_database(90, 100)),
         does_not_fire("it is defragmented within minutes", etcd_database("90x10 30x30", 100)),
     ),
     "NovaCronApiTokenExpiry": (
-        fires(
-            "one token ends in 13 days, another one in 80, and both pods tell it",
-            token_expiries(ann=13, ci=80),
-        ),
-        fires("a token has ended, and its line is still there", token_expiries(ann=0)),
-        does_not_fire("tokens that last", token_expiries(ann=15)),
+        fires("one token expires in 13 days and another in 80, on both pods", token_expiries(ann=13, ci=80)),
+        fires("an expired token is still configured", token_expiries(ann=0)),
+        does_not_fire("no token expires soon", token_expiries(ann=15)),
     ),
     "NovaCronCopiesFail": (
         fires(
-            "the server that does the orders has tried two in vain for an hour",
+            "two replication jobs have been failing for an hour",
             {FAILING % "a": "2x60", FAILING % "b": "0x60"},
             minute=40,
         ),
-        does_not_fire("a region was away for ten minutes", {FAILING % "a": "0x5 1x10 0x60"}, minute=40),
+        does_not_fire("a region was down for ten minutes", {FAILING % "a": "0x5 1x10 0x60"}, minute=40),
     ),
     "NovaCronVmCopyLate": (
         fires(
-            "one of two machines has had no copy for long",
+            "one of two VMs has long missed its RPO",
             {replication_due("web-1"): "60x30", replication_due("db"): "86400x30"},
             minute=20,
         ),
-        does_not_fire("a copy comes a minute late", {replication_due("web-1"): "600x11 7200x30"}, minute=20),
+        does_not_fire(
+            "a recovery point is a minute late", {replication_due("web-1"): "600x11 7200x30"}, minute=20
+        ),
     ),
     "NovaCronVmCopyDamaged": (
         fires(
@@ -404,21 +403,25 @@ CASES = {
         ),
     ),
     "NovaCronVmDrillLate": (
-        fires("the last one held too long ago, or not at all", {VM_DRILL_DUE: "600x30"}, minute=20),
-        does_not_fire("the next one holds in time", {VM_DRILL_DUE: "600x9 86400x30"}, minute=20),
-        does_not_fire("nobody wants any", {}, minute=20),
+        fires("no drill has passed recently", {VM_DRILL_DUE: "600x30"}, minute=20),
+        does_not_fire("the next drill passes in time", {VM_DRILL_DUE: "600x9 86400x30"}, minute=20),
+        does_not_fire("drills are not configured", {}, minute=20),
     ),
     "NovaCronVmCopyMissing": (
         does_not_fire(
-            "the first copy comes after some hours",
+            "the initial sync takes some hours",
             {f'novacron_dwcp_vm_copies{{{DWCP}, vm="web-1"}}': "0x600 1x1200"},
             minute=1500,
         ),
-        fires("it never comes", {f'novacron_dwcp_vm_copies{{{DWCP}, vm="web-1"}}': "0x1800"}, minute=1500),
+        fires(
+            "the initial sync never completes",
+            {f'novacron_dwcp_vm_copies{{{DWCP}, vm="web-1"}}': "0x1800"},
+            minute=1500,
+        ),
     ),
     "NovaCronConsensusCertificateExpiry": (
-        fires("one of three certificates ends in 13 days", certificates(80, 13, 80)),
-        fires("a certificate has ended", certificates(0)),
+        fires("one of three certificates expires in 13 days", certificates(80, 13, 80)),
+        fires("a certificate has expired", certificates(0)),
         does_not_fire("certificates that are renewed in time", certificates(29, 30, 31)),
     ),
     "NovaCronDwcpCertificateExpiry": (
@@ -450,34 +453,34 @@ CASES = {
     "NovaCronMemoryHigh": (
         fires("95 % of the limit", memory(95, 100)),
         does_not_fire("half of the limit", memory(50, 100)),
-        does_not_fire("95 % of the limit, mostly files that the kernel may drop", memory(95, 100, cache=60)),
-        fires("95 % of the limit, hardly any files among it", memory(95, 100, cache=1)),
+        does_not_fire("95 % of the limit, mostly reclaimable file cache", memory(95, 100, cache=60)),
+        fires("95 % of the limit, with hardly any file cache", memory(95, 100, cache=1)),
     ),
     "NovaCronOutOfMemory": (
-        fires("etcd was ended beside its agent", {MEMORY_KILLS: "0x10 1x30"}),
-        does_not_fire("nothing was ended", {MEMORY_KILLS: "0x40"}),
+        fires("etcd was killed but its agent was not", {MEMORY_KILLS: "0x10 1x30"}),
+        does_not_fire("nothing was killed", {MEMORY_KILLS: "0x40"}),
         fires(
-            "the whole container was ended",
+            "the whole container was killed",
             {RESTARTS: "0x10 1x30", f'{LAST_TERMINATION}reason="OOMKilled"}}': "_x10 1x30"},
         ),
         does_not_fire(
-            "it was ended for another reason",
+            "it exited for another reason",
             {RESTARTS: "0x10 1x30", f'{LAST_TERMINATION}reason="Error"}}': "_x10 1x30"},
         ),
         does_not_fire(
-            "it was ended long ago",
+            "it was killed long ago",
             {RESTARTS: "3x200", f'{LAST_TERMINATION}reason="OOMKilled"}}': "1x200"},
             minute=120,
         ),
     ),
     "NovaCronNodeLost": (
-        fires("one node of two is silent", nodes("1x40", "1x10 0x30")),
+        fires("one node of two is not ready", nodes("1x40", "1x10 0x30")),
         does_not_fire("a node restarted", nodes("1x40", "1x10 0x3 1x30")),
     ),
     "NovaCronConsensusSnapshotLate": (
         fires("one member of two has taken none for hours", snapshots("0+60x400", "0x400"), minute=300),
         fires("one member of two never took one", snapshots("0+60x400", None), minute=300),
-        does_not_fire("each takes them", snapshots("0+60x400", "0+60x400"), minute=300),
+        does_not_fire("every member takes snapshots", snapshots("0+60x400", "0+60x400"), minute=300),
     ),
     "NovaCronCpuHigh": (
         fires("95 % of one core", cpu(57, 1)),
@@ -522,23 +525,21 @@ CASES = {
     ),
     "NovaCronVolumeSpace": (
         fires("a tenth is left", volume(10, 100)),
-        fires(
-            "a tenth is left to a member and to the store", volume(10, 100) | volume(10, 100, STORE), firing=2
-        ),
+        fires("a tenth is left on two volumes", volume(10, 100) | volume(10, 100, STORE), firing=2),
         does_not_fire("half is left", volume(50, 100)),
     ),
     "NovaCronBackupFailed": (
         fires(
-            "one failed in part a while ago, and another schedule's succeeded since",
+            "one partially failed, and only another schedule has succeeded since",
             failed_backups("hourly", "0x10 1x200", "60x200") | failed_backups("daily", "0x200", "6000x200"),
             minute=100,
         ),
-        fires("the first one of all failed", failed_backups("daily", "0x10 1x30", "_x40")),
+        fires("the very first backup failed", failed_backups("daily", "0x10 1x30", "_x40")),
         does_not_fire(
             "the next one succeeded", failed_backups("hourly", "0x10 1x200", "60x70 4200x130"), minute=100
         ),
-        does_not_fire("somebody else's failed", failed_backups("theirs", "0x10 1x30", "60x40")),
-        does_not_fire("Velero was started anew", failed_backups("hourly", "3x10 0x30", "60x40")),
+        does_not_fire("a foreign schedule failed", failed_backups("theirs", "0x10 1x30", "60x40")),
+        does_not_fire("Velero restarted", failed_backups("hourly", "3x10 0x30", "60x40")),
         does_not_fire(
             "its schedule was removed since",
             by_schedule("successful_timestamp", daily="0x200")
@@ -563,15 +564,15 @@ CASES = {
         fires("the daily ones have never succeeded", last_backups(hourly=NOW, daily="_x2400"), minute=1900),
         does_not_fire("the daily one is a day old", last_backups(hourly=NOW, daily="0x1500"), minute=1500),
         does_not_fire(
-            "Velero still tells of a schedule that was removed",
+            "Velero still exports a schedule that was removed",
             last_backups(hourly=NOW) | by_schedule("successful_timestamp", far="0x2400"),
             minute=2160,
         ),
     ),
     "NovaCronBackupUploadFailed": (
         fires("one upload was cancelled", uploads("0x40", "0x20 1x20")),
-        fires("an agent cancelled one as it started, before it was asked", uploads("0x40", "_x20 1x20")),
-        does_not_fire("those that failed did so long ago", uploads("3x200", "0x200"), minute=150),
+        fires("an agent cancelled one at startup, before its first scrape", uploads("0x40", "_x20 1x20")),
+        does_not_fire("the failures were long ago", uploads("3x200", "0x200"), minute=150),
     ),
     "NovaCronBackupWithoutConsensus": (
         fires("its pod can't start", {SNAPSHOT_PODS: "0x40"}),
@@ -589,13 +590,13 @@ CASES = {
             minute=70,
         ),
         fires(
-            "they were asked for five weeks ago, and there was none",
+            "drills were enabled five weeks ago, and none has run",
             {DRILLS_SINCE: FIVE_WEEKS_AGO},
             minute=70,
         ),
         fires("their CronJob is gone", {}, minute=70),
         does_not_fire(
-            "they were asked for long ago, and the last one was this month",
+            "drills were enabled long ago, and one ran this month",
             {DRILL_STARTED: "0x100", DRILLS_SINCE: FIVE_WEEKS_AGO},
             minute=70,
         ),
@@ -689,9 +690,9 @@ def test_rule_tester_fails_on_an_unexpected_result(program: Path, rules: Path, t
 @pytest.mark.parametrize("alert", [alert.name for alert in ALERTS])
 def test_every_alert_has_a_firing_and_a_non_firing_case(alert: str) -> None:
     outcomes = {bool(case.firing) for case in CASES.get(alert, ())}
-    for should_fire, example in ((True, "fires"), (False, "rests")):
+    for should_fire, example in ((True, "fires"), (False, "does_not_fire")):
         assert should_fire in outcomes, (
-            f'nothing says when {alert} {example}: add {example}("what happens", {{"series": "values"}}) '
+            f'{alert} lacks a case: add {example}("what happens", {{"series": "values"}}) '
             f'below "{alert}" to CASES in tests/alert_rules_test.py'
         )
 
@@ -701,7 +702,7 @@ def test_every_metric_in_an_alert_has_an_exporter() -> None:
         alert.name: names for alert in ALERTS if (names := metric_names(alert.expression) - KNOWN_SERIES)
     }
     assert not unknown, (
-        f"nobody tells these metrics: {unknown}. Correct the name, or add it to its exporter in "
+        f"no exporter provides these metrics: {unknown}. Correct the name, or add it to its exporter in "
         "charts_py/contract/processes/exporters.py"
     )
 

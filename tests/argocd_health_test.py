@@ -48,7 +48,7 @@ def region(observed: int | None = 2, **conditions: str) -> dict[str, str]:
             ("Progressing", "Progressing is True"),
         ),
     ],
-    ids=["ready", "broken, though something moves", "on its way"],
+    ids=["ready", "degraded while progressing", "progressing"],
 )
 def test_region_health_follows_the_operator_conditions(conditions, expected):
     result = region(**conditions)
@@ -88,7 +88,7 @@ def test_out_of_sync_application_is_degraded_only_after_its_sync_has_failed(
 
 
 @pytest.mark.parametrize("zone", ["UTC", "Asia/Kolkata", "America/Lima"])
-@pytest.mark.parametrize("slow", [{"own": "Progressing"}, {"phase": "Running"}])
+@pytest.mark.parametrize("slow", [{"app_health": "Progressing"}, {"phase": "Running"}])
 def test_application_that_progresses_too_long_is_degraded_in_any_time_zone(monkeypatch, slow, zone):
     monkeypatch.setenv("TZ", zone)
     assert application(**slow, since=argocd_rollout.REGION_WAIT_SECONDS - 30) == "Progressing"

@@ -156,7 +156,7 @@ def wait_until_serving(process: subprocess.Popen[str]) -> list[str]:
         events.append(json.loads(line)["event"] if line.startswith("{") else line)
         if events[-1] == "serving":
             return events
-    raise AssertionError(f"ended after {events}")
+    raise AssertionError(f"exited after {events}")
 
 
 @pytest.mark.slow

@@ -159,7 +159,7 @@ def _kubectl_permissions(args: list[str], namespace: str) -> Iterator[Permission
         case ["config", *_]:
             pass
         case _:
-            raise KeyError(f"kubectl {' '.join(args)}: say in {__file__} what it needs")
+            raise KeyError(f"kubectl {' '.join(args)}: add its permissions to {__file__}")
 
 
 def _velero_permissions(args: list[str], _: str) -> Iterator[Permission]:

@@ -252,7 +252,7 @@ def test_policy_probe_is_inconclusive_if_its_namespace_already_exists(
     code, check = run_policy_probe(kubeconfig)
     assert (code, check["known"]) == (0, False)
     assert f"kubectl delete namespace {NAMESPACE}" in check["advice"]
-    assert cluster.objects, "it belongs to another trial"
+    assert cluster.objects, "the namespace belongs to another probe"
 
 
 def test_policy_probe_stops_early_if_its_image_cannot_be_pulled(

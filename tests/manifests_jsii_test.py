@@ -28,6 +28,6 @@ def test_compiling_the_source_reproduces_the_committed_archive(tmp_path: Path) -
     output = tmp_path / "built.tgz"
     result = run_program(sys.executable, "tools/manifests_jsii.py", output)
     if result.returncode and any(code in result.stderr for code in BUILDER["NO_REGISTRY"]):
-        pytest.skip("npm's registry cannot be reached: compiling was not tried, the source was compared")
+        pytest.skip("the npm registry is unreachable, so the source was compared but not compiled")
     assert result.returncode == 0, result.stdout + result.stderr
     assert contents(output) == contents(BUILDER["ARCHIVE"])

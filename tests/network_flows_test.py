@@ -51,7 +51,7 @@ class RequestRecorder:
         self.port = 0
 
     @asynccontextmanager
-    async def listening(self, host: str = HOST, number: int = 0) -> AsyncIterator["Heard"]:
+    async def listening(self, host: str = HOST, number: int = 0) -> AsyncIterator["RequestRecorder"]:
         async def handle(request: web.Request) -> web.Response:
             self.requests.add((request.method, request.path))
             return (
@@ -167,7 +167,7 @@ def test_api_requests_to_the_replica_store_match_the_contract() -> None:
 
 
 async def no_certificate() -> ssl.SSLContext:
-    raise AssertionError("nobody has asked for one")
+    raise AssertionError("no request should need a certificate")
 
 
 def test_operator_requests_to_consensus_match_the_contract() -> None:

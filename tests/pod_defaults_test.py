@@ -55,7 +55,7 @@ def test_every_image_comes_from_the_fleet_registry(region):
                 assert image.startswith("registry.internal/x/")
                 assert image.count("/") == 2 or not flat
             if workload["kind"] == "Pooler":
-                assert images_in(workload), "CloudNativePG would take a public one"
+                assert images_in(workload), "CloudNativePG would default to a public image"
 
 
 @pytest.mark.parametrize("region", REGIONS, ids=lambda region: region.path)

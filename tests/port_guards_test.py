@@ -123,7 +123,7 @@ def check_health_only(endpoint: Endpoint) -> None:
     for path in (live, ready):
         status, body = endpoint.get(path)
         assert status in (200, 503)
-        assert len(body) < 200, "that is more than whether it lives"
+        assert len(body) < 200, "the response reveals more than health"
     assert endpoint.get("/")[0] == endpoint.get(http_paths.METRICS)[0] == 404
 
 
@@ -164,7 +164,7 @@ def check_region_certificate(endpoint: Endpoint) -> None:
     for other in ("region", "stranger"):
         code, stderr = endpoint.send_file(other)
         assert code != 0
-        assert "the peer" in stderr, "it is the agent that refuses"
+        assert "the peer" in stderr, "the refusal must come from the agent"
         assert "certificate" in stderr
 
 
@@ -184,7 +184,7 @@ def check_for(app: str, port: Port) -> Callable[[Endpoint], None]:
     requirement = (
         f"{guard.authentication}: {guard.exposes}" if guard.authentication == "none" else guard.authentication
     )
-    assert requirement in CHECKS, f"{app} {port.number}: write what proves that it asks for {requirement!r}"
+    assert requirement in CHECKS, f"{app} {port.number}: add a check for the requirement {requirement!r}"
     return CHECKS[requirement]
 
 
@@ -238,7 +238,7 @@ def running_programs(root: Path) -> Iterator[Mapping[tuple[str, Port], Endpoint]
             }
         for host, number in addresses.values():
             wait_until(
-                f"somebody listens on {host}:{number}",
+                f"a process listens on {host}:{number}",
                 lambda host=host, number=number: is_listening(number, host),
                 seconds=TIMEOUT_SECONDS,
             )

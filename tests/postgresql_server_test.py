@@ -28,7 +28,7 @@ def program() -> Program:
     """Runs one of PostgreSQL's programs. Its server refuses to be root."""
     bin_dirs = sorted(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: int(path.parent.name))
     if not bin_dirs:
-        pytest.skip("this machine has no PostgreSQL: apt-get install postgresql")
+        pytest.skip("PostgreSQL is not installed: apt-get install postgresql")
     user = pwd.getpwnam("postgres").pw_uid if os.getuid() == 0 else None
 
     def run(name: str, *arguments: str) -> str:

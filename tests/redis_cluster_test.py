@@ -32,7 +32,7 @@ cluster-enabled yes
 cluster-node-timeout 5000
 cluster-require-full-coverage no
 cluster-migration-barrier 1
-cluster-config-file {folder}/nodes.conf
+cluster-config-file {directory}/nodes.conf
 cluster-announce-ip {host}
 tls-cert-file {tls}/tls.crt
 tls-key-file {tls}/tls.key
@@ -42,7 +42,7 @@ tls-replication yes
 tls-cluster yes
 port 0
 tls-port {port}
-dir {folder}
+dir {directory}
 include {tls}/redis-additional.conf
 """
 """What the operator's image writes for such a server, with addresses and folders of this machine."""
@@ -102,7 +102,7 @@ def renew(tls: Path, ca: certificate_issuer.KeyPair) -> None:
 
 
 def eventually(condition: Callable[[], bool]) -> None:
-    wait_until("it holds", condition, seconds=60)
+    wait_until("the condition holds", condition, seconds=60)
 
 
 @pytest.mark.long(seconds=25)

@@ -77,12 +77,12 @@ def problems(page: str) -> Iterator[str]:
     }
     for command in commands:
         if unknown := set(triage_command.variables(command.text)) - known:
-            yield f"`{command.text}`: nobody has set {', '.join(sorted(unknown))}"
+            yield f"`{command.text}`: the page does not set {', '.join(sorted(unknown))}"
         if command.argv[1:2] != ("config",) and command.context != "$CLUSTER":
-            yield f"`{command.text}` doesn't say in which cluster: --context $CLUSTER"
+            yield f"`{command.text}` does not name its cluster: add --context $CLUSTER"
         missing = [permission for permission in command.permissions() if not operators_may(permission)]
         if missing and "breakGlass" not in text_read_before(page, command.offset):
-            yield f"`{command.text}` needs {missing[0]}, which operators lack: say that it takes breakGlass"
+            yield f"`{command.text}` needs {missing[0]}, which operators lack: mention breakGlass"
 
 
 @pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert.name)

@@ -21,16 +21,16 @@ PAGES: Final = (
 )
 
 NEEDS: Final = {
-    "pip install": "packages from elsewhere: tests/packaging/",
+    "pip install": "a package index: tests/packaging/",
     "kubectl port-forward": "a cluster",
     "kubectl scale": "a cluster",
     "kubectl patch": "a cluster",
-    "--from-file=tokens": "a cluster, but for what is below",
-    "consensus recover": "a group that has lost its majority: dwcp_runtime/consensus/agent_recovery_test.py",
+    "--from-file=tokens": "a cluster; a test below runs it without one",
+    "consensus recover": "a cluster that has lost its quorum: dwcp_runtime/consensus/agent_recovery_test.py",
     "dwcp receive /srv/copies": "certificates of two hosts",
-    "dwcp protect": "a machine that runs: tests/vm/",
+    "dwcp protect": "a running VM: tests/vm/",
     "dwcp join": "a cluster and a hypervisor host: tests/dwcp/join_test.py",
-    "apt-get install": "a machine that runs",
+    "apt-get install": "a running VM",
     "virsh": "libvirt: tests/vm/",
 }
 """By the words of an example, what it can't be followed without here."""

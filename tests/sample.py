@@ -29,19 +29,17 @@ def seed() -> int:
 
 def describe(budget_seconds: float) -> str:
     """What a reader needs to have the same sample."""
-    return (
-        f"a sample that takes about {budget_seconds:.0f} s, drawn by a seed: {SEED}={seed()} draws the same"
-    )
+    return f"a random sample of about {budget_seconds:.0f} s; reproduce it with {SEED}={seed()}"
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(
         prog="python -m tests.sample",
-        description="Draw some of these parts by the variable SEED, as many as fit into the time.",
+        description="Print a random subset of the suites that fits in the time budget. $SEED selects it.",
         epilog="example: SEED=7 python -m tests.sample 600 regions=300 argo=500 operator=250",
     )
-    parser.add_argument("within", type=float, metavar="SECONDS", help="what they may take together")
-    parser.add_argument("parts", nargs="+", metavar="NAME=SECONDS", help="a part, and what it takes")
+    parser.add_argument("within", type=float, metavar="SECONDS", help="total time budget")
+    parser.add_argument("parts", nargs="+", metavar="NAME=SECONDS", help="a suite and its duration")
     options = parser.parse_args(arguments)
     seconds = {name: float(each) for name, _, each in (part.partition("=") for part in options.parts)}
     print(*draw(seconds, options.within, seed()), sep="\n")

@@ -30,7 +30,7 @@ def test_production_enables_exactly_the_documented_components():
     }
     directories = (ROOT / "generated/production").glob("*/*/*")
     present = {f"{directory.parent.name}/{directory.name}" for directory in directories if directory.is_dir()}
-    assert present - listed == set(), "say in resources/parts.py what these components are"
+    assert present - listed == set(), "say in resources/region_layers.py what these components are"
     assert listed - present == set(), "turn these on in fleet/production.yaml"
 
 
@@ -75,5 +75,5 @@ def files_under(trees, environment, path_prefix):
 def test_pasted_snippet_enables_its_system(trees, number, row):
     system, lines, path_prefix = row
     generated = files_under(trees, f"row-{number}", path_prefix)
-    assert generated, f"{lines} makes nothing in {path_prefix}"
-    assert generated != files_under(trees, "plain", path_prefix), f"{lines} doesn't bring {system}"
+    assert generated, f"{lines} generates nothing in {path_prefix}"
+    assert generated != files_under(trees, "plain", path_prefix), f"{lines} does not enable {system}"

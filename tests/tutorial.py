@@ -32,8 +32,8 @@ NEEDS: Final = {
     "read -rs TOKEN": "a cluster",
     "novacron-monitoring.yaml": "a cluster",
     "cronjob/novacron-drill": "a bucket",
-    "novacron host": "a host with machines",
-    "pip install --upgrade": "what is published",
+    "novacron host": "a host with VMs",
+    "pip install --upgrade": "a published release",
     "{.spec.version}": "a cluster",
     "kubectl delete applicationset": "a cluster",
 }
@@ -104,7 +104,7 @@ class TutorialUser:
 
     @staticmethod
     def check_output(block: Block, output: str) -> str:
-        assert block.matches_output(output), f"{block.text}\nlacks of\n{block.shown}:\n{output}"
+        assert block.matches_output(output), f"{block.text}\nshould print\n{block.shown}but printed\n{output}"
         return output
 
     def release(self, version: str, digest: Callable[[str], str]) -> str:

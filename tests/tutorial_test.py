@@ -25,7 +25,7 @@ def test_tutorial_works_as_written(tmp_path):
     for block in blocks():
         if "--upgrade" in block.text:
             # What the page leaves to those who have pushed before.
-            user.synth_and_push("Protect a machine")
+            user.synth_and_push("Protect a VM")
         if block.language == "yaml":
             user.write(block)
         elif "novacron images" in block.text:

@@ -73,7 +73,7 @@ need permission to create that namespace, and the nodes must be able to pull the
 _COSTS: Final = """## Resource requirements and cost
 
 NovaCron is free software. You pay for the resources that its pods request, and for your provider's egress
-traffic between regions. The minimal region that `novacron init` creates requests {room}.
+traffic between regions. The minimal region that `novacron init` creates requests {requests}.
 The [cost dashboard](../guides/monitoring.md#estimate-the-monthly-cost) estimates the monthly cost.
 """
 
@@ -143,7 +143,7 @@ def page(schemas: Path) -> str:
     add_ons = table(("Component", "Version", "Required by", "Provided by", "Configuration", "Impact"), rows)
     objects = table(("Object", "Provided by", "Pod labels"), _required_object_rows())
     return (
-        f"{_HEAD}\n{_COSTS.format(room=_minimal_region_requests())}\n## Firewall ports\n\n{table(_PORTS[0], _PORTS[1:])}\n"
+        f"{_HEAD}\n{_COSTS.format(requests=_minimal_region_requests())}\n## Firewall ports\n\n{table(_PORTS[0], _PORTS[1:])}\n"
         f"NovaCron's NetworkPolicies allow the [traffic inside the cluster]({_PORT_TABLE}).\n\n"
         "## Required components\n\n"
         "A region needs a component only if its fleet file has the setting under *Required by*. Argo CD can "

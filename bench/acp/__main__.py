@@ -105,19 +105,23 @@ _NOTES: Final = f"""\
 
 benchmark = Benchmark(__file__, __doc__, runs=2)
 benchmark.add_filter("--part", "this part", choices=PARTS)
-benchmark.add_filter("--size", "groups of so many members", type=int, choices=CONSENSUS_SIZES)
-benchmark.add_filter("--rtt", "this line, 0: loopback", type=float, metavar="MS")
-benchmark.add_filter("--clients", "so many clients", type=positive_int, metavar="N")
-benchmark.add_option("--seconds", type=float, default=1.2, metavar="S", help="of a run (default: 1.2)")
+benchmark.add_filter("--size", "clusters with this many members", type=int, choices=CONSENSUS_SIZES)
+benchmark.add_filter("--rtt", "this round-trip time; 0 is loopback", type=float, metavar="MS")
+benchmark.add_filter("--clients", "this number of clients", type=positive_int, metavar="N")
+benchmark.add_option(
+    "--seconds", type=float, default=1.2, metavar="S", help="duration of a run (default: 1.2)"
+)
 benchmark.add_option(
     "--watch",
     type=float,
     default=timing.WATCH_SECONDS,
     metavar="S",
-    help="wait so long for elections (default: 600)",
+    help="how long to watch for spurious elections (default: 600)",
 )
-benchmark.add_option("--kills", type=positive_int, default=5, metavar="N", help="of a leader (default: 5)")
-benchmark.add_option("--wan", metavar="TOOL", help="stands in for netem where the kernel has none")
+benchmark.add_option(
+    "--kills", type=positive_int, default=5, metavar="N", help="number of leader kills (default: 5)"
+)
+benchmark.add_option("--wan", metavar="TOOL", help="WAN emulator to use if the kernel has no netem")
 
 if __name__ == "__main__":
     sys.exit(benchmark.main(_measure))

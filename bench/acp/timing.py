@@ -216,7 +216,7 @@ def _section(result: TimingResult | None, problems: Sequence[str]) -> Section:
 
 async def _watch(cluster: Cluster, seconds: float) -> TimingResult:
     started_at = time.monotonic()
-    message = "the group did not settle on timings for the line"
+    message = "the cluster did not settle on timings for the link"
     settled = await _wait_until_stable(
         cluster, message, stable_s=STABLE_SECONDS, limit_s=SETTLE_TIMEOUT_SECONDS
     )
@@ -235,12 +235,12 @@ async def _watch(cluster: Cluster, seconds: float) -> TimingResult:
 
 async def _failover(cluster: Cluster) -> float:
     """Of a leader that is where two members are, as the agents place it in the end."""
-    leader = (await _wait_until_stable(cluster, "the group was not whole again")).leader
+    leader = (await _wait_until_stable(cluster, "the cluster did not become healthy again")).leader
     if leader == REMOTE_MEMBER:
         target_id = (await cluster.etcd.client_for(cluster.address(0)).status()).member_id
         await cluster.etcd.client_for(cluster.address(REMOTE_MEMBER)).move_leader(target_id)
         leader = (
-            await _wait_until_stable(cluster, "the leader was not where two members are", near=True)
+            await _wait_until_stable(cluster, "the leader did not move to the near end", near=True)
         ).leader
     async with _background_puts(cluster, FAILOVER_PUT_INTERVAL_SECONDS) as acknowledged:
         await asyncio.sleep(_WARM_UP_SECONDS)
@@ -281,7 +281,7 @@ async def _wait_until_stable(
             elif time.monotonic() - since >= stable_s:
                 return state
             await asyncio.sleep(1)
-    raise MeasureError(f"{message} within {limit_s:g} s; last seen: {last or 'not whole'}")
+    raise MeasureError(f"{message} within {limit_s:g} s; last seen: {last or 'not healthy'}")
 
 
 @asynccontextmanager

@@ -51,7 +51,7 @@ LEADER = replace(OTHER, name="c-0", role=Role.LEADER, quorum=Quorum(size=2, vote
         ([replace(LEADER, quorum=Quorum(size=2, voters=3, healthy=2, held=True)), OTHER, OTHER], None),
         ([OTHER, OTHER, OTHER], None),
     ],
-    ids=["whole", "silent", "behind", "away", "leaderless"],
+    ids=["healthy", "no-response", "stale-term", "member-down", "leaderless"],
 )
 def test_cluster_is_healthy_when_all_members_report_the_same_leader_and_term(statuses, expected):
     assert healthy_state(statuses) == expected

@@ -76,6 +76,8 @@ def _start_servers(supervisor: Supervisor) -> str:
 
 if __name__ == "__main__":
     benchmark = Benchmark(__file__, __doc__, runs=9)
-    benchmark.add_filter("--clients", "so many", type=positive_int, metavar="N")
-    benchmark.add_option("--seconds", type=float, default=1.0, metavar="S", help="of a run (default: 1)")
+    benchmark.add_filter("--clients", "this number of clients", type=positive_int, metavar="N")
+    benchmark.add_option(
+        "--seconds", type=float, default=1.0, metavar="S", help="duration of a run (default: 1)"
+    )
     sys.exit(benchmark.main(_measure))

@@ -137,21 +137,29 @@ def _open_workspace(options: argparse.Namespace, wan: str) -> Iterator[tuple[Wor
 
 
 benchmark = Benchmark(__file__, __doc__, runs=1)
-benchmark.add_option("--quick", action="store_true", help="two lines, small files: to try the benchmark")
+benchmark.add_option("--quick", action="store_true", help="smoke test with two links and small files")
 benchmark.add_filter("--part", "this part", choices=PARTS)
 benchmark.add_filter(
-    "--profile", "this line: Mbit/s, ms, probability", type=wan_link.parse_profile, metavar="RATE:RTT:LOSS"
+    "--profile",
+    "this link: Mbit/s, ms, loss probability",
+    type=wan_link.parse_profile,
+    metavar="RATE:RTT:LOSS",
 )
 benchmark.add_option(
-    "--seconds", type=float, metavar="S", help="that a file takes at a line's rate (7, quick: 3)"
+    "--seconds",
+    type=float,
+    metavar="S",
+    help="transfer time of a file at link rate (default: 7, with --quick: 3)",
 )
 benchmark.add_option(
-    "--minutes", type=float, default=35.0, metavar="M", help="time for all of it (default: 35)"
+    "--minutes", type=float, default=35.0, metavar="M", help="total time budget (default: 35)"
 )
-benchmark.add_option("--wan", metavar="TOOL", help="stands in for netem where the kernel has none")
-benchmark.add_option("--folder", type=Path, help="where files lie (default: in memory, large ones on disk)")
-benchmark.add_option("--install", action="store_true", help="install missing tools by apt-get, as root")
-benchmark.add_option("--install-only", action="store_true", help="say what is missing, and no more")
+benchmark.add_option("--wan", metavar="TOOL", help="WAN emulator to use if the kernel has no netem")
+benchmark.add_option(
+    "--folder", type=Path, help="directory for the files (default: tmpfs, large files on disk)"
+)
+benchmark.add_option("--install", action="store_true", help="install missing tools with apt-get; needs root")
+benchmark.add_option("--install-only", action="store_true", help="check for missing tools and exit")
 
 if __name__ == "__main__":
     sys.exit(benchmark.main(_measure))

@@ -16,7 +16,7 @@ debootstrap --variant=minbase --include=ca-certificates,curl,git,ifupdown,linux-
 openssh-server,python3,systemd-sysv,vim bookworm tree-1
 chroot tree-1 apt-get clean
 cp -a tree-1 tree-2
-# No service of the packages may start in the tree.
+# Prevent the packages from starting services in the chroot.
 printf '#!/bin/sh\\nexit 101\\n' > tree-2/usr/sbin/policy-rc.d
 chmod 755 tree-2/usr/sbin/policy-rc.d
 chroot tree-2 apt-get install -q -y --no-install-recommends nginx-light nodejs postgresql-15 redis-server
@@ -31,11 +31,11 @@ cp -a /usr/share/doc tree-2/doc"""
 
 _IMAGES_SCRIPT: Final = """
 mke2fs -q -F -t ext4 -L root -d tree-1 v1.img {size}M
-# A second of its own for the second: file systems of two builds never have the same times.
+# Wait a second, because the file systems of two real builds never have the same timestamps.
 sleep 1
 mke2fs -q -F -t ext4 -L root -d tree-2 v2-rebuilt.img {size}M
 cp v1.img v2-lived.img
-# What both have alike stays where it is.
+# Unchanged files keep their blocks.
 mkdir disk
 unshare --mount sh -ec 'mount -o loop v2-lived.img disk; rsync -a --delete tree-2/ disk/; umount disk'
 rm -r disk"""

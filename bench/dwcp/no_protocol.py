@@ -92,7 +92,7 @@ def _receive_exactly(connection: socket.socket, view: memoryview) -> None:
     while received < len(view):
         count = connection.recv_into(view[received:])
         if not count:
-            raise ConnectionError("the other end has gone")
+            raise ConnectionError("the peer closed the connection")
         received += count
 
 

@@ -148,7 +148,7 @@ def measure_link(workspace: Workspace, profile: LinkProfile, *, others: bool) ->
 
 
 def _emulator_limit(workspace: Workspace) -> list[Flow]:
-    progress("the emulator itself")
+    progress("throughput limit of the emulator")
     with wan_link.open_link(UNLIMITED, workspace.wan) as link:
         flows = FlowSearch(link, workspace.directory, size=2 << 30, limit_s=30.0)
         for streams in iperf3.REQUIRED_COUNTS:

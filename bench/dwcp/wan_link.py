@@ -67,7 +67,7 @@ def parse_profile(text: str) -> LinkProfile:
         rate, rtt, loss = map(float, text.split(":"))
     except ValueError:
         raise ArgumentTypeError(
-            f"{text!r} is no profile: write RATE:RTT:LOSS, such as 1000:50:1e-3"
+            f"{text!r} is not a valid profile: use RATE:RTT:LOSS, such as 1000:50:1e-3"
         ) from None
     if not (0 < rate <= 1e5 and 0 < rtt <= 1e4 and 0 <= loss < 1):
         raise ArgumentTypeError(
@@ -97,7 +97,7 @@ for end in {a}/dwcp-a {b}/dwcp-b; do
     ip -n ${{end%/*}} link set lo up
     ip -n ${{end%/*}} link set ${{end#*/}} up
     tc -n ${{end%/*}} qdisc add dev ${{end#*/}} root netem $netem
-    # Least, first and most bytes: room for 10 Gbit/s at 200 ms.
+    # Minimum, default and maximum bytes: enough for 10 Gbit/s at 200 ms.
     ip netns exec ${{end%/*}} sysctl -qw net.ipv4.tcp_{{r,w}}mem='4096 131072 268435456'
 done"""
 

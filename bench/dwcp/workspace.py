@@ -170,7 +170,7 @@ class Workspace:
         summary = (
             outcome
             if isinstance(outcome, str)
-            else f"{outcome.wall_s:.2f} s{' and more' * outcome.timed_out}"
+            else f"{outcome.wall_s:.2f} s{' (timeout)' * outcome.timed_out}"
         )
         progress(f"  {tool.name}: {summary}")
         return outcome

@@ -52,7 +52,7 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
             progress(f"{regions} regions")
             results.append(asyncio.run(ScaleBenchmark(supervisor, hub, regions, options.edits).run()))
             yield render(results, [], run_info.describe(tool_versions))
-        progress("beside Argo CD")
+        progress("comparing with Argo CD")
         try:
             comparison = asyncio.run(
                 compare_with_argocd(supervisor, toolchain, hub, min(options.edits, MAX_COMPARISON_EDITS))
@@ -172,8 +172,12 @@ def _is_ready(cluster: dict[str, Any]) -> bool:
 
 if __name__ == "__main__":
     benchmark = Benchmark(__file__, __doc__)
-    benchmark.add_filter("--regions", "so many", type=positive_int, metavar="N")
+    benchmark.add_filter("--regions", "this number of regions", type=positive_int, metavar="N")
     benchmark.add_option(
-        "--edits", type=positive_int, default=100, metavar="N", help="of each (default: 100)"
+        "--edits",
+        type=positive_int,
+        default=100,
+        metavar="N",
+        help="edits for each number of regions (default: 100)",
     )
     sys.exit(benchmark.main(_measure))

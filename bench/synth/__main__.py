@@ -66,7 +66,7 @@ def _measure_fleet(
     synth()
     objects = read_tree(root)
     size = f"{len(all_objects(objects)):,} in {len(objects) - 1} regions"
-    progress(f"{size}: writing the input of the others")
+    progress(f"{size}: writing the input of the other tools")
     for tool in ALTERNATIVES:
         tool.write_input(objects, directory / tool.name)
 

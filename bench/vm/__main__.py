@@ -85,7 +85,7 @@ _HEADER: Final = "# Copies of machines\n\nMade by `make bench-vm`. Each part say
 
 benchmark = Benchmark(__file__, __doc__, runs=5)
 benchmark.add_filter("--part", "this part", choices=PARTS)
-benchmark.add_option("--wan", metavar="TOOL", help="stands in for netem where the kernel has none")
+benchmark.add_option("--wan", metavar="TOOL", help="WAN emulator to use if the kernel has no netem")
 
 if __name__ == "__main__":
     sys.exit(benchmark.main(_measure))

@@ -64,7 +64,7 @@ def measure_boot_time(supervisor: Supervisor, runs: int) -> Iterator[Section]:
     """By the region's commands, and by its raw disk."""
     thin, raw = {}, {}
     for number, gibibytes in enumerate(DOWNLOAD_TIMEOUT_SECONDS):
-        progress(f"a machine of {gibibytes} GiB")
+        progress(f"boot time of a VM with {gibibytes} GiB")
         with supervisor.scope():
             site = Site(supervisor=supervisor, guest=build_guest(), name=f"disk-{number}")
             region = site.start_region()
@@ -152,7 +152,7 @@ def measure_failback(supervisor: Supervisor) -> Iterator[Section]:
     """What a machine sends home that ran elsewhere for a while, beside its first copy."""
     results = {}
     for number, (load, kernel_args) in enumerate(LOADS.items()):
-        progress(f"the way home, {load}")
+        progress(f"failback, {load}")
         with supervisor.scope():
             site = Site(supervisor=supervisor, guest=build_guest(), name=f"home-{number}")
             region, (home, _) = site.start_region(), site.start_second_region()
@@ -192,7 +192,7 @@ def measure_site_failover(supervisor: Supervisor) -> Iterator[Section]:
     site = Site(supervisor=supervisor, guest=build_guest(), name="all")
     source, target = Datacenter(site, "home"), Datacenter(site, "there")
     region = target.region
-    progress(f"copies of {VM_COUNT} machines")
+    progress(f"replicating {VM_COUNT} VMs")
     vms = create_vms(source, site.name, VM_COUNT, has_plain=False)
     all_vms = replace(vms[0].site, name="--all", port=region.port)
     run_command(*all_vms.protect_command(vms[0].host, "--once"), environment={**os.environ, **CHECKOUT_ENV})
@@ -200,7 +200,7 @@ def measure_site_failover(supervisor: Supervisor) -> Iterator[Section]:
 
     times = []
     for method in (recover, _start_sequentially):
-        progress(f"from nothing to all up: {method.__name__}")
+        progress(f"site failover: {method.__name__}")
         host = target.new_host()
         for vm in vms:
             vm.site.install_kernel(host)

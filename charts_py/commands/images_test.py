@@ -20,7 +20,7 @@ def fleet(tmp_path, monkeypatch):
     (tmp_path / "release.txt").write_text(
         "3.1.0\n" + "".join(f"--digest={each}={DIGEST}\n" for each in IMAGES)
     )
-    write_program(tmp_path / "bin/skopeo", f'echo "$@" >>{tmp_path}/told; test ! -e {tmp_path}/broken')
+    write_program(tmp_path / "bin/skopeo", f'echo "$@" >>{tmp_path}/calls; test ! -e {tmp_path}/broken')
     monkeypatch.setenv("PATH", f"{tmp_path}/bin{os.pathsep}{os.environ['PATH']}")
     return repository
 
@@ -36,7 +36,7 @@ def publish(fleet, *args):
 
 def test_publish_pushes_images_and_pins_version_and_digests_in_fleet_file(fleet):
     assert publish(fleet) == 0
-    calls = (fleet.root / "told").read_text()
+    calls = (fleet.root / "calls").read_text()
     assert (
         f"oci-archive:{fleet.root}/api.tar docker://registry.example.com/team/novacron/api:3.1.0\n" in calls
     )
@@ -48,7 +48,7 @@ def test_publish_pushes_images_and_pins_version_and_digests_in_fleet_file(fleet)
 def test_publish_uses_flat_image_names_if_images_flat_is_set(fleet):
     fleet.change("fleet/production.yaml", "\ndefaults:", "\nimages: {flat: true}\ndefaults:")
     publish(fleet)
-    assert "docker://registry.example.com/team/novacron-api:3.1.0\n" in (fleet.root / "told").read_text()
+    assert "docker://registry.example.com/team/novacron-api:3.1.0\n" in (fleet.root / "calls").read_text()
 
 
 def test_failed_push_leaves_fleet_file_unchanged(fleet):

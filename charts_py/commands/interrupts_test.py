@@ -13,8 +13,8 @@ ROOT = Path(__file__).parents[2]
 HANGING_SCRIPT = """
 import os, signal, threading
 from charts_py.commands import interrupts
-interrupts._TIDY_UP_SECONDS = {patience}
-with interrupts.orderly():
+interrupts._CLEANUP_TIMEOUT_SECONDS = {timeout}
+with interrupts.graceful_shutdown():
     try:
         os.kill(os.getpid(), signal.SIGTERM)
     except KeyboardInterrupt:
@@ -26,7 +26,7 @@ with interrupts.orderly():
 def run_hanging_process(timeout: float, then: str) -> subprocess.CompletedProcess[str]:
     """A process that drops the exception of its first signal and waits forever."""
     return subprocess.run(
-        [sys.executable, "-c", HANGING_SCRIPT.format(patience=timeout, then=then)],
+        [sys.executable, "-c", HANGING_SCRIPT.format(timeout=timeout, then=then)],
         cwd=ROOT,
         capture_output=True,
         text=True,

@@ -84,7 +84,7 @@ def test_manifest_is_parsed_as_kubectl_parses_it(fleet: Path, written: str, expe
         "{name: banner, creationTimestamp: '2026-01-01T00:00:00Z', "
         "annotations: {kubectl.kubernetes.io/last-applied-configuration: '{}'}}",
     ],
-    ids=["of a Helm chart", "of a cluster", "applied before"],
+    ids=["rendered by Helm", "exported from a cluster", "previously applied"],
 )
 def test_server_set_and_empty_metadata_is_removed(fleet: Path, metadata: str) -> None:
     (fleet / "manifests/lab/x.yaml").write_text(

@@ -119,7 +119,8 @@ def build_chart(regions: Mapping[str, Mapping[str, bytes]], version: str) -> dic
         limit = max(1, (_MAX_SECRET_BYTES - _RESERVED_BYTES) * len(regions) // size - 1)
         raise UserError(
             f"a chart with {len(regions)} regions cannot be installed: Helm's release Secret would be "
-            f"{size / 2**20:.1f} MiB, and Kubernetes allows 1 MiB. Package at most {limit} regions per chart: "
+            f"{size / 2**20:.1f} MiB, and Kubernetes allows 1 MiB. Package at most {limit} regions "
+            "per chart: "
             f"novacron package helm {' '.join(list(regions)[:2])}"
         )
     return {**chart_files, CHART_FILE: chart_files[CHART_FILE] + _checksum_line(chart_files)}

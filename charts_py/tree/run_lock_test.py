@@ -15,7 +15,7 @@ _HOLDER = """
 import sys
 from pathlib import Path
 from charts_py.tree.run_lock import run_lock
-with run_lock(Path(sys.argv[1]), say=print):
+with run_lock(Path(sys.argv[1]), report=print):
     print("held", flush=True)
     sys.stdin.read()
 """

@@ -22,7 +22,7 @@ def _state(
     index = None if listed is None else format_index(listed)
     directories = frozenset(path.rpartition("/")[0] for path in contents if "/" in path)
     return OutputDirState(
-        output_dir="argocd", contents=contents, index=index, **{"folders": directories, **overrides}
+        output_dir="argocd", contents=contents, index=index, **{"directories": directories, **overrides}
     )
 
 

@@ -108,9 +108,9 @@ async def test_openapi_document_is_version_3_1_with_field_docstrings(api):
     }
     assert texts["Quorum", "size"] == "The number of voters required for a quorum."
     assert texts["Transfer", "peer"] == "The region or address at the other end.", (
-        "that of an inherited field"
+        "the docstring of an inherited field"
     )
-    assert texts["Difference", "change"] == "How it gets another one.", "that of a class from elsewhere"
+    assert texts["Difference", "change"] == "How it gets another one.", "a class from another package"
     assert document["paths"][http_paths.API_REGION]["get"]["responses"].keys() >= {"200", "401", "403"}
     assert document["paths"][http_paths.API_REGION]["get"]["operationId"] == "region_now"
     assert document["security"] == [{"token": []}]

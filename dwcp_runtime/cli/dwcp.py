@@ -11,21 +11,21 @@ from charts_py.contract.program.command_line import CommandParser
 from dwcp_runtime.cli.shared import console, program
 
 MODULES: Final = {
-    "send": "send",
-    "get": "get",
-    "ls": "remote_folder",
-    "rm": "remote_folder",
-    "check": "check",
-    "receive": "receive",
-    "join": "join",
-    "enroll": "join",
-    "protect": "protect",
-    "drill": "drill",
-    "test-failover": "drill",
-    "recover": "recover",
-    "failover": "recover",
-    "move": "move",
-    "migrate": "move",
+    "send": "files.send",
+    "get": "files.get",
+    "ls": "files.remote_directory",
+    "rm": "files.remote_directory",
+    "check": "files.check",
+    "receive": "files.receive",
+    "join": "vms.join",
+    "enroll": "vms.join",
+    "protect": "vms.protect",
+    "drill": "vms.drill",
+    "test-failover": "vms.drill",
+    "recover": "vms.recover",
+    "failover": "vms.recover",
+    "move": "vms.move",
+    "migrate": "vms.move",
 }
 """Which one beside this one has a command. Reading all takes longer than most commands do."""
 

@@ -5,7 +5,8 @@ import sys
 SLOW_DNS_SCRIPT = """
 import asyncio, time
 from concurrent.futures import ThreadPoolExecutor
-from dwcp_runtime.cli import dwcp, tls_options
+from dwcp_runtime.cli import dwcp
+from dwcp_runtime.cli.shared import tls_options
 
 resolver = ThreadPoolExecutor()
 

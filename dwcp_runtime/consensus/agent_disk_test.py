@@ -24,7 +24,7 @@ from tests.fakes.local_member import address, options_of
 
 @pytest.fixture(autouse=True)
 def short_intervals(monkeypatch):
-    for name in ("RECONCILE_SECONDS", "RETRY_SECONDS"):
+    for name in ("RECONCILE_INTERVAL_SECONDS", "START_RETRY_SECONDS"):
         monkeypatch.setattr(agent_module, name, 0.1)
 
 

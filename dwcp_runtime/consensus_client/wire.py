@@ -45,9 +45,9 @@ class Response:
 class Outcome(Enum):
     """What may be concluded from an answer."""
 
-    DEFINITIVE = "the group's answer: any member would say the same"
-    NOT_DONE = "this member did nothing; another one may"
-    UNKNOWN = "whether it was done is not known"
+    DEFINITIVE = "every member would give the same response"
+    NOT_DONE = "this member did nothing; another one may succeed"
+    UNKNOWN = "the request may or may not have taken effect"
 
 
 def classify(response: Response) -> tuple[Outcome, str]:

@@ -69,7 +69,7 @@ def test_waiting_for_indexing_lock_continues_until_on_progress_raises(indexing):
         raise InterruptedError
 
     with pytest.raises(InterruptedError), indexing_lock(cancel):
-        pytest.fail("two make an index")
+        pytest.fail("two threads hold the indexing lock")
     with indexing_lock(lambda done: indexing.set()):
         assert indexing.is_set()
 

@@ -75,7 +75,7 @@ async def test_every_agent_metric_is_exported_with_all_its_labels(harness):
         for definition in contract.METRICS
         if definition.app == names.DWCP and definition not in all_samples
     ]
-    assert not missing, "say in Agent._figures, in dwcp_runtime/node_agent/agent.py, what they are now"
+    assert not missing, "add these metrics to Agent._metric_samples in dwcp_runtime/node_agent/agent.py"
     for definition, samples in all_samples.items():
         assert {len(labels) for labels, _ in samples} <= {len(definition.labels)}, definition.name
 

@@ -15,7 +15,7 @@ IPV6_SOURCE_BITS: Final = 64
 ACCEPT_RETRY_SECONDS: Final = 0.1
 """Until connections are taken again, when the process had no descriptor left for one."""
 
-ConnectionT = TypeVar("Who", bound=Hashable)
+ConnectionT = TypeVar("ConnectionT", bound=Hashable)
 
 
 def source_key(host: str) -> str:

@@ -38,7 +38,7 @@ def resolve_within(root: Path, parts: Sequence[str]) -> Place:
 def check_open(root: Path, file: int, path: str) -> None:
     """Raise RefusedError if `file`, which was opened by a path in the folder, lies elsewhere: since that
     was judged, somebody may have put a link there."""
-    actual_path = os.readlink(f"/proc/self/fd/{file}")  # noqa: PTH115 - a Path would cost more, for each small file
+    actual_path = os.readlink(f"/proc/self/fd/{file}")  # noqa: PTH115 - Path is too slow for each small file
     if actual_path != path:
         resolve_within(root, [actual_path])
 
@@ -65,7 +65,7 @@ def is_reserved(root: Path, place: Place) -> bool:
 
 def _identity(path: str) -> tuple[int, int] | None:
     try:
-        status = os.stat(path)  # noqa: PTH116 - for each folder of a tree, and a Path costs more than that
+        status = os.stat(path)  # noqa: PTH116 - runs per directory, and Path is slower than the call
     except OSError:
         return None
     return status.st_dev, status.st_ino

@@ -55,7 +55,7 @@ def test_case_variant_of_reserved_directory_is_reserved_on_case_insensitive_fs(r
     assert not path_confinement.is_reserved(lower, ("Photos",))
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs the right to mount")
+@pytest.mark.skipif(os.geteuid() != 0, reason="requires root to mount")
 def test_bind_mount_of_reserved_directory_is_reserved(root):
     command = ["mount", "--bind", root / "recovery-points", root / "photos/in"]
     if subprocess.run(command, capture_output=True, check=False).returncode:

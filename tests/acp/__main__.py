@@ -40,18 +40,18 @@ SCENARIOS: dict[str, Any] = {
 }
 LONG_SCENARIO_SECONDS = {
     "paused for 30 s": 40,
-    "clock jumps": 30,
+    "clock jump": 30,
     "full disk": 40,
     "hangs": 50,
     "5 -> 7": 110,
     "killed at each step": 90,
     "storm": 150,
-    "longer lines": 180,
+    "higher latency": 180,
 }
 """Words of a scenario's name, and the seconds that it takes on two cores; the others take some 20."""
 
 SKIPPED_IF_SHORT = dict.fromkeys(
-    (*loss_scenario.STORM, *timing_scenario.SCENARIOS), "left out: it takes minutes"
+    (*loss_scenario.STORM, *timing_scenario.SCENARIOS), "skipped: takes several minutes"
 )
 """What `--short` leaves out, and why."""
 
@@ -64,14 +64,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run every scenario; exit 1 when one failed, 2 when nothing could be started."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.acp",
-        description="Consensus members as processes, with faults under load.",
+        description="Inject faults into consensus members under load.",
         epilog='example: python -m tests.acp --only "disk" --keep',
     )
-    parser.add_argument("--only", action="append", metavar="WORDS", help="scenarios with these words")
-    parser.add_argument("--short", action="store_true", help="leave out what is long")
-    parser.add_argument("--within", type=float, metavar="SECONDS", help="a sample that takes so long")
-    parser.add_argument("--seed", type=int, help="of the storm (default: 1, and in a sample the sample's)")
-    parser.add_argument("--keep", action="store_true", help="keep the folder with logs and histories")
+    parser.add_argument("--only", action="append", metavar="WORDS", help="run scenarios that match WORDS")
+    parser.add_argument("--short", action="store_true", help="skip the longest scenarios")
+    parser.add_argument("--within", type=float, metavar="SECONDS", help="run a sample of this length")
+    parser.add_argument("--seed", type=int, help="seed of the storm (default: 1, or the sample's seed)")
+    parser.add_argument("--keep", action="store_true", help="keep the logs and histories")
     parser.add_argument("--list", action="store_true", help="list the scenarios")
     parser.add_argument(
         "--write",
@@ -92,7 +92,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             {name: expected_seconds(name) for name in chosen}, options.within, sample.seed()
         )
         options.seed = options.seed or sample.seed()
-        skipped = dict.fromkeys(set(chosen) - set(selected), "left out: not drawn")
+        skipped = dict.fromkeys(set(chosen) - set(selected), "skipped: not in the sample")
     try:
         host = find_toolchain("consensus")
     except MissingToolError as error:

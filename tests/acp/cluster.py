@@ -139,7 +139,7 @@ class Cluster:
     @property
     def leader(self) -> int:
         """The member that was seen leading in the highest term."""
-        assert self.leaders, "nobody was ever seen leading"
+        assert self.leaders, "no leader was ever observed"
         return max(self.leaders, key=lambda observation: observation.term).member
 
     def followers(self) -> list[int]:
@@ -200,18 +200,18 @@ class Cluster:
             except EtcdError:
                 continue
         if not members:
-            return "no member answers"
+            return "no member responds"
         if errors := {pod: status.errors for pod, status in statuses.items() if status.errors}:
             return f"members report {errors}"
         if learners := [member.name for member in members if member.learner]:
-            return f"learners are left: {learners}"
+            return f"learners remain: {learners}"
         if len(members) != voters:
             return f"{len(members)} voters instead of {voters}: {[member.name for member in members]}"
         responding = {each.member_id for each in statuses.values()}
         if missing := [member.name for member in members if member.id not in responding]:
-            return f"voters don't answer: {missing}"
+            return f"voters do not respond: {missing}"
         leaders = {each.leader for each in statuses.values()}
         if len(leaders) != 1 or 0 in leaders:
-            return f"members name different leaders: {leaders}"
+            return f"members report different leaders: {leaders}"
         indexes = [each.raft_index for each in statuses.values()]
         return f"members lag: {indexes}" if max(indexes) - min(indexes) > MAX_LAG_ENTRIES else None

@@ -38,7 +38,7 @@ async def leader_disk_fills_up(testbed: Testbed) -> None:
                         await testbed.store.do(other, "put", "large", "x" * WRITE_BYTES)
                 except (EtcdError, TimeoutError):
                     await asyncio.sleep(0.1)
-            assert "no space left" in cluster.log_text(victim), "the disk was full and nobody said so"
+            assert "no space left" in cluster.log_text(victim), "the full disk was not logged"
             free_space(cluster.data(victim))
 
         await testbed.measure("the leader's disk is full", cluster, fault)
@@ -48,7 +48,9 @@ async def leader_disk_fills_up(testbed: Testbed) -> None:
 
 
 SCENARIOS = {
-    "A full disk of the leader stops nobody else, and with room it comes back": (leader_disk_fills_up),
+    "A leader with a full disk does not stop the others, and recovers when space is freed": (
+        leader_disk_fills_up
+    ),
 }
 
 

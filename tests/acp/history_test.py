@@ -39,7 +39,11 @@ LINEARIZABLE = {
         get(5, 6, "a", 5),
         get(7, 8, "b", 9),
     ],
-    "or never": [put(1, 2, "a", 5), unknown(put(3, 4, "b", 0)), get(5, 6, "a", 5)],
+    "a write of unknown outcome may never take effect": [
+        put(1, 2, "a", 5),
+        unknown(put(3, 4, "b", 0)),
+        get(5, 6, "a", 5),
+    ],
     "a swap of unknown outcome may be why the next one failed": [
         put(1, 2, "a", 5),
         unknown(op("cas", 3, 4, value="b", expect=5)),
@@ -54,7 +58,7 @@ LINEARIZABLE = {
         get(9, 10, "b", 6),
     ],
     "a delete": [put(1, 2, "a", 5), op("delete", 3, 4, revision=6, swapped=True), get(5, 6, None, 0)],
-    "what failed never took place": [
+    "a failed write has no effect": [
         put(1, 2, "a", 5),
         replace(put(3, 4, "b", 0), outcome="failed"),
         get(5, 6, "a", 5),
@@ -64,13 +68,13 @@ LINEARIZABLE = {
 NOT_LINEARIZABLE = {
     "an acknowledged write is lost": [put(1, 2, "a", 5), get(3, 4, None, 0)],
     "a stale read": [put(1, 2, "a", 5), put(3, 4, "b", 6), get(5, 6, "a", 5)],
-    "what failed took place": [replace(put(1, 2, "a", 0), outcome="failed"), get(3, 4, "a", 5)],
+    "a failed write takes effect": [replace(put(1, 2, "a", 0), outcome="failed"), get(3, 4, "a", 5)],
     "two swaps from one revision": [
         put(1, 2, "a", 5),
         op("cas", 3, 4, value="b", expect=5, revision=6, swapped=True),
         op("cas", 5, 6, value="c", expect=5, revision=7, swapped=True),
     ],
-    "a swap is refused that had to succeed": [
+    "a swap fails although its revision matches": [
         put(1, 2, "a", 5),
         op("cas", 3, 4, value="b", expect=5),
         get(5, 6, "a", 5),

@@ -56,7 +56,7 @@ async def lose_leader(name: str, fault: Fault, seconds: float, follower_count: i
         await inject_fault(testbed, cluster, fault, [leader, *cluster.followers()[:follower_count]], seconds)
 
     await testbed.measure(name, cluster, lose)
-    assert testbed.measured[-1].new_leader_s is not None, "nobody has missed the leader"
+    assert testbed.measured[-1].new_leader_s is not None, "no leader failover was observed"
 
 
 async def lose_disk(name: str, on_leader: bool, testbed: Testbed) -> None:
@@ -91,8 +91,8 @@ async def jump_clocks(testbed: Testbed) -> None:
                         server_time = parsedate_to_datetime(response.headers["Date"]).timestamp()
                     assert abs(server_time - time.time() - seconds) < 10, f"{url} did not jump"
 
-    await testbed.measure("clocks of the leader and a follower jump 1 h on and 2 h back", cluster, fault)
-    assert len(cluster.leaders) == elections, "a jump cost the leader its place"
+    await testbed.measure("clocks of the leader and a follower jump 1 h ahead and 2 h back", cluster, fault)
+    assert len(cluster.leaders) == elections, "a clock jump caused an election"
 
 
 async def random_fault_storm(testbed: Testbed) -> None:
@@ -135,29 +135,27 @@ async def _inject_random_fault(
     return f"{kind} of {victims} for {seconds:.1f} s"
 
 
-STORM = {"A storm of random faults passes, and nothing that was acknowledged is lost": random_fault_storm}
+STORM = {"A storm of random faults loses no acknowledged write": random_fault_storm}
 
 SCENARIOS = {
     "A killed leader is replaced, and its clients lose nothing": partial(
         lose_leader, "the leader is killed and comes back", "kill", 4.0, 0
     ),
-    "Three of five go on without two": partial(
+    "Three of five members keep serving when two are killed": partial(
         lose_leader, "two of five are killed, the leader among them", "kill", 4.0, 1
     ),
-    "The larger side of a partition goes on, and the smaller one catches up": partial(
+    "The majority side of a partition keeps serving, and the minority catches up": partial(
         lose_leader, "3|2 partition, the leader among the two, and healed", "cut", 8.0, 1
     ),
-    "A member that nobody reaches is replaced as leader and comes back": partial(
+    "An unreachable leader is replaced and later rejoins": partial(
         lose_leader, "the leader's line is unplugged and plugged in again", "unplug", 8.0, 0
     ),
     "A leader that was paused for 30 s wakes up as a follower": partial(
         lose_leader, "the leader is paused for 30 s", "pause", 30.0, 0
     ),
-    "A member that lost its disk joins anew as a learner": partial(
+    "A member that lost its disk rejoins as a learner": partial(
         lose_disk, "a follower's disk is lost", False
     ),
-    "A leader that lost its disk joins anew as a learner": partial(
-        lose_disk, "the leader's disk is lost", True
-    ),
-    "A member whose clock jumps disturbs nobody": jump_clocks,
+    "A leader that lost its disk rejoins as a learner": partial(lose_disk, "the leader's disk is lost", True),
+    "A clock jump does not disturb the cluster": jump_clocks,
 }

@@ -49,7 +49,7 @@ class Neighbor(Cluster):
         """Raises DisturbedError unless it has the members and the key that it had."""
         if (current := await self._read_state()) != self.baseline:
             raise NeighborChangedError(
-                f"the neighbour at {self.address(0)} was {self.baseline}, and is {current}"
+                f"the neighbor at {self.address(0)} was {self.baseline}, and is {current}"
             )
 
     async def _read_state(self) -> Any:
@@ -68,6 +68,6 @@ class Neighbor(Cluster):
                 if time.monotonic() > deadline:
                     log_tail = self.processes[0].log_tail()
                     raise NeighborChangedError(
-                        f"the neighbour at {self.address(0)}: {error}\n{log_tail}"
+                        f"the neighbor at {self.address(0)}: {error}\n{log_tail}"
                     ) from error
             await asyncio.sleep(0.1)

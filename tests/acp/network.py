@@ -29,7 +29,7 @@ _PREFIX = "novacron-acp-"
 def unsupported_reason() -> str | None:
     """Why this machine can't have namespaces, or None if it can."""
     if shutil.which("ip") is None:
-        return "there is no `ip` here: install iproute2"
+        return "`ip` was not found: install iproute2"
     probe = "ip link add hub type bridge && ip link add one type veth peer name two"
     result = subprocess.run(["unshare", "-n", "sh", "-c", probe], capture_output=True, text=True, check=False)
     if result.returncode:

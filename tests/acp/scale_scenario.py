@@ -49,7 +49,7 @@ async def kill_during_membership_changes(testbed: Testbed) -> None:
 
     await testbed.measure("each member that changes the group is killed at it", cluster, fault, within_s=120)
     missing = set(MEMBERSHIP_ACTIONS) - set(killed)
-    assert not missing, f"these steps were never cut short: {missing}; those that were: {killed}"
+    assert not missing, f"these actions were never interrupted: {missing}; interrupted: {killed}"
 
 
 async def grow(testbed: Testbed, cluster: Cluster, size: int) -> None:
@@ -108,7 +108,7 @@ async def kill_acting_members(cluster: Cluster, killed: dict[str, int], stop: as
 
 SCENARIOS = {
     "5 -> 7 -> 9 -> 11 -> 5 members under load": grow_to_eleven_and_shrink,
-    "Whoever changes the group is killed at each step, and the next leader finishes it": (
+    "The leader is killed at each step of a membership change, and the next leader completes it": (
         kill_during_membership_changes
     ),
 }

@@ -105,10 +105,10 @@ async def _http_status(
 
 
 SCENARIOS = {
-    "A member that its leader does not hear says so within seconds, and the others stay ready": (
+    "A follower with a blocked peer port becomes unready within seconds, and the others stay ready": (
         block_follower_peer_port
     ),
-    "A leader that the others do not hear is replaced and does not call itself ready": (
+    "A leader with a blocked peer port is replaced and reports that it is not ready": (
         block_leader_peer_port
     ),
     "An etcd that hangs is restarted": hang_etcd,

@@ -126,5 +126,7 @@ async def wait_until(condition: Callable[[], bool], what: str, seconds: float = 
     """Wait until that is so; AssertionError with `what` if it isn't in time."""
     deadline = asyncio.get_running_loop().time() + seconds
     while not condition():
-        assert asyncio.get_running_loop().time() < deadline, f"waited {seconds:.0f} s in vain for: {what}"
+        assert asyncio.get_running_loop().time() < deadline, (
+            f"timed out after {seconds:.0f} s waiting until {what}"
+        )
         await asyncio.sleep(0.05)

@@ -31,7 +31,7 @@ async def increase_latency(testbed: Testbed) -> None:
             set_delay(LINK_DELAY_SECONDS)
             await wait_until(
                 timings_applied,
-                "every member runs with the timings of the longer lines",
+                "every member runs with the timings for the higher latency",
                 ROLLOUT_TIMEOUT_SECONDS,
             )
 
@@ -43,7 +43,7 @@ async def increase_latency(testbed: Testbed) -> None:
         assert len(set(heartbeats)) == 1, f"members run with different heartbeats: {heartbeats}"
         assert 0.5 <= heartbeats[0] / ROUND_TRIP_MS <= 1.5, f"a heartbeat of {heartbeats[0]} ms"
         assert all(_restart_count(cluster, member) == before[member] + 1 for member in cluster.pods)
-        assert len(cluster.leaders) - elections <= 1, "more than the leader's own hand-over"
+        assert len(cluster.leaders) - elections <= 1, "more elections than the one leadership transfer"
         set_delay(0)
         await asyncio.sleep(1)
     await testbed.clear()
@@ -83,7 +83,7 @@ def _heartbeat_ms(testbed: Testbed, member: int) -> int:
 
 
 SCENARIOS = {
-    "Timings follow longer lines, one member at a time, and nobody is elected without need": (
+    "Timings adapt to higher latency, one member at a time, without unnecessary elections": (
         increase_latency
     ),
 }

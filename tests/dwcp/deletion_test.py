@@ -66,7 +66,7 @@ async def test_directory_replaced_by_symlink_deletes_exactly_what_the_dry_run_li
         real = await send(f"{local}/", receiver.port, "copy", *options)
     assert (dry.code, real.code) == (0, 0), dry.stderr + real.stderr
     assert removed(dry) == removed(real) == deleted
-    assert os.readlink(remote / "copy/moved") == "/elsewhere"  # noqa: PTH115 - a Path would write it otherwise
+    assert os.readlink(remote / "copy/moved") == "/elsewhere"  # noqa: PTH115 - Path would normalize the target
 
 
 @pytest.mark.slow

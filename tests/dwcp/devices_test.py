@@ -8,7 +8,7 @@ import pytest
 
 from tests.dwcp.processes import receiving, send
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs the right to mount and to make devices")
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs permission to mount and to create devices")
 
 
 @pytest.fixture
@@ -24,7 +24,7 @@ def device(tmp_path):
             ["losetup", "--find", "--show", backing_file], capture_output=True, text=True, check=False
         )
         if result.returncode:
-            pytest.skip(f"no loop device can be had: {result.stderr}")
+            pytest.skip(f"no loop device is available: {result.stderr}")
         devices.append(result.stdout.strip())
         return devices[-1]
 

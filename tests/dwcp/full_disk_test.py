@@ -15,7 +15,7 @@ def small_disk(tmp_path):
         ["mount", "-t", "tmpfs", "-o", "size=20m", "tmpfs", str(directory)], capture_output=True, check=False
     )
     if mounted.returncode:
-        pytest.skip("needs the right to mount a file system")
+        pytest.skip("needs permission to mount a file system")
     (directory / "ballast").write_bytes(os.urandom(10 << 20))
     yield directory
     subprocess.run(["umount", "-l", str(directory)], check=True)
@@ -41,9 +41,7 @@ async def test_file_that_does_not_fit_is_refused_early_and_its_space_is_freed(
         assert "Partial transfers are stored in" in failed.stderr
         # Long before the disk was full.
         assert failed.report["wire"] < before / 2
-        await until(
-            lambda: free_bytes(small_disk) > before - (1 << 20), "the room that it took to be given back"
-        )
+        await until(lambda: free_bytes(small_disk) > before - (1 << 20), "the partial data to be freed")
         assert (await send(other, receiver.port, "other.img", "--level", "0", tls=sender_tls)).code == 0
         (small_disk / "ballast").unlink()
         assert (await send(source, receiver.port, "disk.img", "--level", "0", tls=sender_tls)).code == 0
@@ -67,7 +65,7 @@ async def test_partial_data_is_freed_when_another_writer_fills_the_disk(
                 pass
         failed = await sending.outcome()
         assert (failed.code, failed.report["code"]) == (5, "no-space")
-        await until(lambda: free_bytes(small_disk) > (1 << 20), "the room that it took to be given back")
+        await until(lambda: free_bytes(small_disk) > (1 << 20), "the partial data to be freed")
 
 
 @pytest.mark.slow

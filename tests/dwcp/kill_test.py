@@ -42,7 +42,7 @@ async def wait_for_random_moment(rng, sending, proxy, remaining):
         await asyncio.sleep(rng.uniform(0, 0.7))
         return
     goal = proxy.up + rng.uniform(0, remaining)
-    await until(lambda: not sending.running or proxy.up > goal, "bytes on their way")
+    await until(lambda: not sending.running or proxy.up > goal, "bytes in transit")
     await asyncio.sleep(rng.uniform(0, 0.3))
 
 

@@ -29,7 +29,7 @@ async def until(condition: Callable[[], Any], description: str) -> Any:
     """What `holds` gives once that is true; AssertionError after PATIENCE seconds."""
     deadline = asyncio.get_running_loop().time() + TIMEOUT_SECONDS
     while not (value := condition()):
-        assert asyncio.get_running_loop().time() < deadline, f"waited for this in vain: {description}"
+        assert asyncio.get_running_loop().time() < deadline, f"timed out waiting for {description}"
         await asyncio.sleep(0.005)
     return value
 

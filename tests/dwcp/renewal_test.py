@@ -123,7 +123,7 @@ async def test_replication_continues_after_the_initial_certificate_expires(
             as_json=False,
         )
         protecting = asyncio.ensure_future(protect_run._protect(options, tmp_path / "memory"))
-        await until(lambda: list_points(tmp_path / "data", "db"), "a first copy")
+        await until(lambda: list_points(tmp_path / "data", "db"), "the first recovery point")
         long_lived = region.issue(HOST_1)
         await until(lambda: host.files == long_lived, "the next certificate")
         await asyncio.sleep((expiry - datetime.now(UTC)).total_seconds())
@@ -131,7 +131,7 @@ async def test_replication_continues_after_the_initial_certificate_expires(
         changed = bytes(vm.disks["vda"])
         await until(
             lambda: find_newest_point(tmp_path / "data", "db").disk("vda").read_bytes() == changed,
-            "a copy by the next certificate",
+            "a recovery point sent with the new certificate",
         )
         protecting.cancel()
         await asyncio.gather(protecting, return_exceptions=True)

@@ -7,7 +7,7 @@ from dwcp_runtime.transport.wire import limits
 
 limits.DEFAULT_BLOCK = limits.MIN_BLOCK  # type: ignore[misc]
 
-from dwcp_runtime.cli import dwcp  # noqa: E402 - what takes over the size of blocks comes behind it
+from dwcp_runtime.cli import dwcp  # noqa: E402 - must follow the change of the block size
 
 if sys.argv[1] == "receive":
     from dwcp_runtime.transport.connection.frame_connection import FrameConnection

@@ -55,17 +55,17 @@ def main(arguments: Sequence[str] | None = None) -> int:
         prog="python -m tests.e2e",
         description="End-to-end tests on a real control plane with the real Argo CD.",
         epilog="example: python -m tests.e2e --region production-us-east-1 --keep. "
-        "With KUBECONFIG set, that cluster takes the regions that fit it and nothing is started here.",
+        "With KUBECONFIG set, compatible regions are applied to that cluster and nothing starts here.",
     )
     parser.add_argument(
         "--tree",
         type=Path,
-        help="folder with generated/ (default: this fleet without what only other operators run)",
+        help="directory that contains generated/ (default: this fleet without third-party operators)",
     )
-    parser.add_argument("--region", action="append", help="only these, as ENVIRONMENT-REGION; repeatable")
-    parser.add_argument("--only", choices=SCENARIOS, help="only this part of the run")
-    parser.add_argument("--crds", metavar="DIR", help="folder of upstream CRD files (or NOVACRON_CRDS)")
-    parser.add_argument("--keep", action="store_true", help="keep the folder with logs and kubeconfigs")
+    parser.add_argument("--region", action="append", help="test only this ENVIRONMENT-REGION; repeatable")
+    parser.add_argument("--only", choices=SCENARIOS, help="run only this scenario")
+    parser.add_argument("--crds", metavar="DIR", help="directory of upstream CRDs (or NOVACRON_CRDS)")
+    parser.add_argument("--keep", action="store_true", help="keep the logs and kubeconfigs")
     options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory(prefix="novacron-fleet-") as directory:
         try:
@@ -74,7 +74,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             selected = [tree for tree in trees if not options.region or tree.name in options.region]
             if not selected:
                 names = ", ".join(tree.name for tree in trees) or "none"
-                raise LookupError(f"no such region; there are: {names}")
+                raise LookupError(f"no such region; available regions: {names}")
             mirror = mirror_directory(options.crds)
             run = partial(_run, toolchain=toolchain, mirror=mirror, trees=selected, options=options)
             return run_suite(run, toolchain.versions, keep=options.keep)

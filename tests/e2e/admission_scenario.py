@@ -34,19 +34,20 @@ def check_admission(kubectl: Kubectl, tree: RegionTree, report: Report, *, needs
         report.step(f"{label}: {name}", action, needs=needs)
 
     step(
-        "a changed NovaCronRegion.spec.region is refused", lambda: _check_region_name_immutable(kubectl, tree)
+        "a changed NovaCronRegion.spec.region is rejected",
+        lambda: _check_region_name_immutable(kubectl, tree),
     )
     step(
-        "Pod Security refuses a pod on the host network",
+        "Pod Security rejects a pod on the host network",
         lambda: _check_rejected(
             kubectl, 'violates PodSecurity "restricted', [restricted_pod("bad", hostNetwork=True)]
         ),
     )
     step(
-        "the quota refuses a pod beyond the region's size",
+        "the quota rejects a pod that is larger than the region",
         lambda: _check_rejected(kubectl, "exceeded quota", [restricted_pod("huge", cpu="1000000")]),
     )
-    step("the guide's own NovaCronCluster is accepted", lambda: _check_guide_cluster_accepted(kubectl))
+    step("the guide's NovaCronCluster is accepted", lambda: _check_guide_cluster_accepted(kubectl))
     all_samples = samples()
     step(
         f"CEL and the fleet reader agree on {len(all_samples)} samples of every rule",
@@ -81,9 +82,9 @@ def check_scaling(kubectl: Kubectl, report: Report, *, label: str, needs: str) -
         scale_down_message = "only the operator may scale from 9 to 7 members"
         check_contains(scale_down_message, kubectl.error_output(*scale(consensus, 7)))
 
-    name = f"{label}: kubectl scale works on a NovaCronCluster, and its rules hold"
+    name = f"{label}: kubectl scale works on a NovaCronCluster, and its rules are enforced"
     report.step(name, scale_cluster, needs=needs)
-    name = f"{label}: kubectl scale brings consensus to 9 members, and neither to 8 nor to fewer"
+    name = f"{label}: kubectl scale grows consensus to 9 members, and rejects 8 or fewer"
     report.step(name, scale_consensus, needs=needs)
 
 
@@ -95,7 +96,7 @@ def check_host_network(kubectl: Kubectl, report: Report, *, needs: str) -> None:
         agents = kubectl.items("pods", "-n", NAMESPACE, "-l", f"app={apply.DWCP}")
         check_equal("agents on the host network", len(kubectl.items("nodes")), len(agents))
         if not all(agent["spec"].get("hostNetwork") for agent in agents):
-            raise CheckError("an agent has a network of its own")
+            raise CheckError("an agent is not on the host network")
 
     report.step(f"{label}: agents are admitted to the host network", agents_use_the_host_network, needs=needs)
     rejected_pods: dict[str, tuple[Object, str]] = {
@@ -123,7 +124,7 @@ def check_host_network(kubectl: Kubectl, report: Report, *, needs: str) -> None:
     }
     for description, (bad_pod, message) in rejected_pods.items():
         report.step(
-            f"{label}: {description} is refused",
+            f"{label}: {description} is rejected",
             lambda bad_pod=bad_pod, message=message: _check_rejected(kubectl, message, [bad_pod]),
             needs=needs,
         )
@@ -197,5 +198,5 @@ def rejections_by_object(stderr: str) -> dict[str, str]:
     """What kubectl prints about several refused objects, by their names."""
     parts = _REJECTION_PREFIX.split(stderr)
     if parts[0].strip():
-        raise CheckError(f"refused for another reason:\n{parts[0].strip()}")
+        raise CheckError(f"rejected for another reason:\n{parts[0].strip()}")
     return dict(zip(parts[1::2], (part.strip() for part in parts[2::2]), strict=True))

@@ -35,7 +35,7 @@ def run_all_manifests(suite: Suite, report: Report) -> None:
                 f"everything: the API server of {name} admits {len(files)} objects",
                 lambda tree=tree: skipped_groups.update(_apply_available(suite, tree)),
             )
-    reason = "its definitions are not to be had; name a folder that has them: --crds"
+    reason = "its CRDs are not available; specify a directory that has them with --crds"
     report.skip({f"everything: objects of {group}": reason for group in sorted(skipped_groups)})
 
 

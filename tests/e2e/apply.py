@@ -62,7 +62,7 @@ def wait_established(kubectl: Kubectl, crds: Sequence[Object]) -> None:
             for each in response.get("items", [response])
         )
 
-    wait_until(f"{len(names)} definitions are established", established, seconds=60, interval=1)
+    wait_until(f"{len(names)} CRDs are established", established, seconds=60, interval=1)
 
 
 def scale_consensus(kubectl: Kubectl, replicas: int) -> None:
@@ -124,7 +124,7 @@ def check_reapply_is_noop(kubectl: Kubectl, tree: RegionTree) -> None:
         changed = sorted(name for name in before if before[name] != after.get(name))
         if not changed:
             return
-    raise CheckError("applied again, these objects changed:\n" + "\n".join(changed))
+    raise CheckError("reapplying changed these objects:\n" + "\n".join(changed))
 
 
 def third_party_groups(trees: Sequence[RegionTree], kubectl: Kubectl) -> set[str]:

@@ -115,7 +115,7 @@ def _start(suite: Suite, report: Report, stack: ExitStack) -> HubContext:
 
 
 def _run_steps(context: HubContext, report: Report) -> None:
-    missing_addon_step = "argo: a missing add-on holds up neither the core nor the other add-ons"
+    missing_addon_step = "argo: a missing add-on blocks neither the core layer nor the other add-ons"
     first_sync_step = (
         "argo: three `kubectl apply -f` and a push: all Applications Synced and Healthy, region by region"
     )
@@ -123,12 +123,12 @@ def _run_steps(context: HubContext, report: Report) -> None:
     report.step(first_sync_step, lambda: _wait_for_rollout(context, revision), needs=missing_addon_step)
     for name, action in {
         "`argocd app sync novacron-core`": _check_manual_sync,
-        "what the operator and the HPA scaled stays": _check_scaled_replicas_preserved,
+        "replica counts set by the operator and the HPA are preserved": _check_scaled_replicas_preserved,
         "one changed fleet value syncs just its Applications, region by region": _check_single_value_change,
-        "a hand edit is healed": _check_self_heal,
-        "another fleet can't take its place": _check_second_fleet_rejected,
-        "what leaves the fleet is pruned": _check_prune,
-        "after two more comparisons everything is Synced": _check_stays_synced,
+        "self-heal reverts a manual edit": _check_self_heal,
+        "a second fleet cannot overwrite the first": _check_second_fleet_rejected,
+        "objects removed from the fleet are pruned": _check_prune,
+        "everything is still Synced after two more refreshes": _check_stays_synced,
     }.items():
         report.step(f"argo: {name}", lambda action=action: action(context), needs=first_sync_step)
 
@@ -146,14 +146,14 @@ def _first_push(context: HubContext) -> str:
     kubectl.shell(f"cd {context.fleet.repository.root}\n{example('argocd/install/')}")
     settings = kubectl.get("configmap", "argocd-cm", "-n", argo.NAMESPACE)["data"]
     if not EXISTING_SETTINGS.items() <= settings.items():
-        raise CheckError(f"of the settings that were there, {sorted(settings)} are left")
+        raise CheckError(f"existing settings were lost; only {sorted(settings)} are left")
 
     def velero_objects_exist() -> bool:
         args = ("schedules.velero.io", names.HOURLY_BACKUP, "-n", names.VELERO_NAMESPACE)
         return cluster.kubectl.find(*args) is not None
 
     wait_until(
-        "the objects of Velero, which come last",
+        "the Velero objects, which sync last",
         velero_objects_exist,
         seconds=ROLLOUT_TIMEOUT_SECONDS,
         interval=1,
@@ -190,7 +190,7 @@ def _wait_for_rollout(context: HubContext, revision: str) -> None:
         interval=1,
     )
     for rollout in rollouts:
-        check_equal("Applications that were seen at it", set(rollout.names), rollout.done)
+        check_equal("Applications observed at the revision", set(rollout.names), rollout.done)
 
 
 def _check_manual_sync(context: HubContext) -> None:
@@ -222,12 +222,12 @@ def _check_scaled_replicas_preserved(context: HubContext) -> None:
     context.argo.wait_until_settled([application], seconds=HEAL_TIMEOUT_SECONDS)
     _refresh_and_wait(context, [application])
     if _replicas(cluster, "deployment", names.API) <= floor:
-        raise CheckError(f"Argo CD took the API back to {floor} replicas")
+        raise CheckError(f"Argo CD scaled the API back to {floor} replicas")
     if _replicas(cluster, "statefulset", names.CONSENSUS) != MEMBERS:
         raise CheckError("Argo CD changed the number of consensus members")
     for kind, workload in (("deployment", names.API), ("statefulset", names.CONSENSUS)):
         if "argocd-controller" in _owners_of_replicas(cluster, kind, workload):
-            raise CheckError(f"Argo CD took the ownership of {workload}'s replicas")
+            raise CheckError(f"Argo CD took ownership of {workload}'s replicas")
 
 
 def _owners_of_replicas(cluster: RegionCluster, kind: str, name: str) -> set[str]:
@@ -317,7 +317,7 @@ def _check_prune(context: HubContext) -> None:
         return {name for name, cluster in context.clusters.items() if cluster.kubectl.find(*args)}
 
     if recommenders() != set(context.clusters):
-        raise CheckError(f"only {recommenders()} have the object that is to go")
+        raise CheckError(f"only {recommenders()} have the object to be pruned")
     context.fleet.repository.change("fleet/staging.yaml", "recommender: true", "recommender: false")
     context.fleet.synth()
     revision = context.fleet.git.push("third")
@@ -335,7 +335,7 @@ def _check_stays_synced(context: HubContext) -> None:
         _refresh_and_wait(context, expected)
     unknown = context.argo.applications().keys() - set(expected)
     if unknown:
-        raise CheckError(f"Applications that nobody asked for: {sorted(unknown)}")
+        raise CheckError(f"unexpected Applications: {sorted(unknown)}")
 
 
 def _refresh_and_wait(context: HubContext, applications: list[str]) -> None:
@@ -349,6 +349,6 @@ def _refresh_and_wait(context: HubContext, applications: list[str]) -> None:
         current = context.argo.applications()
         return all(current[name]["status"]["reconciledAt"] != before[name] for name in applications)
 
-    wait_until("a new comparison", compared, seconds=HEAL_TIMEOUT_SECONDS)
+    wait_until("a refresh", compared, seconds=HEAL_TIMEOUT_SECONDS)
     # A comparison may begin a sync of its own; what counts is that it comes to an end.
     context.argo.wait_until_settled(applications, seconds=HEAL_TIMEOUT_SECONDS)

@@ -47,12 +47,12 @@ def load_third_party_crds(groups: Collection[str], *, mirror: Path | None, go: P
     if mirror:
         source, texts = f"files in {mirror}", _read_files(sorted(mirror.glob("*.yaml")))
     else:
-        source, texts = "the projects' own Go modules", _read_go_modules(groups, go)
+        source, texts = "upstream Go modules", _read_go_modules(groups, go)
     objects = {crd["metadata"]["name"]: crd for text in texts for crd in _parse_crds(text, groups)}
     missing = sorted(set(groups) - {crd["spec"]["group"] for crd in objects.values()})
     if missing:
         raise LookupError(
-            f"no CustomResourceDefinition of {', '.join(missing)} in {source}; name a folder that has them "
+            f"no CustomResourceDefinition of {', '.join(missing)} in {source}; specify a CRD directory "
             "with --crds or NOVACRON_CRDS"
         )
     return CrdSet(source=source, objects=objects)
@@ -75,7 +75,7 @@ def mirror_directory(option: str | None) -> Path | None:
         return None
     directory = Path(configured)
     if not directory.is_dir():
-        raise NotADirectoryError(f"--crds: {directory} is no folder")
+        raise NotADirectoryError(f"--crds: {directory} is not a directory")
     return directory
 
 
@@ -121,7 +121,7 @@ def _kubevirt_crds(source: str) -> str:
 
 def _read_go_modules(groups: Collection[str], go: Path | None) -> Iterator[str]:
     if go is None:
-        raise LookupError("third-party CRDs come from Go modules, and there is no Go; see --crds")
+        raise LookupError("third-party CRDs come from Go modules, but Go is not installed; see --crds")
     for module in json.loads(MODULES.read_text()):
         if not any(fnmatch(group, pattern) for group in groups for pattern in module["groups"]):
             continue
@@ -136,7 +136,7 @@ def _read_go_modules(groups: Collection[str], go: Path | None) -> Iterator[str]:
             )
         except CommandError as error:
             raise LookupError(
-                f"{module_version} could not be downloaded; check the network or GOPROXY, or name a folder of "
+                f"{module_version} could not be downloaded; check the network or GOPROXY, or supply "
                 f"CRDs with --crds\n{error}"
             ) from None
         if download["Sum"] != module["sum"]:

@@ -194,7 +194,7 @@ async def _update_region_status(client: KubeClient, region: dict[str, Any], *, r
     known = [(each["type"], each["status"]) for each in before.get("conditions") or ()]
     if before.get("observedGeneration") == generation and ("Ready", status) in known:
         return
-    condition = {"lastTransitionTime": format_time(0), "reason": "Played", "message": "as it is played"}
+    condition = {"lastTransitionTime": format_time(0), "reason": "Simulated", "message": "set by the test"}
     new_status = {
         "observedGeneration": generation,
         "conditions": [{"type": "Ready", "status": status, **condition}],

@@ -35,7 +35,7 @@ CRD_PATH = Kind("apiextensions.k8s.io/v1", "CustomResourceDefinition", None).obj
 def run_removal(suite: Suite, report: Report) -> None:
     with suite.supervisor.scope(), short_intervals(1.0):
         clusters = report.step_with_result(
-            "delivery: a hub with controllers, and a cluster of an older kind", lambda: _start(suite)
+            "delivery: a hub with controllers, and a region on an older Kubernetes", lambda: _start(suite)
         )
         if clusters is None:
             return
@@ -130,7 +130,7 @@ async def _delete_operator_first(admin: Admin) -> None:
     system = kind.NAMESPACES.object_path(names.SYSTEM_NAMESPACE)
     await eventually(lambda: _is_deleted(admin, system))
     if not await admin.cluster():
-        raise CheckError("the platform went, and its region stays")
+        raise CheckError("the NovaCronCluster was deleted while its region still runs")
     # As docs/guides/without-git.md says it.
     await asyncio.to_thread(partial(kubectl, "apply", "-f", "-", stdin=deployment))
     admin.clusters.hub.write_service_account(
@@ -152,13 +152,13 @@ async def _remove_finalizer_manually(admin: Admin) -> None:
     await asyncio.to_thread(admin.clusters.hub.kubectl, "patch", *args, "-p", patch)
     await eventually(lambda: _is_deleted(admin, kind.NAMESPACES.object_path(names.NAMESPACE)))
     if await admin.find(US, kind.DEPLOYMENTS, names.API) is None:
-        raise CheckError("the region went")
+        raise CheckError("the region was deleted")
 
 
 _STEPS = {
-    "a kind that a region's Kubernetes lacks is left out and told": _check_unserved_kind,
-    "a broken admission webhook is told as what it is": _check_broken_webhook,
-    "the hub's namespace can be deleted with all that is in it": _delete_namespace_first,
-    "where the operator was removed first, all goes as soon as it is back": _delete_operator_first,
-    "without an operator a platform is let go by hand, and its region runs on": _remove_finalizer_manually,
+    "a kind that the region's cluster does not serve is skipped and reported": _check_unserved_kind,
+    "the status names a broken admission webhook": _check_broken_webhook,
+    "the hub's namespace can be deleted with all its contents": _delete_namespace_first,
+    "if the operator is removed first, deletion finishes once it is reinstalled": _delete_operator_first,
+    "removing the finalizer without an operator leaves the region running": _remove_finalizer_manually,
 }

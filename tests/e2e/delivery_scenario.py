@@ -70,15 +70,15 @@ def run_delivery(suite: Suite, report: Report) -> None:
         clusters = report.step_with_result(setup_step, start_clusters)
         if clusters is None:
             return
-        report.simulated["operators of regions, for the one that applies them"] = "find all ready, or not"
+        report.simulated["region operators (delivery scenario)"] = "report the readiness that the test sets"
         for name, step in _STEPS.items():
             report.step(f"delivery: {name}", lambda step=step: asyncio.run(_run_step(clusters, step)))
         killed = (
-            f"delivery: it is killed at {KILLS} random points: it converges, nothing twice, nothing orphaned"
+            f"delivery: after {KILLS} random crashes, the operator converges without duplicates or orphans"
         )
         report.step(killed, lambda: asyncio.run(_check_crash_recovery(clusters)))
         report.step(
-            "delivery: its role allows what it asks for and nothing else",
+            "delivery: the role grants exactly the permissions in use",
             lambda: _check_role_is_minimal(clusters),
         )
 
@@ -235,7 +235,7 @@ async def _check_only_changes_applied(admin: Admin) -> None:
     changed = {admin for admin in after if after[admin] != before.get(admin)}
     expected = {(US, f"NovaCronRegion/{US}"), (US, f"HorizontalPodAutoscaler/{names.API_HPA}")}
     if changed != expected:
-        raise CheckError(f"one number changed, and sent was {changed}")
+        raise CheckError(f"one value changed, but the operator wrote {changed}")
 
 
 async def _check_unreachable_cluster(admin: Admin) -> None:
@@ -280,7 +280,7 @@ async def _check_failing_upgrade(admin: Admin) -> None:
     for region in REGIONS:
         label = (await admin.apis[region].get(kind.DEPLOYMENTS.object_path(names.API)))["metadata"]["labels"]
         if label["app.kubernetes.io/version"] != "3.0.0":
-            raise CheckError(f"{region} has not gone back: {label}")
+            raise CheckError(f"{region} was not rolled back: {label}")
 
 
 async def _check_paused(admin: Admin) -> None:
@@ -291,7 +291,7 @@ async def _check_paused(admin: Admin) -> None:
     await delete(admin.apis[US], kind.DEPLOYMENTS.object_path(names.API))
     await asyncio.sleep(3)
     if await admin.find(US, *API) is not None:
-        raise CheckError("something was applied while the platform was paused")
+        raise CheckError("something was applied while reconciliation was paused")
     await admin.apply(cluster_manifest())
     await eventually(lambda: _exists(admin, US, *API))
 
@@ -319,7 +319,7 @@ async def _check_gitops_handover(admin: Admin) -> None:
         argocd = admin.apis[region.name]
         argocd.field_manager = "argocd-controller"
         if owned := await _owned_objects(admin, region.name):
-            raise CheckError(f"still ours: {owned}")
+            raise CheckError(f"still owned by the operator: {owned}")
         for manifest in objects.region_manifests(region):
             if manifest["kind"] != "NovaCronCluster":
                 path = kind.kind_of(manifest)
@@ -364,7 +364,7 @@ def _deletion_step(policy: str) -> Step:
             raise CheckError(f"orphaned: {orphans}")
         volume = await admin.apis[US].find(path)
         if (volume is None or "deletionTimestamp" in volume["metadata"]) != (policy == "Delete"):
-            raise CheckError(f"with {policy} the volume claim is {volume}")
+            raise CheckError(f"with {policy} the PVC is {volume}")
 
     return step
 
@@ -465,17 +465,15 @@ async def _check_converges(clusters: Clusters, admin: Admin, injector: CrashInje
 
 
 _STEPS: dict[str, Step] = {
-    "a hand edit is undone, and what was deleted comes back": _check_drift_reverted,
-    "a field that somebody else applies stays his, and the status says so": _check_foreign_fields_preserved,
-    "only what changed is sent, and nothing while nothing changes": _check_only_changes_applied,
-    "a cluster that is cut off is Degraded with its time, and the others go on": _check_unreachable_cluster,
-    "an upgrade that fails in the second region stops there, and goes back when asked to": _check_failing_upgrade,
-    "a paused platform is left alone": _check_paused,
-    "Argo CD takes a platform over without a restart, and nobody takes it back in silence": (
-        _check_gitops_handover
-    ),
-    "a hub with the same names changes no byte of a region, also when it deletes its own": check_second_hub_changes_nothing,
-    "a federation is taken, and its status tells of each link": _check_federation,
-    "with Retain, volumes outlive a deleted platform, and nothing else does": _deletion_step("Retain"),
-    "with Delete, volumes go, too": _deletion_step("Delete"),
+    "a manual edit is reverted, and a deleted object is recreated": _check_drift_reverted,
+    "a field owned by another manager is preserved and reported": _check_foreign_fields_preserved,
+    "only changed objects are applied, and nothing is written when idle": _check_only_changes_applied,
+    "an unreachable cluster is reported with lastSeen and blocks no others": _check_unreachable_cluster,
+    "an upgrade that fails in the second region stops there and can be rolled back": _check_failing_upgrade,
+    "a paused NovaCronCluster is not reconciled": _check_paused,
+    "Argo CD takes over without a restart, and handing back requires an annotation": (_check_gitops_handover),
+    "a second hub with the same names cannot change or delete a region": check_second_hub_changes_nothing,
+    "a DWCPFederation is accepted, and its status reports each link": _check_federation,
+    "with Retain, only the PVCs outlive a deleted NovaCronCluster": _deletion_step("Retain"),
+    "with Delete, the PVCs are also deleted": _deletion_step("Delete"),
 }

@@ -21,10 +21,10 @@ from tests.harness.report import CheckError, Report, StepSkippedError
 _NAMESPACES = (NAMESPACE, SYSTEM_NAMESPACE)
 
 _SKIPPED_STEPS = {
-    "the real Argo CD": "it is started beside a control plane of its own, so not on your cluster",
-    "the guide's commands": "their answers show production's sizes and the played metrics",
-    "host mode": "lifts the namespace's Pod Security level, so not on your cluster",
-    "API, consensus and DWCP roll out": "needs images: `make e2e-pods` brings them",
+    "the real Argo CD": "it runs only against a control plane that the suite starts",
+    "the guide's commands": "their expected output needs production's sizes and simulated metrics",
+    "host mode": "it would relax the Pod Security level of a namespace in your cluster",
+    "API, consensus and DWCP roll out": "needs images: `make e2e-pods` provides them",
     "scaling consensus": "needs an operator, and images that run",
 }
 """Parts of a run that are left out here -> why."""
@@ -57,7 +57,7 @@ class ExistingCluster:
             version = str(json.loads(kubectl("get", "--raw", "/version"))["gitVersion"])
             occupied = [name for name in _NAMESPACES if kubectl.find("namespace", name)]
         except CommandError as error:
-            raise UnusableClusterError(f"KUBECONFIG: the cluster does not answer\n{error}") from None
+            raise UnusableClusterError(f"KUBECONFIG: the cluster does not respond\n{error}") from None
         if occupied:
             raise UnusableClusterError(
                 f"namespace {occupied[0]} exists in the cluster of context {context}; the run would "
@@ -76,8 +76,8 @@ def run_on_existing_cluster(cluster: ExistingCluster, trees: Sequence[RegionTree
 
 def _run_region(kubectl: Kubectl, tree: RegionTree, report: Report) -> None:
     label = f"{tree.environment}/{tree.region}"
-    compatible_step = f"{label}: your cluster has the definitions and add-ons, and none of the objects"
-    apply_step = f"{label}: your API server admits all {len(tree.files)} objects, in the order of waves"
+    compatible_step = f"{label}: your cluster has the CRDs and add-ons, and none of the objects"
+    apply_step = f"{label}: your API server admits all {len(tree.files)} objects, in sync wave order"
     if not report.step(compatible_step, lambda: _skip_if_incompatible(kubectl, tree)):
         return
     try:
@@ -95,10 +95,10 @@ def _run_region(kubectl: Kubectl, tree: RegionTree, report: Report) -> None:
 def _skip_if_incompatible(kubectl: Kubectl, tree: RegionTree) -> None:
     missing_groups = apply.third_party_groups([tree], kubectl)
     if missing_groups:
-        raise StepSkippedError(f"your cluster has no definitions of {', '.join(sorted(missing_groups))}")
+        raise StepSkippedError(f"your cluster has no CRDs for {', '.join(sorted(missing_groups))}")
     absent = [name for name in tree.addon_namespaces() if not kubectl.find("namespace", name)]
     if absent:
-        raise StepSkippedError(f"your cluster has no namespace {', '.join(absent)}, so not its add-on")
+        raise StepSkippedError(f"your cluster has no namespace {', '.join(absent)}, so its add-on is missing")
     own_groups = {crd.object["spec"]["group"] for crd in tree.of_kind("CustomResourceDefinition")}
     existing = [
         file for file in tree.files if file.group not in own_groups and kubectl.find(*file.kubectl_args)
@@ -116,4 +116,4 @@ def _remove(kubectl: Kubectl, tree: RegionTree) -> None:
         " ".join(file.kubectl_args) for file in tree.of_kind("Namespace") if kubectl.find(*file.kubectl_args)
     ]
     if remaining:
-        raise CheckError(f"still there: {', '.join(remaining)}")
+        raise CheckError(f"not deleted: {', '.join(remaining)}")

@@ -19,7 +19,7 @@ REGION = "example-local"
 
 def run_with_kubeconfig(suite: Suite, report: Report) -> None:
     (tree,) = (tree for tree in suite.trees if tree.name == REGION)
-    setup_step = "KUBECONFIG: a cluster that plays the user's is up"
+    setup_step = "KUBECONFIG: a stand-in for the user's cluster is up"
     with suite.supervisor.scope(), ExitStack() as stack:
 
         def start() -> ControlPlane:
@@ -30,7 +30,7 @@ def run_with_kubeconfig(suite: Suite, report: Report) -> None:
         cluster = report.step_with_result(setup_step, start)
         if cluster:
             report.step(
-                "KUBECONFIG: a run applies what fits, says what it left out, and leaves nothing behind",
+                "KUBECONFIG: a run applies compatible regions, lists skipped steps and cleans up",
                 lambda: _check_run_cleans_up(cluster),
             )
             report.step(

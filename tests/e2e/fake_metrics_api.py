@@ -17,7 +17,7 @@ from tests.e2e.control_plane import ControlPlane
 from tests.e2e.json_server import JsonServer
 from tests.e2e.kubectl import Object
 
-SERVICE = {"name": "played-metrics", "namespace": "kube-system"}
+SERVICE = {"name": "fake-metrics", "namespace": "kube-system"}
 RESOURCE_GROUP = "metrics.k8s.io/v1beta1"
 CUSTOM_GROUPS = ("custom.metrics.k8s.io/v1beta1", "custom.metrics.k8s.io/v1beta2")
 """Both are served by the Prometheus Adapter; autoscalers ask the newer one."""

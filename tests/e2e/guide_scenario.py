@@ -35,8 +35,8 @@ EXPECTED_OUTPUT = {
 _READY = {
     "type": "Ready",
     "status": "True",
-    "reason": "Played",
-    "message": "played",
+    "reason": "Simulated",
+    "message": "set by the test",
     "lastTransitionTime": "2000-01-01T00:00:00Z",
 }
 
@@ -59,4 +59,4 @@ def _check_example(kubectl: Kubectl, tree: RegionTree, snippet: str) -> None:
     output = kubectl.shell(example(snippet))
     patterns = [pattern.format(**counts) for pattern in EXPECTED_OUTPUT[snippet]]
     if missing := [pattern for pattern in patterns if not re.search(pattern, output, re.MULTILINE)]:
-        raise CheckError(f"not in the answer: {missing}\nthe answer:\n{output[:3000]}")
+        raise CheckError(f"missing from the output: {missing}\noutput:\n{output[:3000]}")

@@ -24,12 +24,12 @@ from tests.harness.wait import wait_until
 STAGES = Path(__file__).with_name("stages")
 
 SIMULATED_KINDS = {
-    "PersistentVolume": "made for each claim, as a CSI provisioner would; the real controller binds it",
+    "PersistentVolume": "created for each PVC, as a CSI provisioner would; the real controller binds it",
     "Certificate": "Ready=True, as cert-manager would",
     "Issuer": "Ready=True, as cert-manager would",
     "NovaCronRegion": "Ready=True, as our operator would",
     "NovaCronCluster": "Ready=True, as our operator would",
-    "Service": "one of type LoadBalancer has an address, as a cloud's controller would give it",
+    "Service": "type LoadBalancer gets an address, as from a cloud controller",
 }
 
 
@@ -85,7 +85,7 @@ def start_nodes(
 
     # KWOK reads the schema of each kind, which the API server serves later than the kind itself.
     wait_until(
-        "the schema of each kind that KWOK plays",
+        "the schema of each kind that KWOK simulates",
         lambda: not without_schemas(),
         seconds=60,
         details=lambda: str(without_schemas()),

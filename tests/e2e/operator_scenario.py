@@ -121,19 +121,19 @@ def run_operator(suite: Suite, report: Report) -> None:
         context = report.step_with_result(setup_step, lambda: _start(suite, tree, stack))
         if context is None:
             return
-        report.simulated["containers, for the operator"] = (
-            "consensus agents run as processes of this machine; the API's and DWCP's are played by KWOK"
+        report.simulated["containers (operator scenario)"] = (
+            "consensus agents run as local processes; KWOK simulates the API and DWCP pods"
         )
         steps = {
-            "nothing is written while nothing changes": _check_no_writes_when_idle,
-            "kubectl scale of the StatefulSet brings consensus from 1 to 3 voters": _check_statefulset_scale_up,
-            "kubectl scale of the region takes over the number": lambda context: context.scale_to(3),
-            "and brings it back to 1, the members before their pods": lambda context: context.scale_to(1),
-            "a StatefulSet that asks for larger volumes is accepted": _check_larger_volumes_accepted,
-            "when the leader is killed, the other replica goes on": _check_leader_failover,
-            "it goes on after an API server that was silent for 30 s": _check_survives_api_server_pause,
-            "nothing of a neighbour with the same names has changed": _check_neighbor_unchanged,
-            "its role allows all that it asked for": (
+            "an idle operator writes nothing": _check_no_writes_when_idle,
+            "kubectl scale of the StatefulSet goes from 1 to 3 voters": _check_statefulset_scale_up,
+            "kubectl scale of the region sets the voter count": lambda context: context.scale_to(3),
+            "scaling back to 1 removes members before their pods": lambda context: context.scale_to(1),
+            "a StatefulSet that requests larger volumes is accepted": _check_larger_volumes_accepted,
+            "when the leader is killed, the other replica takes over": _check_leader_failover,
+            "it recovers after the API server hangs for 30 s": _check_survives_api_server_pause,
+            "same-named objects in another namespace are unchanged": _check_neighbor_unchanged,
+            "its role allows all of its requests": (
                 lambda context: check_equal(
                     "refused", set(), context.cluster.audited_requests(names.OPERATOR)[1]
                 )
@@ -198,7 +198,7 @@ def _neighbor_metadata(kubectl: Kubectl) -> dict[str, Object]:
 def _check_neighbor_unchanged(context: OperatorContext) -> None:
     current = _neighbor_metadata(context.kubectl)
     check_equal(
-        "versions of the neighbour's objects",
+        "versions of the neighbor's objects",
         _resource_versions(context.neighbor_objects),
         _resource_versions(current),
     )

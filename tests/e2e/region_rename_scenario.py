@@ -27,7 +27,7 @@ EffectsByObject = dict[str, str]
 def run_region_rename(suite: Suite, report: Report) -> None:
     with suite.supervisor.scope():
         report.step(
-            "a region with another name is patched as novacron diff foretells, and nothing is made anew",
+            "a renamed region is patched as novacron diff predicts, and nothing is recreated",
             lambda: check_region_rename(
                 suite.start_cluster("renamed", controllers=False).kubectl,
                 suite.supervisor.directory / "renamed-fleet",
@@ -64,9 +64,7 @@ def check_region_rename(kubectl: Kubectl, directory: Path) -> None:
         for object_id in before
         if object_id not in after and _live_object(kubectl, object_id)
     }
-    check_equal(
-        "what happens", predicted, {object_id: effect for object_id, effect in actual.items() if effect}
-    )
+    check_equal("effects", predicted, {object_id: effect for object_id, effect in actual.items() if effect})
 
 
 def _objects(directory: Path) -> Mapping[ObjectId, Object]:
@@ -86,7 +84,7 @@ def _apply_and_classify(kubectl: Kubectl, object_id: ObjectId, desired: Object) 
     if before is None or after is None:
         return Effect.CREATED
     if before["metadata"]["uid"] != after["metadata"]["uid"]:
-        return "made anew"
+        return "recreated"
     if before["metadata"]["resourceVersion"] == after["metadata"]["resourceVersion"]:
         return ""
     restarts = object_id.kind in _WORKLOADS and before["spec"]["template"] != after["spec"]["template"]

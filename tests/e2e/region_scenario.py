@@ -100,8 +100,8 @@ def run_review(suite: Suite, report: Report) -> None:
 
 def _run_region(suite: Suite, report: Report, tree: RegionTree, stack: ExitStack) -> None:
     label = f"{tree.environment}/{tree.region}"
-    setup_step = f"{label}: a cluster with definitions and nodes is up"
-    apply_step = f"{label}: the API server admits all {len(tree.files)} objects, in the order of waves"
+    setup_step = f"{label}: a cluster with CRDs and nodes is up"
+    apply_step = f"{label}: the API server admits all {len(tree.files)} objects, in sync wave order"
     rollout_step = (
         f"{label}: API ({tree.api_replicas}), consensus ({tree.consensus_members}) and DWCP roll out"
     )
@@ -158,7 +158,7 @@ def _apply_region(kubectl: Kubectl, tree: RegionTree) -> None:
 def _uninstall(kubectl: Kubectl) -> None:
     kubectl.shell(example("kubectl delete namespace"))
     if kubectl.find("namespace", names.NAMESPACE) is not None:
-        raise CheckError("the namespace is still there")
+        raise CheckError("the namespace still exists")
 
 
 def run_host_mode(suite: Suite, report: Report) -> None:

@@ -114,7 +114,7 @@ def certificate_secrets(tree: RegionTree) -> list[Object]:
             "kind": "Secret",
             "type": "kubernetes.io/tls",
             "metadata": {"namespace": namespace, "name": name},
-            "stringData": dict.fromkeys(_KEYS, "played"),
+            "stringData": dict.fromkeys(_KEYS, "placeholder"),
         }
         for namespace, name in sorted(set(_mounted_secrets(tree)) - generated)
     ]

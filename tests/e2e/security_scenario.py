@@ -59,7 +59,7 @@ class Resource:
 
 
 def run_security(suite: Suite, report: Report) -> None:
-    setup_step = "security: a region with roles and an image policy is applied, and an audit log is kept"
+    setup_step = "security: a region with roles and an image policy is applied, with audit logging"
     log = suite.supervisor.directory / "audit.log"
     with suite.supervisor.scope():
         kubectl = report.step_with_result(setup_step, lambda: _start(suite, log))
@@ -70,30 +70,30 @@ def run_security(suite: Suite, report: Report) -> None:
             report.step(f"security: {name}", lambda: check(kubectl, *args))
 
         for column, group in GROUPS.items():
-            name = f"{column} may do what the page says, and nothing else"
+            name = f"{column} have exactly the documented permissions"
             step(name, _check_permissions_match_docs, column, group)
-        step("who breaks the glass may do everything", _check_break_glass)
+        step("the break-glass group has full access", _check_break_glass)
         bad_images = {
             "an image without a digest": (f"{ALLOWED_REGISTRY}/api:3.0.0", "images must be pinned by digest"),
-            "an image of another registry": (f"elsewhere.example/api{DIGEST}", "images must come from"),
-            "an image whose registry only begins alike": (
+            "an image from another registry": (f"elsewhere.example/api{DIGEST}", "images must come from"),
+            "an image from a registry with the same prefix": (
                 f"{ALLOWED_REGISTRY}s/api{DIGEST}",
                 "images must come from",
             ),
         }
         for description, (image, message) in bad_images.items():
             step(
-                f"{description} is refused by the policy's name",
+                f"{description} is rejected by the image policy",
                 _check_image_rejected,
                 _pod_with_image("bad", image),
                 message,
             )
         volume = _pod_with_image_volume(f"elsewhere.example/data{DIGEST}")
-        step("a volume is held to the same images", _check_image_rejected, volume, "images must come from")
-        step("an operator's backup runs the schedules' command and no other", _check_backup_hooks_restricted)
-        step("a pinned image of ours is admitted", _check_pinned_image_admitted)
-        step("a pod from before the policy can still be changed and end", _check_existing_pod_editable)
-        step("the audit log has who did what, and no Secret's content", _check_audit_log, log)
+        step("the policy also covers image volumes", _check_image_rejected, volume, "images must come from")
+        step("an operator's backup can run only the schedules' hook command", _check_backup_hooks_restricted)
+        step("a pinned image from the allowed registry is admitted", _check_pinned_image_admitted)
+        step("a pod that predates the policy can be changed and deleted", _check_existing_pod_editable)
+        step("the audit log records user actions but no Secret data", _check_audit_log, log)
 
 
 def _start(suite: Suite, log: Path) -> Kubectl:
@@ -125,7 +125,7 @@ def _start(suite: Suite, log: Path) -> Kubectl:
     apply.apply_tree(kubectl, tree)
     # A policy holds a moment after it has been taken.
     wait_until(
-        "the image policy holds",
+        "the image policy is enforced",
         lambda: kubectl.error_output(
             "create", "--dry-run=server", "-f", "-", stdin=as_list([restricted_pod("bad")])
         ),
@@ -177,7 +177,7 @@ def _check_permissions_match_docs(kubectl: Kubectl, column: str, group: str) -> 
         allowed = _allowed(kubectl, group, requests, namespace)
         differences += sorted(f"{verb} {resource} in {namespace}" for resource, verb in expected ^ allowed)
         if not expected:
-            raise CheckError(f"the page says nothing of {namespace or CLUSTER_SCOPE}")
+            raise CheckError(f"the documentation has no permissions for {namespace or CLUSTER_SCOPE}")
     if differences:
         raise CheckError(f"different in the cluster: {differences[:20]}")
 
@@ -237,7 +237,7 @@ def _pod_with_image_volume(image: str) -> Object:
 def _check_image_rejected(kubectl: Kubectl, bad: Object, message: str) -> None:
     stderr = kubectl.error_output("create", "--dry-run=server", "-f", "-", stdin=as_list([bad]))
     if f"ValidatingAdmissionPolicy '{names.IMAGE_POLICY}'" not in stderr or message not in stderr:
-        raise CheckError(f"expected: {message}\nsaid: {stderr or 'nothing, it was accepted'}")
+        raise CheckError(f"expected: {message}\noutput: {stderr or 'none, the request was accepted'}")
 
 
 def _check_pinned_image_admitted(kubectl: Kubectl) -> None:
@@ -272,7 +272,7 @@ def _check_backup_hooks_restricted(kubectl: Kubectl) -> None:
         ):
             raise CheckError(f"not refused: {stderr or 'it was accepted'}")
     if stderr := try_create(bad, *emergency):
-        raise CheckError(f"who may restore is refused: {stderr}")
+        raise CheckError(f"the break-glass user was rejected: {stderr}")
 
 
 def _check_existing_pod_editable(kubectl: Kubectl) -> None:
@@ -280,7 +280,7 @@ def _check_existing_pod_editable(kubectl: Kubectl) -> None:
     kubectl("label", "pod", "older", "seen=true", *namespace_args)
     image = '{"spec": {"containers": [{"name": "only", "image": "elsewhere.example/new:1"}]}}'
     if names.IMAGE_POLICY not in kubectl.error_output("patch", "pod", "older", *namespace_args, "-p", image):
-        raise CheckError("it takes a new image that the policy refuses")
+        raise CheckError("the pod accepted a new image that violates the policy")
     kubectl("delete", "pod", "older", *namespace_args, "--wait=false")
 
 
@@ -312,7 +312,7 @@ def _check_audit_log(kubectl: Kubectl, log: Path) -> None:
         ]
 
     wait_until(
-        "the audit log has the last of these", lambda: entries_for("roles", "create") or None, seconds=20
+        "the audit log has the last request", lambda: entries_for("roles", "create") or None, seconds=20
     )
     (secret_create,), (secret_get,), (role_create,) = (
         entries_for("secrets", "create"),
@@ -327,7 +327,7 @@ def _check_audit_log(kubectl: Kubectl, log: Path) -> None:
         raise CheckError(json.dumps([secret_create, secret_get, role_create], indent=1))
     reason = secret_get["annotations"]["authorization.k8s.io/reason"]
     if names.ACCESS_BREAK_GLASS not in reason:
-        raise CheckError(f"what allowed it can't be seen: {reason}")
+        raise CheckError(f"the log does not name the authorizing binding: {reason}")
     # kubectl writes base64.
     if "never-in-a-log" in log.read_text() or "bmV2ZXItaW4tYS1sb2c" in log.read_text():
         raise CheckError("a Secret's content is in the log")

@@ -148,7 +148,7 @@ class LiveApi:
     def check_serves(self, version: str) -> None:
         """Only this one, and as many pods as ever all the time. Endpoints follow a Rollout a moment later."""
         self.wait_for(f"only {version} serves", lambda _: set(self.versions()) == {version})
-        check_equal("pods that served at least", PODS, self.min_ready_pods)
+        check_equal("minimum number of ready pods", PODS, self.min_ready_pods)
 
     def weights(self) -> list[int]:
         """Percent of the requests for the old and the new version."""
@@ -157,27 +157,27 @@ class LiveApi:
             tuple(each.get("weight", 0) for each in route["route"]) for route in service["spec"]["http"]
         }
         if len(splits) != 1:
-            raise CheckError(f"reads and writes are split otherwise: {splits}")
+            raise CheckError(f"reads and writes have different weights: {splits}")
         return list(splits.pop())
 
 
 def run_strategies(suite: Suite, report: Report) -> None:
     with suite.supervisor.scope(), ExitStack() as stack:
-        setup_step = "strategies: a cluster with Argo Rollouts and an API whose pods roll"
+        setup_step = "strategies: a cluster with Argo Rollouts and an API with rolling updates"
         live = report.step_with_result(setup_step, lambda: _start(suite, stack))
         if live is None:
             return
-        report.simulated["Prometheus, where Argo Rollouts asks"] = "a share of errors that the test sets"
+        report.simulated["Prometheus (for Argo Rollouts)"] = "reports an error ratio that the test sets"
         steps: tuple[tuple[str, Callable[[LiveApi], None]], ...] = (
-            ("a Rollout takes the Deployment's pods over, and as many serve all the time", _switch_to_canary),
+            ("a Rollout replaces the Deployment without losing capacity", _switch_to_canary),
             (
-                "a canary gets a tenth of the requests, is judged by its own pods, and takes over",
+                "a canary gets 10% of the traffic, is analyzed on its own pods, and is promoted",
                 _check_canary_promoted,
             ),
-            ("a canary with errors is taken back", _check_canary_rolled_back),
-            ("a blue-green version takes over at once", _check_blue_green_promoted),
-            ("one with errors gives the requests back to the old pods", _check_blue_green_rolled_back),
-            ("back to rolling as the page says, and as many pods serve all the time", _switch_to_rolling),
+            ("a canary with errors is rolled back", _check_canary_rolled_back),
+            ("a blue-green version is promoted in one step", _check_blue_green_promoted),
+            ("a blue-green version with errors is rolled back", _check_blue_green_rolled_back),
+            ("the documented switch back to rolling updates loses no capacity", _switch_to_rolling),
         )
         previous_step = setup_step
         for name, action in steps:
@@ -254,18 +254,18 @@ def _check_canary_promoted(live: LiveApi) -> None:
     live.wait_for_version("3.1.0")
     live.on_query = lambda: None
     check_equal(
-        "weights while it was judged", [[90, 10]], [list(each) for each in {tuple(each) for each in observed}]
+        "weights during the analysis", [[90, 10]], [list(each) for each in {tuple(each) for each in observed}]
     )
     check_equal("weights at the end", [100, 0], live.weights())
     new_hash = live.rollout()["status"]["stableRS"]
     if not all(f'pod=~"{names.API}-{new_hash}-.+"' in query for query in live.queries):
-        raise CheckError(f"not only pods of {new_hash} were asked for: {live.queries}")
+        raise CheckError(f"queries were not limited to pods of {new_hash}: {live.queries}")
 
 
 def _check_canary_rolled_back(live: LiveApi) -> None:
     live.error_ratio = 0.5
     live.sync("canary", "3.2.0")
-    live.wait_for("version 3.2.0 is taken back", lambda rollout: _has_phase(rollout, "Degraded"))
+    live.wait_for("version 3.2.0 is rolled back", lambda rollout: _has_phase(rollout, "Degraded"))
     live.wait_for("3.1.0 gets all requests again", lambda _: live.weights() == [100, 0])
     live.check_serves("3.1.0")
 
@@ -281,9 +281,9 @@ def _check_blue_green_rolled_back(live: LiveApi) -> None:
     served: set[str] = set()
     live.on_query = lambda: served.update(live.versions())
     live.sync("blueGreen", "3.4.0")
-    live.wait_for("version 3.4.0 is taken back", lambda rollout: _has_phase(rollout, "Degraded"))
+    live.wait_for("version 3.4.0 is rolled back", lambda rollout: _has_phase(rollout, "Degraded"))
     live.on_query = lambda: None
-    check_equal("versions that served while it was judged", {"3.4.0"}, served)
+    check_equal("versions that served during the analysis", {"3.4.0"}, served)
     live.check_serves("3.3.0")
 
 
@@ -293,7 +293,7 @@ def _switch_to_rolling(live: LiveApi) -> None:
     (script,) = examples("docs/guides/upgrade-and-rollback.md", "--cascade=orphan")
     live.kubectl.shell(script)
     live.wait_for("the Deployment's pods serve alone", lambda _: live.versions() == ["3.5.0"] * PODS)
-    check_equal("pods that served at least", PODS, live.min_ready_pods)
+    check_equal("minimum number of ready pods", PODS, live.min_ready_pods)
     check_equal("label that only Argo Rollouts sets", None, _selector(live).get(api_rollout.HASH_LABEL))
 
 

@@ -121,25 +121,25 @@ class VmContext:
 
 def run_vms(suite: Suite, report: Report) -> None:
     with suite.supervisor.scope(), ExitStack() as stack:
-        setup_step = "vms: an operator, a store of another region, and a machine with two disks are up"
+        setup_step = "vms: an operator, a remote replica store and a VM with two disks are up"
         context = report.step_with_result(setup_step, lambda: start(suite, stack))
         if context is None:
             return
-        report.simulated["KubeVirt, storage and kubelet, for copies of machines"] = (
-            "disks are files, and the pod runs as a process of this machine"
+        report.simulated["KubeVirt, storage and kubelet (VM replication)"] = (
+            "disks are files, and the pod runs as a local process"
         )
         steps = {
-            "the other region has a copy of all disks as of one instant": _check_replicated,
-            "kubectl get lists the machine with the age of its newest copy": _check_kubectl_columns,
-            "a disk of which no snapshot is cut in time is named, and the guest thawed": _check_snapshot_timeout,
-            "it waits for a snapshot that isn't ready yet": _check_waits_for_snapshot,
-            "an operator that is killed anywhere leaves nothing, and the next copy comes": _check_crash_recovery,
-            "nothing of a neighbour with the same labels has changed": _check_neighbor_unchanged,
-            "a machine is copied as long as its labels say so": _check_label_selection,
-            "only what was written is read where KubeVirt notes that": _check_changed_block_tracking,
-            "each rule of the operator's role beside the machines is needed": _check_role_is_minimal,
-            "the operator gets at no Secret beside the machines": _check_no_secret_access,
-            "nothing stays when the tree no longer has the namespace": _check_cleanup,
+            "the target region has a point-in-time recovery point of all disks": _check_replicated,
+            "kubectl get lists the VM with the age of its latest recovery point": _check_kubectl_columns,
+            "a snapshot timeout names the disk and thaws the guest": _check_snapshot_timeout,
+            "the operator waits for a snapshot to become ready": _check_waits_for_snapshot,
+            "after a crash at any stage, the operator cleans up and replicates again": _check_crash_recovery,
+            "unowned objects with the same labels are unchanged": _check_neighbor_unchanged,
+            "a VM is replicated only while its labels match": _check_label_selection,
+            "with changed block tracking, only changed blocks are read": _check_changed_block_tracking,
+            "every rule of the operator's role in the VM namespace is needed": _check_role_is_minimal,
+            "the operator cannot access Secrets in the VM namespace": _check_no_secret_access,
+            "removing the namespace from the fleet leaves nothing behind": _check_cleanup,
         }
         for name, action in steps.items():
             report.step(f"vms: {name}", lambda action=action: action(context))
@@ -219,8 +219,8 @@ def _start_store(suite: Suite, directory: Path, ca: trustme.CA, target: Region, 
 
 
 def _check_replicated(context: VmContext) -> None:
-    context.wait("a copy", lambda: context.status().get("newestCopy"))
-    context.wait("nothing is left of it", lambda: not context.temporary_objects())
+    context.wait("a recovery point", lambda: context.status().get("newestCopy"))
+    context.wait("the temporary objects are deleted", lambda: not context.temporary_objects())
     vm = stored_vms.find_vm(context.store, "db")
     assert vm is not None
     assert vm.newest is not None
@@ -231,7 +231,7 @@ def _check_replicated(context: VmContext) -> None:
     check_equal(
         "in order", ["freeze db", "unfreeze db"], [context.kubevirt.events[0], context.kubevirt.events[-1]]
     )
-    check_equal("cut", {"cut db-root", "cut db-data"}, set(context.kubevirt.events[1:-1]))
+    check_equal("snapshots", {"cut db-root", "cut db-data"}, set(context.kubevirt.events[1:-1]))
 
 
 def _check_kubectl_columns(context: VmContext) -> None:
@@ -245,11 +245,13 @@ def _check_snapshot_timeout(context: VmContext) -> None:
     kubevirt, before = context.kubevirt, context.point_count()
     kubevirt.stuck.add("db-data")
     context.trigger_replication()
-    context.wait("it says which disk", lambda: "to snapshot data" in context.status().get("message", ""))
+    context.wait(
+        "the status names the disk", lambda: "to snapshot data" in context.status().get("message", "")
+    )
     check_equal("last", "unfreeze db", kubevirt.events[-1])
-    context.wait("nothing is left of it", lambda: not context.temporary_objects())
+    context.wait("the temporary objects are deleted", lambda: not context.temporary_objects())
     kubevirt.stuck.remove("db-data")
-    check_equal("copies", before, context.point_count())
+    check_equal("recovery points", before, context.point_count())
     kubevirt.default_snapshot_class = None
     context.trigger_replication()
     context.wait(
@@ -264,10 +266,14 @@ def _check_waits_for_snapshot(context: VmContext) -> None:
     before = context.point_count()
     context.kubevirt.unready.add("db-root")
     context.trigger_replication()
-    context.wait("it says so", lambda: context.status().get("message") == "root: its snapshot is not ready")
+    context.wait(
+        "the status reports it", lambda: context.status().get("message") == "root: its snapshot is not ready"
+    )
     check_equal("thawed", "unfreeze db", context.kubevirt.events[-1])
     context.kubevirt.unready.clear()
-    context.wait("a copy", lambda: context.point_count() > before and not context.temporary_objects())
+    context.wait(
+        "a recovery point", lambda: context.point_count() > before and not context.temporary_objects()
+    )
 
 
 def _check_crash_recovery(context: VmContext) -> None:
@@ -275,11 +281,11 @@ def _check_crash_recovery(context: VmContext) -> None:
     kubevirt = context.kubevirt
     moments: dict[str, Callable[[], object]] = {
         "the guest is frozen": lambda: kubevirt.events[-1] == "freeze db",
-        "a snapshot is there": lambda: context.temporary_objects(),
-        "the copy is named": lambda: "copy" in context.status(),
-        "a claim is there": lambda: len(context.temporary_objects()) > len(DISKS),
-        "the pod is there": lambda: len(context.temporary_objects()) > 2 * len(DISKS),
-        "the pod has ended": lambda: context.point_count() > before,
+        "a snapshot exists": lambda: context.temporary_objects(),
+        "the status names the recovery point": lambda: "copy" in context.status(),
+        "a PVC exists": lambda: len(context.temporary_objects()) > len(DISKS),
+        "the pod exists": lambda: len(context.temporary_objects()) > 2 * len(DISKS),
+        "the pod has finished": lambda: context.point_count() > before,
     }
     for moment, has_reached in moments.items():
         before, newest = context.point_count(), context.status()["newestCopy"]
@@ -292,7 +298,7 @@ def _check_crash_recovery(context: VmContext) -> None:
         if "copy" not in context.status():
             context.trigger_replication()
         context.wait(
-            f"a copy, and nothing is left, after it was killed when {moment}",
+            f"a recovery point and cleanup after a crash when {moment}",
             lambda newest=newest: context.status()["newestCopy"] > newest and not context.temporary_objects(),
         )
 
@@ -323,7 +329,7 @@ def _neighbor_objects(cluster: ControlPlane) -> list[Object]:
 
 
 def _check_neighbor_unchanged(context: VmContext) -> None:
-    check_equal("their objects", context.neighbor_objects, _neighbor_objects(context.cluster))
+    check_equal("the neighbor's objects", context.neighbor_objects, _neighbor_objects(context.cluster))
 
 
 def _check_label_selection(context: VmContext) -> None:
@@ -348,12 +354,16 @@ def _check_changed_block_tracking(context: VmContext) -> None:
     kubevirt, content = context.kubevirt, bytearray(os.urandom(24 << 20))
     kubevirt.add_vm("web", {"root": (bytes(content), "Block")}, labels=PROTECTED_LABELS, track_changes=True)
     context.trigger_reconcile()
-    context.wait("a first copy", lambda: context.point_count("web") == 1 and not context.temporary_objects())
+    context.wait(
+        "the initial sync", lambda: context.point_count("web") == 1 and not context.temporary_objects()
+    )
     sent_before = kubevirt.export.sent
     content[5 << 20 : 5 << 20 | 7] = b"written"
     kubevirt.disk("web-root", "Block").write_bytes(content)
     context.trigger_replication("web")
-    context.wait("a second copy", lambda: context.point_count("web") == 2 and not context.temporary_objects())
+    context.wait(
+        "an incremental sync", lambda: context.point_count("web") == 2 and not context.temporary_objects()
+    )
     vm = stored_vms.find_vm(context.store, "web")
     assert vm is not None
     assert vm.newest is not None
@@ -431,10 +441,11 @@ def _check_cleanup(context: VmContext) -> None:
     """The tree's objects go, and with them the operator's rights."""
     context.kubevirt.unready.add("db-root")
     context.trigger_replication()
-    context.wait("a copy is on its way", lambda: "copy" in context.status())
+    context.wait("a replication is in progress", lambda: "copy" in context.status())
     for kind in ("rolebinding", "role", "podtemplate"):
         context.cluster.kubectl("delete", kind, "-n", VM_NAMESPACE, "-l", f"{labels.APP}={names.VMS}")
     context.wait(
-        "all is gone", lambda: not context.temporary_objects() and not context.kubevirt.objects(PROTECTED_VMS)
+        "everything is deleted",
+        lambda: not context.temporary_objects() and not context.kubevirt.objects(PROTECTED_VMS),
     )
     _check_neighbor_unchanged(context)

@@ -186,7 +186,7 @@ class SimulatedCluster:
                 newest = max(entry.index for entry in electors)
                 if newest < self.committed:
                     raise InvariantError(
-                        f"entries up to {self.committed} were acknowledged, {newest} is left of them"
+                        f"entries up to {self.committed} were acknowledged, only {newest} survive"
                     )
                 candidates = [entry for entry in electors if entry.index == newest]
                 self.leader = self.random.choice(candidates).id
@@ -320,7 +320,7 @@ class SimulatedCluster:
             [each for each in (foreign, local) if each is not None], disk, grant
         )
         if foreign is not None and responders.own is foreign:
-            raise InvariantError(f"{pod.name} takes another group for its own")
+            raise InvariantError(f"{pod.name} mistakes another cluster for its own")
         start = bootstrap.decide_start(
             pod.name, disk, cluster_identity.grant_for_disk(grant, disk), responders
         )
@@ -416,7 +416,7 @@ class SimulatedCluster:
             return
         self.bootstrap_count, self.listed = self.bootstrap_count + 1, None
         if self.bootstrap_count > 1:
-            raise InvariantError(f"{pod.name} founded a second group")
+            raise InvariantError(f"{pod.name} bootstrapped a second cluster")
         entry = MemberEntry(id=self.next_id, pod=pod, learner=False, instance=None)
         self.entries[entry.id] = entry
         self.next_id += 1
@@ -447,14 +447,12 @@ class SimulatedCluster:
         pod.mark, self.mark = (mark or self.grant.mark) if self.marks else None, None
         pod.has_data, pod.member_id, pod.log_member_id = True, entry.id, entry.id
         pod.epoch, pod.cluster_id, pod.etcd_up = self.epoch, self.cluster_id, False
-        self.history.append(f"{self.now:.0f} {pod.name} is made a group of epoch {self.epoch}")
+        self.history.append(f"{self.now:.0f} {pod.name} is recovered as a cluster of epoch {self.epoch}")
 
     def start_admitted(self, pod: Pod, member_id: int) -> None:
         entry = self.entries[member_id]
         if entry.ever_started:
-            raise InvariantError(
-                f"{pod.name} went on as member {member_id} without the log that this one had"
-            )
+            raise InvariantError(f"{pod.name} resumed as member {member_id} without that member's log")
         if entry.pod is not pod:
             raise InvariantError(f"{pod.name} started as a member of {entry.pod.name}")
         entry.ever_started = True
@@ -536,9 +534,9 @@ class SimulatedCluster:
             raise InvariantError(f"{entry.pod.name} is removed without need")
         if not lost and not surplus:
             if voters == 2:
-                raise InvariantError("two voters became one, and nobody wanted that")
+                raise InvariantError("two voters became one without a scale-down")
             if len(self.entries) > voters or self.joining:
-                raise InvariantError(f"{entry.pod.name} is taken back while another one is on the way")
+                raise InvariantError(f"{entry.pod.name} is removed while another member is joining")
         if surplus and not lost:
             higher = [
                 e
@@ -546,7 +544,7 @@ class SimulatedCluster:
                 if e.pod.ordinal > entry.pod.ordinal and self.alive(e) and e is not leader
             ]
             if higher and self.alive(entry) and entry.pod.side == leader.pod.side:
-                raise InvariantError(f"{entry.pod.name} goes before {higher[0].pod.name}")
+                raise InvariantError(f"{entry.pod.name} is removed before {higher[0].pod.name}")
 
     def check_step(self, decided: PendingDecision, leader: MemberEntry, description: str) -> None:
         """The group survives its own step, and one failure that came in between, where it could before."""
@@ -568,7 +566,7 @@ class SimulatedCluster:
         if entry.learner or entry is leader:
             raise InvariantError("leadership goes to a learner, or to the leader")
         if decided.failures == self.failures and (not self.alive(entry) or entry.pod.side != leader.pod.side):
-            raise InvariantError("leadership goes to a member that is away")
+            raise InvariantError("leadership goes to an unreachable member")
         if for_placement:
             self.moves.append(self.now)
             if len(self.moves) > 3:
@@ -602,7 +600,7 @@ class SimulatedCluster:
     def check_stable(self, leader: MemberEntry, description: str) -> None:
         for entry in self.entries.values():
             if not self.alive(entry) or entry.pod.side != leader.pod.side:
-                raise InvariantError(f"{description} while {entry.pod.name} is away")
+                raise InvariantError(f"{description} while {entry.pod.name} is down")
         if self.restarting is not None:
             raise InvariantError(f"{description} while {self.restarting} restarts")
         if len(self.voters()) % 2 == 0 and len(self.voters()) > 2:

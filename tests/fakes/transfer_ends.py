@@ -46,7 +46,7 @@ class TransferEnds:
 
     def sender(self, path: Path, name: str | None = None, **request: Any) -> Sender:
         """A sender of small blocks that gives up soon, unless `request` says otherwise."""
-        settings = {"block_size": MIN_BLOCK, "patience": 5.0, "streams": (1, 2), **request}
+        settings = {"block_size": MIN_BLOCK, "retry_timeout": 5.0, "streams": (1, 2), **request}
         return Sender(SendRequest(path=path, name=name or path.name, peer="test", **settings), dial=self.dial)
 
     async def send(self, path: Path, name: str | None = None, **request: Any) -> Progress:
@@ -107,7 +107,7 @@ async def receiving(
         await listener.close()
         receiver.close()
     gc.collect()
-    assert not unhandled, "something failed and nobody looked"
+    assert not unhandled, "an exception was never retrieved"
 
 
 async def until(condition: Callable[[], bool]) -> None:

@@ -74,7 +74,7 @@ async def next_frame(connection: FrameConnection, kind: type[Kind]) -> Kind:
     async with asyncio.timeout(10):
         while True:
             event = await connection.receive_with_pings()
-            assert isinstance(event, FrameArrived), "the receiver went away"
+            assert isinstance(event, FrameArrived), "the receiver closed the connection"
             if isinstance(event.frame, kind):
                 return event.frame
 

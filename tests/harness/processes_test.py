@@ -16,7 +16,7 @@ import time
 from tests.harness.processes import Supervisor
 with Supervisor() as supervisor:
     process = supervisor.start("sleeper", ["sleep", "600"])
-    print(process.handle.pid, supervisor.folder, flush=True)
+    print(process.handle.pid, supervisor.directory, flush=True)
     while True:  # not signal.pause(): that would miss a signal that comes just before it
         time.sleep(0.1)
 """
@@ -44,8 +44,8 @@ def test_supervisor_removes_processes_and_directory_after_any_signal(signum):
         assert Path(directory).is_dir()
         os.kill(run.pid, signum)
         run.wait(20)
-    wait_until("the process gone", lambda: not is_alive(pid), seconds=20)
-    wait_until("the folder gone", lambda: not Path(directory).exists(), seconds=20)
+    wait_until("the process has exited", lambda: not is_alive(pid), seconds=20)
+    wait_until("the directory is removed", lambda: not Path(directory).exists(), seconds=20)
 
 
 def test_wait_ready_reports_exit_code_and_log_if_process_exits():

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Literal, TypeVar
 
-Result = TypeVar("Made")
+Result = TypeVar("Result")
 Outcome = Literal["passed", "failed", "skipped"]
 
 MAX_REASON_CHARACTERS = 6000
@@ -30,7 +30,7 @@ def check_equal(description: str, expected: object, actual: object) -> None:
 
 def check_contains(message: str, output: str) -> None:
     if message not in output:
-        raise CheckError(f"expected: {message}\nsaid: {output or 'nothing, it was accepted'}")
+        raise CheckError(f"expected: {message}\noutput: {output or 'none, the request was accepted'}")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -107,10 +107,10 @@ class Report:
         skipped = {step.name: step.reason for step in self.steps if step.outcome == "skipped"}
         failed = {step.name: step.reason.splitlines()[0] for step in self.steps if step.outcome == "failed"}
         parts = [
-            "\n".join(("Steps:", *steps, f"  {time.monotonic() - self._started_at:6.1f} s  in all", "")),
+            "\n".join(("Steps:", *steps, f"  {time.monotonic() - self._started_at:6.1f} s  total", "")),
             _table("Real", self.real),
-            _table("Played", self.simulated),
-            _table("Did not run", skipped),
+            _table("Simulated", self.simulated),
+            _table("Skipped", skipped),
             _table("Failed", failed),
         ]
         counts = [f"{self.count('passed')} passed", f"{self.count('failed')} failed"]

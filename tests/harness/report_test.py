@@ -15,7 +15,7 @@ def test_failed_step_skips_only_steps_that_depend_on_it():
     report = Report(log=lines.append)
     assert not report.step("cluster is up", fail)
     report.step("pods are ready", lambda: executed.append("pods"), needs="cluster is up")
-    report.step("kubelets are played", skip)
+    report.step("kubelets are simulated", skip)
     assert report.step("water is wet", lambda: executed.append("water"))
     assert executed == ["water"]
     assert "failed" in lines[0]

@@ -38,7 +38,7 @@ def main(
     `tools/build.py`, and what `python -m tests.` runs. `check` raises MissingToolError for what else is
     missing."""
     parser = argparse.ArgumentParser(prog=f"python -m tests.{group}", description=description)
-    parser.add_argument("--keep", action="store_true", help="keep the folder with logs")
+    parser.add_argument("--keep", action="store_true", help="keep the log directory")
     options = parser.parse_args()
     try:
         toolchain = find_toolchain(group)

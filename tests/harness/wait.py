@@ -9,7 +9,7 @@ import urllib.request
 from collections.abc import Callable
 from typing import TypeVar
 
-Result = TypeVar("Found")
+Result = TypeVar("Result")
 
 POLL_INTERVAL_SECONDS = 0.25
 

@@ -152,7 +152,7 @@ def observe(lab: CertifiedLab, root: Path, proxy: Proxy, others: dict[str, dict[
         with scraping(root / "prometheus", targets, rules) as prometheus:
             started_at = time.time()
             number = sum(map(len, targets.values()))
-            real_region.until(lambda: len(prometheus.query("up == 1")) == number, "every target answers")
+            real_region.until(lambda: len(prometheus.query("up == 1")) == number, "every target is up")
             real_region.request_json(f"{lab.agent_url(0)}/v1/snapshots", {})
             pending = list(panel_queries())
             deadline = time.monotonic() + real_region.TIMEOUT_SECONDS
@@ -189,7 +189,7 @@ def transfer(processes: real_region.Region, proxy: Proxy, name: str) -> None:
     assert created, processes.log()
     deadline = time.monotonic() + real_region.TIMEOUT_SECONDS
     while proxy.up < before + (1 << 16):
-        assert time.monotonic() < deadline, "the transfer doesn't begin"
+        assert time.monotonic() < deadline, "the transfer did not start"
         time.sleep(0.002)
     for passage in proxy.open():
         passage.stalled = True

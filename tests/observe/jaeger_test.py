@@ -34,7 +34,7 @@ def test_jaeger_stores_all_spans_of_a_trace(tmp_path):
     api_url = f"http://127.0.0.1:{local_ports[ports.JAEGER.number]}/api"
     with Supervisor() as supervisor:
         supervisor.start("jaeger", [JAEGER, "--config", tmp_path / "jaeger.json"])
-        until(lambda: request_json(f"{api_url}/services"), "Jaeger answers")
+        until(lambda: request_json(f"{api_url}/services"), "Jaeger responds")
         collector = f"http://127.0.0.1:{local_ports[ports.OTLP_HTTP.number]}"
         trace = run_python(WORK, OTEL_EXPORTER_OTLP_ENDPOINT=collector).split("-")[1]
         (stored,) = until(

@@ -71,7 +71,7 @@ def scraping(directory: Path, targets: Targets, rules: Any) -> Iterator[Promethe
     with (directory / "log").open("wb") as log:
         process = subprocess.Popen([PROGRAM, *argv], stdout=log, stderr=log)
     try:
-        until(lambda: request_json(f"http://{address}/api/v1/status/buildinfo"), "Prometheus answers")
+        until(lambda: request_json(f"http://{address}/api/v1/status/buildinfo"), "Prometheus responds")
         yield Prometheus(f"http://{address}")
     finally:
         process.terminate()

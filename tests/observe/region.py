@@ -26,7 +26,7 @@ TIMEOUT_SECONDS = 60.0
 def until(condition: Callable[[], Any], description: str) -> Any:
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while not (value := condition()):
-        assert time.monotonic() < deadline, f"waited for this in vain: {description}"
+        assert time.monotonic() < deadline, f"timed out waiting until: {description}"
         time.sleep(0.1)
     return value
 
@@ -94,7 +94,7 @@ class Region:
         tokens.mkdir()
         (tokens / "test").write_text(self._admin.line)
         self.start_api("api", consensus, self.api, self.api_metrics)
-        until(lambda: self.api_request("/v1/region"), "the API answers")
+        until(lambda: self.api_request("/v1/region"), "the API responds")
         for agent in (self.local, self.remote):
             until(
                 lambda agent=agent: request_json(f"{agent.url}/ready"),

@@ -26,10 +26,10 @@ def test_one_trace_spans_all_processes(lab, tmp_path, monkeypatch):
             job = processes.api_request("/v1/replications", {"image": "disk.img", "region": "lab-2"})
             assert job, processes.log()
             path = f"/v1/replications/{job['id']}"
-            real_region.until(lambda: processes.api_request(path)["state"] == "done", "the image is there")
+            real_region.until(lambda: processes.api_request(path)["state"] == "done", "the image has arrived")
             assert processes.api_request("/v1/region"), processes.log()
             replication_trace = real_region.until(
-                lambda: trace_with({"receive", "send"}, collector.spans), "the trace of the copy"
+                lambda: trace_with({"receive", "send"}, collector.spans), "the replication is traced"
             )
             region_request = "GET /v1/region"
             region_spans = {region_request, "GET /status", "GET /links"}
@@ -43,10 +43,10 @@ def test_one_trace_spans_all_processes(lab, tmp_path, monkeypatch):
                         if each.service != names.API or each.name == region_request
                     ],
                 ),
-                "that of a look, by all who were asked",
+                "the region request is traced by every server",
             )
             write_trace = real_region.until(
-                lambda: trace_with({"PUT /v1/keys/{key}"}, collector.spans), "that of the write"
+                lambda: trace_with({"PUT /v1/keys/{key}"}, collector.spans), "the write is traced"
             )
 
     spans = {(each.service, each.region, each.name): each for each in replication_trace}

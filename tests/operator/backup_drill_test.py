@@ -117,7 +117,9 @@ async def test_leader_exports_every_metric_and_drill_metrics_only_if_enabled(tmp
             missing = [
                 each.name for each in metrics.METRICS if each.app == names.OPERATOR and each not in values
             ]
-            assert not missing, "say in Region.figures, in dwcp_runtime/operator/run.py, what they are now"
+            assert not missing, (
+                "export them in RegionController.metric_values in dwcp_runtime/operator/run.py"
+            )
         async with running_operator(fake) as other:
             await until(lambda: fake.condition("Ready")[0] == "True" and other.leading)
             assert metrics.DRILL_START_TIME not in other._leader_metric_values()

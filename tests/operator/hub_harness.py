@@ -119,13 +119,13 @@ def short_intervals(resync_seconds: float = 0.2) -> Iterator[None]:
     """Looks that are minutes apart otherwise."""
     with ExitStack() as stack:
         for module, name, seconds in (
-            (remote_cluster, "LOOK_SECONDS", resync_seconds),
-            (region_delivery, "LOOK_SECONDS", resync_seconds),
+            (remote_cluster, "RESYNC_INTERVAL_SECONDS", resync_seconds),
+            (region_delivery, "RESYNC_INTERVAL_SECONDS", resync_seconds),
             (region_delivery, "SETTLE_SECONDS", resync_seconds / 4),
-            (region_delivery, "AWAY_SECONDS", 10 * resync_seconds),
-            (platform, "REMOVE_SECONDS", resync_seconds / 4),
-            (removal_throttle, "BETWEEN_SECONDS", resync_seconds / 2),
-            (removal_throttle, "RECONSIDER_SECONDS", 0.0),
+            (region_delivery, "UNREACHABLE_AFTER_SECONDS", 10 * resync_seconds),
+            (platform, "REMOVAL_POLL_SECONDS", resync_seconds / 4),
+            (removal_throttle, "REMOVAL_INTERVAL_SECONDS", resync_seconds / 2),
+            (removal_throttle, "REMOVAL_GRACE_SECONDS", 0.0),
         ):
             stack.enter_context(patch.object(module, name, seconds))
         yield

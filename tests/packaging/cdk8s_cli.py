@@ -17,5 +17,5 @@ def install_cdk8s_cli(directory):
     install = [*npm_command(), "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"]
     result = run_program(*install, cwd=directory)
     if result.returncode and any(code in result.stderr for code in NO_REGISTRY):
-        pytest.skip("npm's registry cannot be reached: `npx cdk8s-cli synth` was not tried")
+        pytest.skip("the npm registry is unreachable, so `npx cdk8s-cli synth` was not tested")
     assert result.returncode == 0, result.stderr

@@ -69,7 +69,7 @@ def test_installed_novacron_creates_and_synthesizes_a_fleet_without_a_checkout(s
     restrict_path(tmp_path)
     install = run_isolated([UV, "pip", "install", "--python", python, url], tmp_path)
     if install.returncode and any(strings in install.stderr for strings in NO_REGISTRY):
-        pytest.skip("no package index can be reached: nothing was installed")
+        pytest.skip("the package index is unreachable, so nothing was installed")
     assert install.returncode == 0, install.stderr
 
     novacron = python.with_name("novacron")

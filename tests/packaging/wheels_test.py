@@ -132,7 +132,7 @@ def test_runtime_wheel_contains_no_unused_modules(runtime):
             part for each in imports_of(modules[name]) for part in with_parents(each)
         } & modules.keys() - used
     unused = {name for name in modules.keys() - used if name.startswith("dwcp_runtime.")}
-    assert unused == set(), "what only tests use belongs into tests/"
+    assert unused == set(), "move modules that only tests use to tests/"
 
 
 @pytest.mark.slow
@@ -148,7 +148,7 @@ def test_runtime_wheel_declares_its_imports_and_no_generator_dependencies(runtim
         if package not in sys.stdlib_module_names | {"charts_py", "dwcp_runtime", "_typeshed", "compression"}
         and needed.isdisjoint(map(canonicalize_name, distributions.get(package, ())))
     }
-    assert undeclared == set(), "neither of Python nor in the list `needs` of dwcp_runtime/pyproject.toml"
+    assert undeclared == set(), "add these packages to `needs` in dwcp_runtime/pyproject.toml"
 
 
 @pytest.mark.slow

@@ -52,17 +52,17 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run everything; exit 1 when a step failed, 2 when nothing could be started."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.pods",
-        description="Real nodes and the real Argo CD: a push ends in pods that run.",
+        description="Real nodes and the real Argo CD: from a Git push to running pods.",
         epilog="With KUBECONFIG set, that cluster is used, and nothing but Argo CD is started here.",
     )
     parser.add_argument(
         "--images", type=Path, default=STATE_DIR, metavar="DIR", help="archives of `make images`"
     )
-    parser.add_argument("--crds", metavar="DIR", help="folder of upstream CRD files (or NOVACRON_CRDS)")
+    parser.add_argument("--crds", metavar="DIR", help="directory of upstream CRDs (or NOVACRON_CRDS)")
     parser.add_argument(
         "--only",
         choices=[*SCENARIOS, WITHOUT_GIT, TUTORIAL],
-        help="after the delivery only this part, on nodes of the run's own",
+        help="run only this scenario (requires local nodes)",
     )
     parser.add_argument(
         "--upgrade-from",
@@ -70,7 +70,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         metavar="DIR",
         help="test only the upgrade from this checkout of an earlier release, in which `make images` has run",
     )
-    parser.add_argument("--keep", action="store_true", help="keep the folder with logs and volumes")
+    parser.add_argument("--keep", action="store_true", help="keep the logs and volumes")
     options = parser.parse_args(arguments)
     kubeconfig = os.environ.get("KUBECONFIG")
     try:
@@ -100,7 +100,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         print(f"error: {error}", file=sys.stderr)
         return 2
     except (KeyboardInterrupt, Interrupted):
-        print("interrupted; everything that ran was ended", file=sys.stderr)
+        print("interrupted; every process was stopped", file=sys.stderr)
         return 130
 
 

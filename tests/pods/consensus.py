@@ -41,7 +41,7 @@ def ensure_three_members(region: DeployedRegion) -> None:
     if len(region.pods(names.CONSENSUS)) < VOTERS:
         with write_load(region):
             region.fleet.change("acp: {nodes: 1}", "acp: {nodes: 3}")
-            region.push("Let three members agree")
+            region.push("Scale consensus to three members")
             wait_for_voters(region)
 
 
@@ -125,8 +125,8 @@ def _delete_leader(region: DeployedRegion) -> None:
 
 
 def run_quorum(region: DeployedRegion, report: Report) -> None:
-    report.step("three members of consensus vote", lambda: ensure_three_members(region))
-    name = "two of three volumes are lost: the runbook's own commands bring the group back, with every key"
+    report.step("consensus has three voters", lambda: ensure_three_members(region))
+    name = "two of three volumes are lost: the runbook's commands restore the cluster with every key"
     report.step(name, lambda: _recover_lost_quorum(region))
 
 
@@ -169,5 +169,5 @@ def _recover_lost_quorum(region: DeployedRegion) -> None:
     wait_for_voters(region, seconds=RECOVERY_TIMEOUT_SECONDS)
     missing = [number for number in range(KEYS) if get(region, f"night/{number}") != b"kept"]
     if missing:
-        raise CheckError(f"of {KEYS} keys these are gone: {missing}")
+        raise CheckError(f"of {KEYS} keys, these are missing: {missing}")
     region.wait_for_reason(reason="AllReady", seconds=RECOVERY_TIMEOUT_SECONDS)

@@ -105,7 +105,7 @@ class DeployedRegion:
             return namespaces == set(NAMESPACES) and not any(map(pod_problem, pods))
 
         def details() -> str:
-            return "\n".join(filter(None, map(pod_problem, self.pods()))) or "no pods in one of them"
+            return "\n".join(filter(None, map(pod_problem, self.pods()))) or "a namespace has no pods"
 
         wait_until("every pod Running and Ready", ready, seconds=seconds, details=details, interval=1)
 

@@ -25,8 +25,8 @@ from tests.pods.local_cluster import Cluster
 MEMBERS = 3
 
 SKIPPED_STEPS = {
-    "an image goes from region to region": "pods of your cluster can't reach an agent on this machine",
-    "a new version rolls every role": "the images of your nodes have one version only",
+    "disk image transfer between regions": "pods of your cluster cannot reach an agent on this computer",
+    "rollout of a new version": "your nodes have only one version of the images",
 }
 """What a run on a user's cluster leaves out, and why."""
 
@@ -46,8 +46,8 @@ def use_existing_cluster(
     cluster = ExistingCluster.connect(kubeconfig, supervisor.directory / "cache")
     if cluster.kubectl.find("namespace", argo.NAMESPACE):
         raise UnusableClusterError(
-            f"namespace {argo.NAMESPACE} exists in the cluster of context {cluster.context}; the run brings "
-            "an Argo CD of its own and would take it away again. Use a cluster without one"
+            f"namespace {argo.NAMESPACE} exists in the cluster of context {cluster.context}; the run adds "
+            "its own Argo CD and would delete yours afterwards. Use a cluster without one"
         )
     report.real[f"the cluster of KUBECONFIG, context {cluster.context}"] = cluster.version
     # One file with one context, whatever the user's is made of.
@@ -122,4 +122,4 @@ def _uninstall(kubectl: Kubectl, crds: CrdSet) -> None:
     kinds = ",".join(listed.split())
     kubectl("delete", kinds, "-l", selector, "--timeout=120s")
     if remaining := kubectl("get", kinds, "-l", selector, "--output=name").split():
-        raise CheckError(f"still there: {', '.join(remaining)}")
+        raise CheckError(f"not deleted: {', '.join(remaining)}")

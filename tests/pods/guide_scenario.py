@@ -53,7 +53,7 @@ def _check_doctor_network_policies(region: DeployedRegion) -> None:
     if not check["known"] or (cluster.nodes and not check["ok"]):
         raise CheckError(f"{check['found']}: {check['advice']}")
     wait_until(
-        "the trial's namespace is gone", lambda: not cluster.kubectl.find("namespace", NAMESPACE), seconds=60
+        "the test namespace is deleted", lambda: not cluster.kubectl.find("namespace", NAMESPACE), seconds=60
     )
 
 
@@ -63,5 +63,5 @@ def _check_port_forward(region: DeployedRegion) -> None:
     with region.cluster.supervisor.scope():
         region.cluster.supervisor.start("port-forward", command, environment=region.kubectl.environment)
         wait_until(
-            "the forwarded port answers", partial(responds_ok, "http://127.0.0.1:8080/ready"), seconds=20
+            "the forwarded port responds", partial(responds_ok, "http://127.0.0.1:8080/ready"), seconds=20
         )

@@ -25,24 +25,24 @@ REINITIALIZED_RUNBOOK = "docs/runbooks/novacron-consensus-founded-anew.md"
 
 def run_incidents(region: DeployedRegion, report: Report) -> None:
     """Each step leaves a region that is well."""
-    report.step("three members of consensus agree", lambda: ensure_three_members(region))
+    report.step("consensus has three voters", lambda: ensure_three_members(region))
     report.step(
-        "large values neither end a member nor keep it from a snapshot", lambda: _write_large_values(region)
+        "large values neither crash a member nor prevent a snapshot", lambda: _write_large_values(region)
     )
     report.step(
         "an API that was scaled to 0 is started as the status says", lambda: _scale_api_to_zero(region)
     )
-    report.step("without an operator the region's status claims nothing", lambda: _stop_operator(region))
+    report.step("without an operator the region's status is marked stale", lambda: _stop_operator(region))
     report.step("a member's lost volume is replaced as the status says", lambda: _lose_volume(region))
     report.step(
         "a version that was never built is pushed: `git revert` is enough",
         lambda: _push_unbuilt_version(region),
     )
     report.step(
-        "a deleted namespace comes back by itself, and its keys as the runbook says",
+        "a deleted namespace is recreated, and the runbook restores its keys",
         lambda: _delete_namespace(region),
     )
-    report.step("a node is cut off: the API answers from another one", lambda: _disconnect_node(region))
+    report.step("a node is disconnected: the API moves to another node", lambda: _disconnect_node(region))
 
 
 def _write_large_values(region: DeployedRegion) -> None:
@@ -55,7 +55,7 @@ def _write_large_values(region: DeployedRegion) -> None:
         region.kubectl("exec", "-n", names.NAMESPACE, member, "--", "dwcp-runtime", "consensus", "snapshot")
     )
     if _restart_counts(region) != before:
-        raise CheckError("a member of consensus was restarted")
+        raise CheckError("a consensus member was restarted")
 
 
 def _restart_counts(region: DeployedRegion) -> list[int]:
@@ -120,7 +120,7 @@ def _delete_namespace(region: DeployedRegion) -> None:
         namespace = region.kubectl.find("namespace", names.NAMESPACE)
         return namespace is not None and namespace["metadata"]["uid"] != before
 
-    wait_until(f"namespace {names.NAMESPACE} is made anew", is_recreated, seconds=RECOVERY_TIMEOUT_SECONDS)
+    wait_until(f"namespace {names.NAMESPACE} is recreated", is_recreated, seconds=RECOVERY_TIMEOUT_SECONDS)
     if gateway is not None and gateway["spec"]["type"] == "LoadBalancer":
         region.simulate_load_balancer()
     region.wait_for_revision(region.fleet.git.head, seconds=RECOVERY_TIMEOUT_SECONDS)
@@ -131,7 +131,7 @@ def _delete_namespace(region: DeployedRegion) -> None:
         region.kubectl.shell(command)
     region.wait_for_reason(reason="AllReady", seconds=RECOVERY_TIMEOUT_SECONDS)
     if consensus.get(region, "before") != b"kept":
-        raise CheckError("the old volumes are back, and the old keys are not")
+        raise CheckError("the old volumes were reattached, but the old keys are missing")
 
 
 def _disconnect_node(region: DeployedRegion) -> None:
@@ -143,8 +143,6 @@ def _disconnect_node(region: DeployedRegion) -> None:
 
     started = time.monotonic()
     with network.disconnected(node.number):
-        wait_until(
-            "a pod of the API on another node", api_runs_on_other_node, seconds=DETECTION_TIMEOUT_SECONDS
-        )
+        wait_until("an API pod on another node", api_runs_on_other_node, seconds=DETECTION_TIMEOUT_SECONDS)
         region.log(f"it was Ready {time.monotonic() - started:.0f} s later")
     region.wait_for_pods(seconds=RECOVERY_TIMEOUT_SECONDS)

@@ -22,8 +22,8 @@ NODES = 3
 """As many as three consensus members need, each on a node of its own."""
 
 SIMULATED = {
-    "PersistentVolume": "folders of this machine, made beforehand, as a provisioner would for each claim",
-    "disk of the nodes": f"{DISK} each, as a kubelet says that knows its disk",
+    "PersistentVolume": "local directories, created in advance instead of by a provisioner",
+    "disk of the nodes": f"{DISK} each, patched into the node status",
     "metrics.k8s.io": "a fixed load per pod, for the autoscaler and kubectl top",
 }
 """What a real cluster has and this one imitates -> how."""

@@ -31,14 +31,16 @@ REQUESTS_PER_SECOND = 200
 REQUEST_TIMEOUT_SECONDS = 10
 OK_STATUS = "200 OK"
 
-ROLLOUT_STEP = f"a new version rolls every role under {REQUESTS_PER_SECOND} requests a second, not one fails"
+ROLLOUT_STEP = (
+    f"all workloads are upgraded under {REQUESTS_PER_SECOND} requests per second, and no request fails"
+)
 
 
 def run_release(region: DeployedRegion, report: Report) -> None:
-    report.simulated[f"Version {NEW_VERSION}"] = f"the images of {VERSION} by another name"
+    report.simulated[f"Version {NEW_VERSION}"] = f"the images of {VERSION} with a new tag"
     revision = report.step_with_result(ROLLOUT_STEP, lambda: _roll_out(region)) or ""
     report.step(
-        "`git revert` brings the old version back", lambda: _revert(region, revision), needs=ROLLOUT_STEP
+        "`git revert` restores the old version", lambda: _revert(region, revision), needs=ROLLOUT_STEP
     )
 
 
@@ -57,7 +59,7 @@ def create_token(region: DeployedRegion, role: tokens.Role = tokens.Role.READER)
     )
     # A new Secret is in the pods when the kubelet has looked.
     wait_until(
-        "the new token is taken",
+        "the new token is accepted",
         lambda: responds_ok(REGION_URL, token=issued.token),
         seconds=TOKEN_TIMEOUT_SECONDS,
     )
@@ -108,7 +110,7 @@ def request_load(url: str, token: str) -> Iterator[Counter[str]]:
         yield responses
     if responses.keys() != {OK_STATUS}:
         summary = "; ".join(f"{count} times {response}" for response, count in responses.most_common(5))
-        raise CheckError(f"not every request was answered: {summary}")
+        raise CheckError(f"some requests failed: {summary}")
 
 
 async def _send_requests(url: str, token: str, responses: Counter[str], stop: threading.Event) -> None:

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="namespaces need root"
 
 SANDBOX_SCRIPT = """
 import subprocess, sys, time
-from tests.pods.sandbox import enclosed
+from tests.pods.sandbox import run_sandboxed
 
 def act(name):
     subprocess.run(["ip", "link", "add", "left", "type", "bridge"], check=True)
@@ -23,7 +23,7 @@ def act(name):
     print(name, flush=True)
     time.sleep(60)
 
-enclosed(act)
+run_sandboxed(act)
 """
 
 

@@ -60,24 +60,22 @@ AdminRequest = Callable[[str, dict[str, str] | None], Any]
 
 
 def run_transfers(region: DeployedRegion, report: Report) -> None:
-    report.simulated[f"Region {REMOTE_REGION}"] = (
-        "its agent as a process, with the settings that are made for it"
-    )
-    report.simulated["Service of type LoadBalancer"] = "has an address, as a cloud's controller would give it"
+    report.simulated[f"Region {REMOTE_REGION}"] = "its agent as a local process, with its generated settings"
+    report.simulated["Service of type LoadBalancer"] = "gets an address, as from a cloud controller"
     remote = report.step_with_result(JOIN_STEP, lambda: _join(region))
     if remote is None:
         return
     report.step(
-        f"an image of {IMAGE_MIB} MiB goes to the other region: either agent is killed in the middle, "
-        "certificates are renewed meanwhile, the digest is equal",
+        f"an image of {IMAGE_MIB} MiB is sent to the other region: both agents are killed midway, "
+        "certificates are renewed meanwhile, and the digest matches",
         lambda: _send_under_faults(region, remote),
     )
     report.step(
-        f"an image of {RETURN_IMAGE_MIB} MiB comes back, through any agent into the store",
+        f"an image of {RETURN_IMAGE_MIB} MiB is sent back through any agent to the replica store",
         lambda: _receive(region, remote),
     )
     report.step(
-        "its second version costs a fraction, after a roll-out of the store",
+        "its second version is sent as a small delta after the replica store restarts",
         lambda: _receive_second_version(region, remote),
     )
 
@@ -131,7 +129,7 @@ def _send_under_faults(region: DeployedRegion, remote: RemoteAgent) -> None:
 
     send(agent.request, name, REMOTE_REGION, seconds=TRANSFER_TIMEOUT_SECONDS, watch=inject_faults)
     if len(killed) < 2:
-        raise CheckError(f"the transfer was over before both were killed; killed: {killed}")
+        raise CheckError(f"the transfer finished before both were killed; killed: {killed}")
     check_equal(name, sent, digest_of(remote.data / name))
     renewal.wait()
 
@@ -151,7 +149,7 @@ def _receive_second_version(region: DeployedRegion, remote: RemoteAgent) -> None
         image.write(b"changed" * 1000)
     sent = _send_back(region, remote)
     if sent["wire"] > sent["size"] / 20:
-        raise CheckError(f"{sent['wire']} bytes went for a few changed pages of {sent['size']}")
+        raise CheckError(f"{sent['wire']} bytes were sent for a few changed pages of {sent['size']}")
 
 
 def _send_back(region: DeployedRegion, remote: RemoteAgent) -> dict[str, Any]:

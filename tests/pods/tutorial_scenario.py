@@ -38,9 +38,9 @@ UNSUPPORTED_KEYS: Final = ("provider", "security", "addOns")
 MONITORING_GROUP: Final = "monitoring.coreos.com"
 """The kinds of the Prometheus Operator, which the page's add-ons would bring."""
 SKIPPED_STEPS: Final = {
-    "8. Enable backups and test a restore": "it takes a bucket",
-    "9. Add a second region": "it takes a second cluster",
-    "10. Replicate a VM": "it takes a host with machines",
+    "8. Enable backups and test a restore": "it needs a bucket",
+    "9. Add a second region": "it needs a second cluster",
+    "10. Replicate a VM": "it needs a host with VMs",
 }
 """By its heading, why a step is not followed here."""
 TIMEOUT_SECONDS: Final = 600
@@ -64,7 +64,7 @@ class TutorialRun:
                 (self.token,) = re.findall(rf"{names.PRODUCT}\.ann\.\S+", self.user.type(block))
             elif "read -rs TOKEN" in block.text:
                 is_accepted = partial(responds_ok, REGION_URL, token=self.token)
-                wait_until("the new token is taken", is_accepted, seconds=TOKEN_TIMEOUT_SECONDS)
+                wait_until("the new token is accepted", is_accepted, seconds=TOKEN_TIMEOUT_SECONDS)
                 self.user.type(block, stdin=f"{self.token}\n")
             elif block.needs in ("", "a cluster"):
                 self.user.type(block)
@@ -76,7 +76,7 @@ class TutorialRun:
     def _wait_for_version(self, version: str) -> None:
         def outdated() -> list[str]:
             images = {each["image"] for pod in self._pods() for each in pod["spec"]["containers"]}
-            return [each for each in images if f":{version}@" not in each] if images else ["there are none"]
+            return [each for each in images if f":{version}@" not in each] if images else ["no pods exist"]
 
         wait_until(
             f"pods of {version}",
@@ -123,16 +123,16 @@ class TutorialRun:
 
 
 def run_tutorial(cluster: Cluster, crds: CrdSet, report: Report) -> None:
-    report.simulated["registry.example.com"] = "what skopeo is told to push goes into the nodes"
-    report.simulated["Argo CD's add-ons"] = "none: this part of the page is left out"
+    report.simulated["registry.example.com"] = "images pushed with skopeo are imported into the nodes"
+    report.simulated["Argo CD's add-ons"] = "none: this part of the tutorial is skipped"
     tutorial = report.step_with_result(
-        "somebody has a cluster, Argo CD and an empty repository", lambda: _set_up(cluster, crds)
+        "a cluster, Argo CD and an empty repository are ready", lambda: _set_up(cluster, crds)
     )
     if tutorial is None:
         return
     previous_step: str | None = None
     for heading, steps in groupby(blocks(), key=lambda block: block.step):
-        name = f"first week: {heading}"
+        name = f"tutorial: {heading}"
         if heading in SKIPPED_STEPS:
             report.skip({name: SKIPPED_STEPS[heading]})
         else:

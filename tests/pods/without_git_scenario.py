@@ -22,16 +22,12 @@ NAMESPACE_ARGS = ("-n", names.NAMESPACE)
 
 
 def run_without_git(cluster: Cluster, report: Report) -> None:
-    install_step = (
-        "a NovaCronCluster that is applied by hand becomes Ready: every pod runs, and the API is well"
-    )
+    install_step = "a manually applied NovaCronCluster becomes Ready: every pod runs, and the API is healthy"
     report.step(install_step, lambda: _install(cluster))
     report.step(
         "its new version replaces all pods of the region", lambda: _upgrade(cluster), needs=install_step
     )
-    report.step(
-        "its deletion takes everything but volume claims", lambda: _uninstall(cluster), needs=install_step
-    )
+    report.step("deleting it removes everything except PVCs", lambda: _uninstall(cluster), needs=install_step)
 
 
 def _install(cluster: Cluster) -> None:
@@ -78,14 +74,14 @@ def _wait_until_ready(cluster: Cluster, version: str) -> None:
         return current["is_new"] and current["status"] == "True"
 
     wait_until(
-        f"the platform ready with {version}",
+        f"the NovaCronCluster is ready at {version}",
         is_ready,
         seconds=TIMEOUT_SECONDS,
         details=lambda: str(status()),
         interval=1,
     )
     wait_until(
-        "only such pods",
+        "all pods are updated",
         lambda: not _pod_problems(cluster, version),
         seconds=60,
         details=lambda: _pod_problems(cluster, version),
@@ -100,7 +96,7 @@ def _pod_problems(cluster: Cluster, version: str) -> str:
         for pod in pods
         if not pod["spec"]["containers"][0]["image"].endswith(f":{version}")
     ]
-    return "; ".join([*old, *filter(None, map(pod_problem, pods))]) if pods else "there are none"
+    return "; ".join([*old, *filter(None, map(pod_problem, pods))]) if pods else "no pods exist"
 
 
 def _upgrade(cluster: Cluster) -> None:
@@ -128,4 +124,4 @@ def _uninstall(cluster: Cluster) -> None:
         interval=1,
     )
     if not cluster.kubectl.items("pvc", *NAMESPACE_ARGS):
-        raise CheckError("the volume claims have gone, too")
+        raise CheckError("the PVCs were also deleted")

@@ -10,9 +10,9 @@ from tests.publishing.scenario import run_publishing
 
 def check_skopeo() -> None:
     if shutil.which("skopeo") is None:
-        raise MissingToolError("there is no skopeo; on Debian and Ubuntu `apt-get install skopeo`")
+        raise MissingToolError("skopeo is missing; on Debian and Ubuntu, run `apt-get install skopeo`")
 
 
 if __name__ == "__main__":
-    description = "The steps of release.yaml that publish a version, with a registry on this machine."
+    description = "The steps of release.yaml that publish a version, against a local registry."
     sys.exit(main("publishing", run_publishing, description, check_skopeo))

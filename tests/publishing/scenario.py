@@ -51,14 +51,12 @@ def run_publishing(supervisor: Supervisor, report: Report) -> None:
     directory.mkdir()
     registry = Registry.start(supervisor)
     runner = Runner(directory=directory, registry=registry, environment=_environment(directory, registry))
-    build_step = "the images are built for both kinds of processors"
+    build_step = "the images are built for both architectures"
     if not report.step(build_step, lambda: _build_and_check_out(runner)):
         return
-    report.simulated["GitHub"] = (
-        "its runner: the steps' own scripts, in bash; `gh` only notes what it is told"
-    )
-    report.simulated["GitHub's registry"] = "a registry on this machine"
-    report.simulated["Signatures"] = "by a key, without the public log"
+    report.simulated["GitHub"] = "the steps' scripts run in bash; `gh` only records its arguments"
+    report.simulated["GitHub's registry"] = "a local registry"
+    report.simulated["Signatures"] = "key-based, without the transparency log"
     job = Job(
         file=CHECKOUT / ".github" / "workflows" / "release.yaml",
         name="publish",
@@ -71,10 +69,10 @@ def run_publishing(supervisor: Supervisor, report: Report) -> None:
         passed = passed and report.step(f"release.yaml: {step.name}", partial(job.run, step))
     if passed:
         report.step(
-            "each image is there for both, signed, with a list of its parts", partial(_verify_images, runner)
+            "each image has both architectures, a signature and an SBOM", partial(_verify_images, runner)
         )
         report.step(
-            "the pull request has what runs then, and nothing else", partial(_verify_pull_request, runner)
+            "the pull request changes only the fleet and its manifests", partial(_verify_pull_request, runner)
         )
 
 
@@ -82,7 +80,7 @@ def _environment(directory: Path, registry: Registry) -> dict[str, str]:
     programs, keys, temporary = directory / "bin", directory / "keys", directory / "temp"
     for each in (keys, temporary):
         each.mkdir()
-    write_program(programs / "gh", 'printf "%s\\n" "$*" >"$GH_TOLD"')
+    write_program(programs / "gh", 'printf "%s\\n" "$*" >"$GH_ARGS_FILE"')
     run([BINARIES / "cosign", "generate-key-pair"], environment={"COSIGN_PASSWORD": ""}, cwd=keys)
     # Without any service, it names no log.
     run([BINARIES / "cosign", "signing-config", "create", "--out", keys / "signing.json"])
@@ -91,7 +89,7 @@ def _environment(directory: Path, registry: Registry) -> dict[str, str]:
         "SSL_CERT_FILE": str(registry.ca_bundle),
         "PATH": os.pathsep.join((str(programs), str(BINARIES), os.environ["PATH"])),
         "COSIGN_PASSWORD": "",
-        "GH_TOLD": str(directory / "gh"),
+        "GH_ARGS_FILE": str(directory / "gh"),
         "GITHUB_ACTOR": USER,
         "GITHUB_REPOSITORY_OWNER": OWNER,
         "GITHUB_REF_NAME": f"v{VERSION}",
@@ -126,7 +124,7 @@ def _verify_images(runner: Runner) -> None:
         entries = json.loads(raw)["manifests"]
         architectures = sorted(entry["platform"]["architecture"] for entry in entries)
         if architectures != sorted(ARCHITECTURES):
-            raise CheckError(f"{name} is there for {architectures}")
+            raise CheckError(f"{name} is published for {architectures}")
         key = ("--key", str(runner.directory / "keys" / "cosign.pub"), "--insecure-ignore-tlog")
         _run_logged_in(runner, "cosign", "verify", *key, f"{name}@{_digest(runner, role.image)}")
         for entry in entries:
@@ -142,9 +140,9 @@ def _digest(runner: Runner, image: str) -> str:
 
 
 def _verify_pull_request(runner: Runner) -> None:
-    gh_args = Path(runner.environment["GH_TOLD"]).read_text()
+    gh_args = Path(runner.environment["GH_ARGS_FILE"]).read_text()
     if gh_args != "pr create --fill --base main\n":
-        raise CheckError(f"gh was told: {gh_args}")
+        raise CheckError(f"unexpected gh arguments: {gh_args}")
     changed = git(runner.origin, "diff", "--name-only", "main", BRANCH).splitlines()
     others = [path for path in changed if path.partition("/")[0] not in ("fleet", "generated", "argocd")]
     if others or not changed:

@@ -70,7 +70,7 @@ class Job:
         )
         self._exported |= dict(line.split("=", 1) for line in env_file.read_text().splitlines())
         if result.returncode:
-            raise CheckError(f"it exits with {result.returncode}\n{result.stdout[-4000:]}")
+            raise CheckError(f"the step exited with {result.returncode}\n{result.stdout[-4000:]}")
         return result.stdout
 
     def _job(self) -> dict[str, Any]:

@@ -24,7 +24,7 @@ DAEMON_SET: Object = {
         "selector": {"matchLabels": _LABELS},
         "template": {
             "metadata": {"labels": _LABELS},
-            "spec": {"containers": [{"name": "node-agent", "image": "played"}]},
+            "spec": {"containers": [{"name": "node-agent", "image": "placeholder"}]},
         },
     },
 }

@@ -37,11 +37,11 @@ from tests.recovery.velero import (
 from tests.repository import Repository, write_program
 
 RUNTIME_WRAPPER = """\
-# dwcp-runtime as the pods of the backups have it, with the folders and addresses of this machine.
+# dwcp-runtime as the backup pods run it, with local directories and addresses.
 case "$2" in
 save) set -- "$@" --insecure --peers "$PEERS" --to "$VOLUME" ;;
 rehearse)
-  # A real pod starts when its volume is there.
+  # A real pod starts only after its volume is mounted.
   until [ -e "$VOLUME" ]; do sleep 0.1; done
   set -- "$@" --from "$VOLUME" ;;
 esac
@@ -70,17 +70,17 @@ class RecoveryContext:
 def run_recovery(supervisor: Supervisor, report: Report) -> None:
     setup_step = "a region runs, and Velero reaches its bucket"
     backup_step = "a backup holds one consensus snapshot, saved by Velero's own hook"
-    drill_step = "a drill restores it beside the region, tells RTO and RPO, and leaves nothing behind"
+    drill_step = "a drill restores it next to the region, reports RTO and RPO, and cleans up"
     loss_step = "the namespace, the member and its disk are gone"
-    restore_step = "the commands of `restore plan --after namespace` bring all of it back"
+    restore_step = "the commands of `restore plan --after namespace` restore everything"
     with ExitStack() as stack:
         context = report.step_with_result(setup_step, lambda: _start(supervisor, stack))
         if context is None:
             return
         report.simulated.update(
             {
-                "Velero's node agent": "copies folders of this machine, where pods would have volumes",
-                "kubelets": "KWOK: pods are Ready at once, and `exec` runs on this machine",
+                "Velero's node agent": "copies local directories in place of pod volumes",
+                "kubelets": "KWOK: pods are Ready at once, and `exec` runs locally",
             }
         )
         report.step(backup_step, lambda: _back_up(context), needs=setup_step)
@@ -89,14 +89,14 @@ def run_recovery(supervisor: Supervisor, report: Report) -> None:
         )
         report.step(drill_step, lambda: _check_drill(context), needs=backup_step)
         report.step(
-            "the drills' account may order no other restore",
+            "the drill account cannot request other restores",
             lambda: _check_drill_account_restricted(context),
             needs=setup_step,
         )
         report.step(loss_step, lambda: _destroy_region(context), needs=backup_step)
         report.step(restore_step, lambda: _restore(context), needs=loss_step)
         report.step(
-            "consensus comes back from that one snapshot, with every key of it",
+            "consensus is restored from the snapshot with all of its keys",
             lambda: _recover_consensus(context),
             needs=restore_step,
         )
@@ -164,9 +164,7 @@ def _back_up(context: RecoveryContext) -> None:
         )
     volume_backups = context.cluster.kubectl.items("podvolumebackups.velero.io", "-n", names.VELERO_NAMESPACE)
     if len(volume_backups) != 1:
-        raise CheckError(
-            f"{len(volume_backups)} volumes were copied, and only that of the snapshot should be"
-        )
+        raise CheckError(f"{len(volume_backups)} volumes were copied, expected only the snapshot volume")
 
 
 def _check_guide_backup(context: RecoveryContext) -> None:
@@ -184,7 +182,7 @@ def _check_drill(context: RecoveryContext) -> None:
     config_map = kubectl.get(f"configmap/{names.DRILL}", "-n", names.DRILL_NAMESPACE)
     result = parse_drill_result(config_map["data"])
     if result is None or not result.passed or not result.recovery_seconds or not result.loss_seconds:
-        raise CheckError(f"it tells {config_map['data']}")
+        raise CheckError(f"unexpected drill result: {config_map['data']}")
     leftovers = kubectl.items("pods", "-n", names.DRILL_NAMESPACE)
     leftovers += kubectl.items("restores.velero.io", "-n", names.VELERO_NAMESPACE)
     if any("deletionTimestamp" not in each["metadata"] for each in leftovers):
@@ -203,7 +201,7 @@ def _check_drill_account_restricted(context: RecoveryContext) -> None:
         "create", f"--as={user}", "-f", "-", stdin=as_list([restore])
     )
     if f"ValidatingAdmissionPolicy '{names.DRILL}'" not in stderr or "may only restore" not in stderr:
-        raise CheckError(f"said: {stderr or 'nothing, it was accepted'}")
+        raise CheckError(f"output: {stderr or 'none, the request was accepted'}")
 
 
 def _destroy_region(context: RecoveryContext) -> None:
@@ -232,7 +230,7 @@ def _restore(context: RecoveryContext) -> None:
         else:
             kubectl.shell(command)
     tokens = wait_until(
-        "the Secret that people made",
+        "the manually created Secret",
         lambda: kubectl.find(f"secret/{names.API_TOKENS}", "-n", names.NAMESPACE),
         seconds=60,
     )

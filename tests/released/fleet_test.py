@@ -12,47 +12,45 @@ from tests.repository import ROOT, Repository, changed_paths
 
 # Patterns of manifests that are made otherwise on purpose, each with the reason why clusters take it well.
 # Components that are wholly new need none.
-_CONSENSUS_BACKUP = (
-    "backups keep one snapshot of the consensus group, taken by a pod of its own, and no claims"
-)
-_REQUESTS = "it scales by requests only where the fleet says so: elsewhere nobody serves that metric"
-_REGION = f"{_REQUESTS}; and its status tells more"
-_OPERATOR = "the operator may do what it does, and no more"
-_ADD_ONS = "they come last and in one wave, so that a missing add-on holds up nothing else"
-_STORE = "what a region receives is kept by one agent, on a volume that outlives pods"
+_CONSENSUS_BACKUP = "backups contain one etcd snapshot, taken by a dedicated pod, instead of the PVCs"
+_REQUESTS = "scaling by request rate is opt-in, because not every cluster serves that metric"
+_REGION = f"{_REQUESTS}; its status also has more fields"
+_OPERATOR = "the operator has only the permissions that it uses"
+_ADD_ONS = "they are in the last sync wave, so that a missing add-on blocks nothing else"
+_STORE = "one agent stores what a region receives, on a persistent volume"
 CHANGED: dict[str, str] = {
     "generated/*/core/backup/Schedule.*": _CONSENSUS_BACKUP,
-    "generated/*/BackupStorageLocation.*_novacron-of-*": "others' backups are read only for a restore",
-    "generated/*/Deployment.*_novacron-api.yaml": "pods roll, and learn their cores and who may ask",
-    "generated/*/Service_*_novacron-dwcp-network.yaml": "agents that drain have addresses, too",
-    "generated/*/DaemonSet.*": "the scheduler sets the agents' disk aside",
+    "generated/*/BackupStorageLocation.*_novacron-of-*": "other regions' backups are read on demand",
+    "generated/*/Deployment.*_novacron-api.yaml": "pods restart with their CPU count and auth",
+    "generated/*/Service_*_novacron-dwcp-network.yaml": "draining agents keep their addresses",
+    "generated/*/DaemonSet.*": "the scheduler reserves the agents' disk space",
     "generated/*/DestinationRule.*_novacron-dwcp-network.yaml": "a mesh speaks to agents as it can",
     "generated/*_novacron-consensus-backup.yaml": _CONSENSUS_BACKUP,
     "generated/*_novacron-dwcp-store.yaml": _STORE,
-    "generated/*/NetworkPolicy.*_novacron-*.yaml": "the store and DNS caches are reached",
-    "generated/*/ResourceQuota_novacron_novacron-quota.yaml": "it has room for that pod",
+    "generated/*/NetworkPolicy.*_novacron-*.yaml": "the replica store and DNS caches are allowed",
+    "generated/*/ResourceQuota_novacron_novacron-quota.yaml": "it has capacity for the new pod",
     "generated/*/PodMonitor.*_velero.yaml": "Velero's metrics are read",
     "generated/*/PrometheusRule.*_novacron.yaml": "it has alerts for backups, too",
     "generated/*/HorizontalPodAutoscaler.*": _REQUESTS,
     "generated/*/NovaCronRegion.*": _REQUESTS,
     "generated/*/CustomResourceDefinition.*_novacronregions.novacron.io.yaml": _REGION,
     "generated/*/*Role.*_novacron-operator.yaml": _OPERATOR,
-    "generated/*/Role*_novacron-operator-away.yaml": "consensus tells that no operator looks at the region",
+    "generated/*/Role*_novacron-operator-away.yaml": "consensus reports when the operator is down",
     "generated/*/Deployment.*_novacron-operator.yaml": "its pods leave a lost node",
-    "generated/*/Certificate.*": "keys that come anew stay out of backups",
-    "generated/*/CustomResourceDefinition.*_novacronclusters.novacron.io.yaml": "its status tells more",
+    "generated/*/Certificate.*": "keys that are reissued are excluded from backups",
+    "generated/*/CustomResourceDefinition.*_novacronclusters.novacron.io.yaml": "its status has grown",
     "generated/*/CustomResourceDefinition.*_dwcpfederations.novacron.io.yaml": "it has topologies",
     "generated/*_novacron-consensus-volumes.yaml": "a volume that is to grow no longer stops a sync",
     "generated/*/Service_*_novacron-dwcp-gateway.yaml": "all connections of a transfer go to one agent",
-    "generated/example/*/StatefulSet.*": "a lone member has a node of its own, as it will need among others",
-    "generated/*/StatefulSet.*_novacron-consensus.yaml": "round trips are measured past the sidecars",
+    "generated/example/*/StatefulSet.*": "a single member gets its own node, as it must after scaling up",
+    "generated/*/StatefulSet.*_novacron-consensus.yaml": "round-trip probes bypass the sidecars",
     "generated/*.istio.io_*": _ADD_ONS,
     "generated/*.velero.io_*": _ADD_ONS,
     "generated/*.snapshot.storage.k8s.io_*": _ADD_ONS,
     "generated/*.autoscaling.k8s.io_*": _ADD_ONS,
     "generated/*_novacron-consensus-scale.yaml": "its refusal names the object that the operator reads",
     "generated/*/PriorityClass.*": "only the description changed, which is mutable",
-    "argocd/*": "syncs are tried again without an end, and our own kinds have health checks",
+    "argocd/*": "syncs are retried indefinitely, and NovaCron's kinds have health checks",
     "generated/*/.novacron-index": "it lists the files",
 }
 
@@ -91,9 +89,9 @@ def test_released_fleet_files_generate_the_released_manifests(repository):
         if component(path) in known_components
     }
     unexplained = {path for path in changed if not any(fnmatch(path, each) for each in CHANGED)}
-    assert unexplained == set(), "take the change back, or say in CHANGED why clusters take it well"
+    assert unexplained == set(), "revert the change, or explain in CHANGED why it is safe"
     assert {each for each in CHANGED if not any(fnmatch(path, each) for path in changed)} == set(), (
-        "for nothing"
+        "remove these unused entries from CHANGED"
     )
 
 

@@ -323,7 +323,7 @@ def running(command: Sequence[str], alive: Callable[[], Any]) -> Iterator[None]:
             while not _succeeds(alive):
                 if process.poll() is not None or time.monotonic() > deadline:
                     stderr.seek(0)
-                    raise RuntimeError(f"{command} does not answer: {stderr.read()}")
+                    raise RuntimeError(f"{command} does not respond: {stderr.read()}")
                 time.sleep(0.05)
             yield
         finally:

@@ -19,11 +19,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run every scenario; exit 1 when one failed, 2 when nothing could be started."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.vm",
-        description="Real machines under QEMU, copied while they run.",
+        description="Test replication and failover with real QEMU VMs.",
         epilog='example: python -m tests.vm --only "drill" --keep',
     )
-    parser.add_argument("--only", action="append", metavar="WORDS", help="scenarios with these words")
-    parser.add_argument("--keep", action="store_true", help="keep the folder with logs and disks")
+    parser.add_argument(
+        "--only", action="append", metavar="WORDS", help="run scenarios whose names contain this"
+    )
+    parser.add_argument("--keep", action="store_true", help="keep the directory with logs and disks")
     parser.add_argument("--list", action="store_true", help="list the scenarios")
     options = parser.parse_args(arguments)
     for module in sorted(Path(__file__).parent.glob("*_scenarios.py")):

@@ -22,7 +22,7 @@ REFUSALS = re.compile("is busy|Need a root block node|Permission conflict|is use
 """What QEMU says to others as long as a copy is made, as it does beside any job. They try again."""
 
 
-@scenario("a killed copy leaves nothing in QEMU")
+@scenario("replication leaves no block nodes in QEMU when the sender is killed")
 def killed_sync_cleans_up(site: Site) -> None:
     site.start_receiver()
     images = site.create_images(mebibytes=64)
@@ -34,7 +34,7 @@ def killed_sync_cleans_up(site: Site) -> None:
     assert _leftover_nodes(other)
     sender.kill()
     wait_until(
-        "QEMU is as before",
+        "dwcp's block nodes are removed",
         lambda: not _leftover_nodes(other),
         seconds=30,
         details=lambda: _leftover_nodes(other),
@@ -42,12 +42,12 @@ def killed_sync_cleans_up(site: Site) -> None:
     vm.wait_for_count()
 
 
-@scenario("copies are made beside others' jobs, snapshots and freezes", by_drive=False)
-@scenario("the same where others name disks by their drives", by_drive=True)
+@scenario("replication coexists with another tool's block jobs, snapshots and freezes", by_drive=False)
+@scenario("replication coexists with another tool that addresses disks by drive name", by_drive=True)
 def replicates_alongside_other_tool(site: Site, *, by_drive: bool) -> None:
     site.start_receiver()
     rng = random.Random(sample.seed())
-    print(f"drawn by a seed: {sample.SEED}={sample.seed()} draws the same", flush=True)
+    print(f"random order; repeat it with {sample.SEED}={sample.seed()}", flush=True)
     images = site.create_images(mebibytes=32)
     vm = site.start(images, agent=True, drives=by_drive, kernel_args="pages=16 pause=0.2")
     other = OtherTool(vm, images[0], by_drive=by_drive)
@@ -65,7 +65,7 @@ def replicates_alongside_other_tool(site: Site, *, by_drive: bool) -> None:
             if not other.is_frozen:
                 vm.wait_for_count()
             if number % STEPS_PER_CHECK == 0:
-                steps.append("quiet")
+                steps.append("check")
                 sender.kill()
                 _check_recovery_point(site, vm, other)
                 sender = _start_sender(site, vm)
@@ -86,7 +86,7 @@ def _random_step(other: OtherTool, rng: random.Random) -> str:
     if other.has_job and rng.random() < 0.6:
         complete = rng.random() < 0.6
         other.end_job(complete=complete)
-        return "the job is over" if complete else "the job is cancelled"
+        return "the job completes" if complete else "the job is cancelled"
     actions = [other.freeze]
     if not other.has_job:
         actions += [other.backup, other.mirror, other.snapshot]
@@ -112,7 +112,7 @@ def _check_recovery_point(site: Site, vm: QemuVm, other: OtherTool) -> None:
         site.protect(vm)
         content = other.export_disk()
         replica = site.newest_point().disk("vda")
-        assert filecmp.cmp(content, replica, shallow=False), "the copy isn't the disk"
+        assert filecmp.cmp(content, replica, shallow=False), "the recovery point differs from the disk"
     content.unlink()
     assert not (leftovers := _leftover_nodes(other)), f"QEMU still has {', '.join(leftovers)}"
 

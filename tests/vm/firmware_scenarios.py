@@ -50,7 +50,7 @@ ENDORSEMENT_KEY_HANDLE: Final = 0x81010001
 """Where a TPM keeps its endorsement key, by the TCG's EK Credential Profile."""
 
 
-@scenario("a machine starts elsewhere with its UEFI variables, its TPM and a new display password")
+@scenario("failover under libvirt keeps UEFI variables and TPM state, and sets a new display password")
 def firmware_state_survives_failover(site: Site) -> None:
     if not shutil.which("swtpm") or not FIRMWARE.exists():
         raise StepSkippedError("needs apt-get install swtpm swtpm-tools ovmf")
@@ -59,7 +59,7 @@ def firmware_state_survives_failover(site: Site) -> None:
     terminal = _terminal(old, site.name)
     UefiShell(terminal, terminal).run(f"{SETVAR_COMMAND} -bs -nv =0x01020304")
     result = site.protect(old)
-    assert "encrypted on this host, but NOT in the recovery points" in result["said"], result["said"]
+    assert "encrypted on this host, but NOT in the recovery points" in result["stderr"], result["stderr"]
     assert "NOT encrypted here" in region.request("/v1/vms", accept="text/plain")
     key = endorsement_key(_tpm_state_file(old, site.name))
     old.destroy()
@@ -137,7 +137,7 @@ class UefiShell:
             self._text = ""
             os.write(self._input, f"{command}\r".encode())
         wait_until(
-            f"the shell has done {command!r}",
+            f"the shell completes {command!r}",
             self._at_prompt,
             seconds=180,
             details=lambda: self._text[-1000:],
@@ -150,7 +150,7 @@ class UefiShell:
         return re.sub(r"\x1b\[[0-9;]*[A-Za-z]", "", self._text).rstrip(" ").endswith("Shell>")
 
 
-@scenario("the UEFI variables of a plain QEMU are copied, and no password is")
+@scenario("replication under plain QEMU includes UEFI variables but not the display password")
 def plain_qemu_uefi_variables(site: Site) -> None:
     if not FIRMWARE.exists():
         raise StepSkippedError("needs apt-get install ovmf")
@@ -170,7 +170,7 @@ def plain_qemu_uefi_variables(site: Site) -> None:
     command += ["-object", f"secret,id=s,data={PASSWORD}", "-vnc", "none,password-secret=s"]
     command += ["-drive", f"if=none,id=a,file={disk}", "-device", "virtio-blk-pci,drive=a,id=vda"]
     vm = QemuVm(site.supervisor.start(site.name, command), *sockets)
-    wait_until("its monitor is there", sockets[0].exists, seconds=30)
+    wait_until("the QMP socket exists", sockets[0].exists, seconds=30)
     site.protect(vm)
     point = site.newest_point()
     text = (point.path / RECORD_FILE).read_bytes()

@@ -200,5 +200,5 @@ def _run(program: str, *args: str | Path, cwd: Path | None = None, codes: Collec
     executable = _which(program)
     assert executable, program
     result = subprocess.run([executable, *map(str, args)], capture_output=True, text=True, cwd=cwd)
-    assert result.returncode in codes, f"{program} ended with {result.returncode}: {result.stderr}"
+    assert result.returncode in codes, f"{program} exited with {result.returncode}: {result.stderr}"
     return result.stdout

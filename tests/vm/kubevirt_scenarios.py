@@ -28,7 +28,7 @@ _BOOT_CODE: Final = bytes.fromhex(
 """Writes the text behind it to the port, again and again."""
 
 
-@scenario("a machine of KubeVirt is copied by the region's operator, and boots from its copy")
+@scenario("a KubeVirt VM that the operator replicates boots from its recovery point")
 def boots_from_recovery_point(site: Site) -> None:
     try:
         toolchain = find_toolchain("e2e")
@@ -56,7 +56,7 @@ def boots_from_recovery_point(site: Site) -> None:
         stage.kubevirt.on_guest_command = order
         stage.kubevirt.add_vm(site.name, {"root": (disk, "Block")}, labels=vms_scenario.PROTECTED_LABELS)
         stage.trigger_reconcile()
-        stage.wait("a copy", lambda: stage.status(site.name).get("newestCopy"), seconds=180)
+        stage.wait("a recovery point", lambda: stage.status(site.name).get("newestCopy"), seconds=180)
         vm.wait_for_count()
         point = store_layout.find_newest_point(stage.store, site.name)
         assert point is not None

@@ -57,7 +57,9 @@ def untracked_writes(site: Site) -> None:
     assert domain.protect() == 0, "the first slice does not reach the changed blocks"
     assert not images.is_replicated("sda", disks["sda"])
     result = site.protect(domain.host)
-    assert "warning: changed block tracking missed a write to sda near byte 1048576" in result["said"], result
+    assert "warning: changed block tracking missed a write to sda near byte 1048576" in result["stderr"], (
+        result
+    )
     images.check("a mismatch", **disks)
     assert domain.protect() == 0
 

@@ -20,7 +20,7 @@ STATIC_DATA_MIB: Final = 20
 TARGET_HOST: Final = "kvm-2.example"
 
 
-@scenario("a machine runs at another place and comes home, and its old host replaces nothing")
+@scenario("failover and failback keep the newest data when the old host returns")
 def failover_and_failback(site: Site) -> None:
     recovery_region, (home, home_region) = site.start_region(), site.start_second_region()
     images = site.create_images(mebibytes=3 * STATIC_DATA_MIB, random=STATIC_DATA_MIB)
@@ -33,7 +33,7 @@ def failover_and_failback(site: Site) -> None:
     result = home.protect(failed_over)
     assert result["late"] is None, result
     assert result["sent"] < STATIC_DATA_MIB << 19, (
-        f"{result['sent']} bytes came to a region that has the disk"
+        f"{result['sent']} bytes were sent to a region that has the disk"
     )
 
     old = site.start(images)
@@ -63,13 +63,13 @@ def _fail_over(site: Site, region: Region, suffix: str) -> QemuVm:
     vm.wait_for_count()
     stored = region.directory / "recovery-points" / site.name / newest["point"] / "vda.raw"
     last, written = read_counter(stored)[-1]
-    assert count_at_boot(vm) == last, "it began behind what its copy has"
+    assert count_at_boot(vm) == last, "the VM did not resume from its recovery point"
     lag = datetime.fromisoformat(newest["instant"]).timestamp() - written
-    assert lag <= MAX_TIMESTAMP_LAG_SECONDS, f"the copy is {lag:.1f} s older than was said"
+    assert lag <= MAX_TIMESTAMP_LAG_SECONDS, f"the recovery point is {lag:.1f} s older than reported"
     return vm
 
 
-@scenario("a machine moves to another host and home again by one command, and no write is missing")
+@scenario("planned migration to another host and back loses no writes")
 def migration_and_back(site: Site) -> None:
     """`site` has what receives elsewhere."""
     remote_region, (home, home_region) = site.start_region(), site.start_second_region()
@@ -83,7 +83,7 @@ def migration_and_back(site: Site) -> None:
 
     command, environment = _move_command(site, remote_region, old, new)
     preflight = run_json(command, 2, environment)
-    assert (preflight["error"].count("\n- "), "The VM is running on this host" in preflight["said"]) == (
+    assert (preflight["error"].count("\n- "), "The VM is running on this host" in preflight["stderr"]) == (
         2,
         True,
     ), preflight
@@ -109,7 +109,7 @@ def migration_and_back(site: Site) -> None:
     assert numbers == list(range(1, len(numbers) + 1)), numbers
 
 
-@scenario("a machine is off for whoever starts it elsewhere, or goes on where that can't be")
+@scenario("planned migration without --to shuts the VM off, or leaves it running if the API is down")
 def migration_without_target(site: Site) -> None:
     region = site.start_region()
     host, console = site.start_domain(site.create_images(), beyond=3)
@@ -120,14 +120,14 @@ def migration_without_target(site: Site) -> None:
 
     moved = run_json(command)
     assert "shut off" in host.virsh("domstate", site.name)
-    assert f"start?for=libvirt&point={moved['point']}" in moved["said"], moved
+    assert f"start?for=libvirt&point={moved['point']}" in moved["stderr"], moved
     assert read_counter(site.newest_point().disk("vda"))[-1][0] >= console.count
 
 
 def _assert_no_writes_lost(before: Console, after: Console) -> None:
     after.wait_for_count()
     assert count_at_boot(after) >= before.count, (
-        f"it wrote {before.count}, and {count_at_boot(after)} is there"
+        f"wrote {before.count}, but resumed from {count_at_boot(after)}"
     )
 
 

@@ -192,7 +192,7 @@ class OtherTool:
 
     def thaw(self) -> None:
         with closing(_connect_agent(self._vm.agent)) as agent:
-            assert agent.execute("guest-fsfreeze-status") == "frozen", "somebody else has thawed the guest"
+            assert agent.execute("guest-fsfreeze-status") == "frozen", "another program thawed the guest"
             agent.execute("guest-fsfreeze-thaw")
         self.is_frozen = False
 
@@ -215,7 +215,7 @@ class OtherTool:
     def _assert_same(self, raw: Path, image: Path) -> None:
         converted = raw.with_suffix(".made")
         subprocess.run(["qemu-img", "convert", "-O", "raw", image, converted], check=True)
-        assert filecmp.cmp(raw, converted, shallow=False), f"{image.name} isn't the disk as it was"
+        assert filecmp.cmp(raw, converted, shallow=False), f"{image.name} differs from the disk"
         for path in (raw, converted, image):
             path.unlink()
 
@@ -242,7 +242,7 @@ class OtherTool:
         return not error
 
     def _dismiss(self, name: str) -> dict[str, Any]:
-        wait_until(f"{name} ends", lambda: self._job(name)["status"] == "concluded", seconds=180)
+        wait_until(f"{name} concludes", lambda: self._job(name)["status"] == "concluded", seconds=180)
         job = self._job(name)
         self.monitor.execute("job-dismiss", id=name)
         return job

@@ -27,7 +27,7 @@ from tests.vm.site import CHECKOUT_ENV, Site, scenario
 GUIDE: Final = CHECKOUT / "docs/guides/vm-replication.md"
 
 
-@scenario("after the first copy only what changed is read")
+@scenario("incremental sync reads only the changed blocks")
 def incremental_sync(site: Site) -> None:
     site.start_receiver()
     vm = site.start_new_vm(mebibytes=256)
@@ -38,7 +38,7 @@ def incremental_sync(site: Site) -> None:
     assert second["compared"] < 16 << 20, second
 
 
-@scenario("where the scratch file is full the view breaks, and the machine counts on")
+@scenario("full scratch space fails the point-in-time export, and the VM keeps running")
 def full_scratch_space(site: Site) -> None:
     if os.geteuid() != 0:
         raise StepSkippedError("needs root, for a small file system")
@@ -62,15 +62,15 @@ async def _read_until_export_fails(vm: QemuVm) -> None:
                     await asyncio.to_thread(connection.read, 0, memoryview(bytearray(connection.size)))
 
 
-@scenario("a machine whose QEMU would not stand it is left alone")
+@scenario("replication refuses a VM with I/O threads, and the VM keeps running")
 def io_threads_are_refused(site: Site) -> None:
     site.start_receiver()
     vm = site.start_new_vm(io_thread=True)
-    assert "the VM has I/O threads" in site.protect(vm, code=2)["said"]
+    assert "the VM has I/O threads" in site.protect(vm, code=2)["stderr"]
     vm.wait_for_count()
 
 
-@scenario("under libvirt, copies are frozen, of one moment and of what changed")
+@scenario("replication under libvirt is quiesced, consistent across disks and incremental")
 def replicates_under_libvirt(site: Site) -> None:
     site.start_receiver()
     libvirt, console = site.start_domain(site.create_images(2, mebibytes=64))
@@ -81,12 +81,12 @@ def replicates_under_libvirt(site: Site) -> None:
         result = site.protect(libvirt)
         assert result["compared"] < 16 << 20, result
         one, other = (read_counter(site.newest_point().disk(disk))[-1][0] for disk in ("vda", "vdb"))
-        assert one - other in (0, 1), f"one disk is of {one}, the other of {other}"
+        assert one - other in (0, 1), f"the disks have different counters: {one} and {other}"
     assert "somebody-elses" in libvirt.virsh("checkpoint-list", site.name, "--name")
     console.wait_for_count()
 
 
-@scenario("under libvirt, the backup and the freeze of another program stay")
+@scenario("replication under libvirt preserves another program's backup job and freeze")
 def preserves_foreign_backup_and_freeze(site: Site) -> None:
     site.start_receiver()
     libvirt, console = site.start_domain(site.create_images(mebibytes=64), beyond=5, kernel_args="busy=20")
@@ -98,10 +98,10 @@ def preserves_foreign_backup_and_freeze(site: Site) -> None:
     site.wait_for_partial_sync()
     libvirt.virsh("domjobabort", site.name)
     libvirt.virsh("backup-begin", site.name, str(foreign_backup))
-    wait_until("the copy is given up", lambda: "no recovery point" in sender.log.read_text(), seconds=60)
+    wait_until("the sync is aborted", lambda: "no recovery point" in sender.log.read_text(), seconds=60)
     sender.kill()
     site.protect(libvirt, code=3)
-    assert str(libvirt.directory) in libvirt.virsh("backup-dumpxml", site.name), "their backup is gone"
+    assert str(libvirt.directory) in libvirt.virsh("backup-dumpxml", site.name), "the foreign backup is gone"
     libvirt.virsh("domjobabort", site.name)
 
     libvirt.virsh("domfsfreeze", site.name)
@@ -112,7 +112,7 @@ def preserves_foreign_backup_and_freeze(site: Site) -> None:
     console.wait_for_count()
 
 
-@scenario("under libvirt, a machine counts on when what copies it is killed")
+@scenario("a VM under libvirt keeps running when the replication sender is killed")
 def survives_a_kill_under_libvirt(site: Site) -> None:
     site.start_receiver()
     libvirt, console = site.start_domain(site.create_images(2, mebibytes=64), beyond=5, kernel_args="busy=20")
@@ -123,25 +123,25 @@ def survives_a_kill_under_libvirt(site: Site) -> None:
         console.wait_for_count(beyond=console.count + 2)
     site.protect(libvirt)
     console.wait_for_count()
-    assert "backup" not in libvirt.virsh("domjobinfo", site.name).lower(), "a backup goes on"
+    assert "backup" not in libvirt.virsh("domjobinfo", site.name).lower(), "a backup job is still running"
 
 
-@scenario("under libvirt, an old qcow2 disk is copied, too")
+@scenario("replication under libvirt reads a qcow2 0.10 disk in full on every sync")
 def old_qcow2_format(site: Site) -> None:
     site.start_receiver()
     images = site.create_images()
     subprocess.run(["qemu-img", "amend", "-o", "compat=0.10", images[0]], check=True)
     host, _ = site.start_domain(images)
     for _ in range(2):
-        assert "every sync reads vda in full" in site.protect(host)["said"]
+        assert "every sync reads vda in full" in site.protect(host)["stderr"]
 
 
-@scenario("under libvirt, a protected machine goes back to a snapshot by documented commands")
+@scenario("a replicated VM under libvirt reverts to a snapshot with the documented commands")
 def snapshot_revert(site: Site) -> None:
     site.start_receiver()
     host, _ = site.start_domain(site.create_images())
     host.virsh("snapshot-create-as", site.name, "before")
-    assert "before you run `virsh snapshot-revert`" in site.protect(host)["said"]
+    assert "before you run `virsh snapshot-revert`" in site.protect(host)["stderr"]
     match = re.search(r"^for checkpoint in .*\n.*snapshot-revert.*", GUIDE.read_text(), re.MULTILINE)
     assert match, f"{GUIDE} has no commands for this"
     commands = match[0].replace("web-1", site.name).replace("SNAPSHOT", "before")
@@ -176,13 +176,15 @@ class Host:
     def wait_for_points(self, name: str, *, count: int = 1) -> None:
         """Wait for so many further copies."""
         before = self._point_paths(name)
-        wait_until(f"{name} is copied", lambda: len(self._point_paths(name) - before) >= count, seconds=120)
+        wait_until(
+            f"{name} is replicated", lambda: len(self._point_paths(name) - before) >= count, seconds=120
+        )
 
     def _point_paths(self, name: str) -> set[Path]:
         return {each.path for each in list_points(self.site.received_dir, name)}
 
 
-@scenario("one service copies each machine of a host, also one that comes, and no other")
+@scenario("replication with --all covers existing and new libvirt VMs, and skips excluded ones")
 def protect_all_vms(site: Site) -> None:
     site.start_receiver()
     host = Host(site)
@@ -198,7 +200,7 @@ def protect_all_vms(site: Site) -> None:
     host.wait_for_points("db")
     log = service.log.read_text()
     assert "skipping test-1: matched by --except" in log, log
-    assert "initial sync" not in log, "it began anew after a kill"
+    assert "initial sync" not in log, "the kill caused another initial sync"
     new_vm = host.start("web")
     new_vm.wait_for_count()
     host.wait_for_points("web")
@@ -211,17 +213,17 @@ def protect_all_vms(site: Site) -> None:
     replace(site, name="db").protect(host.libvirt, *host.state)
     dedicated = host.start_service("db")
     wait_until(
-        "--all leaves it", lambda: "skipping db: already replicated" in service.log.read_text(), seconds=60
+        "--all skips db", lambda: "skipping db: already replicated" in service.log.read_text(), seconds=60
     )
     host.wait_for_points("db", count=2)
     wait_until(
-        "it tells of others", lambda: "not replicated: test-1;" in dedicated.log.read_text(), seconds=60
+        "test-1 is reported", lambda: "not replicated: test-1;" in dedicated.log.read_text(), seconds=60
     )
     dedicated.kill()
     host.wait_for_points("db", count=2)
 
     point = next(each for each in list_points(site.received_dir, "db") if excluded_disks(each.record))
-    assert excluded_disks(point.record) == ("vdb",), "the copy passes for whole"
+    assert excluded_disks(point.record) == ("vdb",), "the recovery point does not list the excluded disk"
     assert [disk.name for disk in point.record.disks] == ["vda"]
     assert not list_points(site.received_dir, "test-1")
     console.wait_for_count()

@@ -122,13 +122,15 @@ class ProxmoxHost:
         command = [each.replace(str(self.root), str(to.root)) for each in self._commands[vmid]]
         with self.locked(vmid):
             vm = to._run(vmid, [*command, "-incoming", f"unix:{socket_path}"])
-            wait_until("the other host waits for the machine", socket_path.exists, seconds=60)
+            wait_until("the target host is listening", socket_path.exists, seconds=60)
             capabilities = [{"capability": "dirty-bitmaps", "state": True}]
             for host in (to, self):
                 host.qmp(vmid, "migrate-set-capabilities", capabilities=capabilities)
             self.qmp(vmid, "migrate", uri=f"unix:{socket_path}")
             wait_until(
-                "it is there", lambda: self.qmp(vmid, "query-migrate")["status"] == "completed", seconds=120
+                "the migration completes",
+                lambda: self.qmp(vmid, "query-migrate")["status"] == "completed",
+                seconds=120,
             )
             self.qmp(vmid, "quit")
             self.configuration(vmid).rename(to.configuration(vmid))
@@ -150,7 +152,7 @@ class ProxmoxHost:
             fcntl.flock(file, fcntl.LOCK_EX)
             waited = time.monotonic() - started_at
             assert waited < LOCK_TIMEOUT_SECONDS, (
-                f"Proxmox would have given up: it had the lock after {waited:.1f} s"
+                f"Proxmox VE would have timed out on the lock: {waited:.1f} s"
             )
             yield
 
@@ -180,9 +182,7 @@ class ProxmoxHost:
         finally:
             stop.set()
             poller.join()
-        assert latencies and max(latencies) < 3, (
-            f"the monitor was taken for {max(latencies, default=0):.1f} s"
-        )
+        assert latencies and max(latencies) < 3, f"the monitor was busy for {max(latencies, default=0):.1f} s"
 
 
 def _drive_options(slot: str, disk: Path) -> list[str]:

@@ -23,8 +23,11 @@ def _host(site: Site, name: str = "") -> ProxmoxHost:
     return ProxmoxHost(site.supervisor, f"{site.name}{name}")
 
 
-@scenario("under Proxmox VE, copies are frozen and of what changed, and start", drives=False)
-@scenario("the same with a machine type of Proxmox VE before 10.0", drives=True)
+@scenario("Proxmox VE recovery points are quiesced, incremental and bootable", drives=False)
+@scenario(
+    "Proxmox VE recovery points are quiesced, incremental and bootable with machine types before 10.0",
+    drives=True,
+)
 def replicates_and_boots(site: Site, *, drives: bool) -> None:
     host = _host(site)
     site.start_receiver()
@@ -39,8 +42,10 @@ def replicates_and_boots(site: Site, *, drives: bool) -> None:
     site.drill("--from", site.received_dir, "--expect", "vm: up, last count [1-9]", vm="101")
 
 
-@scenario("Proxmox VE works with a machine as if nobody copied it", drives=False)
-@scenario("so it does with a machine type before 10.0", drives=True)
+@scenario("Proxmox VE snapshots and backups work during replication", drives=False)
+@scenario(
+    "Proxmox VE snapshots and backups work during replication with machine types before 10.0", drives=True
+)
 def coexists_with_proxmox(site: Site, *, drives: bool) -> None:
     host = _host(site)
     site.start_receiver()
@@ -54,8 +59,12 @@ def coexists_with_proxmox(site: Site, *, drives: bool) -> None:
         site.wait_for_partial_sync()
         with host.locked(101):
             host.qmp(101, "blockdev-snapshot-internal-sync", device="drive-scsi0", name="before")
-        wait_until("the log says why", lambda: "Proxmox VE is waiting" in sender.log.read_text(), seconds=30)
-        wait_until("it goes on", lambda: host.is_locked(101), seconds=60)
+        wait_until(
+            "the sender yields the lock",
+            lambda: "Proxmox VE is waiting" in sender.log.read_text(),
+            seconds=30,
+        )
+        wait_until("replication resumes", lambda: host.is_locked(101), seconds=60)
         sender.kill()
         configuration = host.configuration(101)
         before = configuration.read_text()
@@ -71,8 +80,8 @@ def coexists_with_proxmox(site: Site, *, drives: bool) -> None:
                 "speed": 4 << 20,
             }
             host.qmp(101, "drive-backup", device=disk, target=str(target), **arguments)
-        assert "locked the VM: backup" in host.protect(site, 101, code=3)["said"]
-        wait_until("their backup is complete", lambda: not host.qmp(101, "query-block-jobs"), seconds=120)
+        assert "locked the VM: backup" in host.protect(site, 101, code=3)["stderr"]
+        wait_until("the backup is complete", lambda: not host.qmp(101, "query-block-jobs"), seconds=120)
         with host.locked(101):
             configuration.write_text(before)
         subprocess.run(["qemu-img", "check", "-q", target], check=True)
@@ -80,14 +89,14 @@ def coexists_with_proxmox(site: Site, *, drives: bool) -> None:
     vm.wait_for_count()
 
 
-@scenario("a machine that moves to another host of Proxmox VE keeps its copies")
+@scenario("a Proxmox VE VM keeps its recovery points after a live migration")
 def live_migration(site: Site) -> None:
     old, new = _host(site, "-old"), _host(site, "-new")
     site.start_receiver()
     old.start(site.guest, 101, site.create_images(mebibytes=64))
     old.protect(site, 101)
     vm = old.migrate(101, to=new)
-    assert "no VM 101" in old.protect(site, 101, code=3)["said"]
+    assert "no VM 101" in old.protect(site, 101, code=3)["stderr"]
     first = new.protect(site, 101)
     assert first["sent"] < 1 << 20, first
     vm.wait_for_count()
@@ -95,7 +104,7 @@ def live_migration(site: Site) -> None:
     assert list_handles(site.received_dir) == ["101"]
 
 
-@scenario("the next machine with a number of Proxmox VE leaves the copies of the last one")
+@scenario("a reused Proxmox VE VMID leaves the previous VM's recovery points intact")
 def reused_vmid(site: Site) -> None:
     host = _host(site)
     site.start_receiver()

@@ -32,7 +32,7 @@ class Console:
         """Wait until it writes a higher number, and return that."""
         threshold = self.count if beyond is None else beyond
         wait_until(
-            f"the machine counts beyond {threshold}",
+            f"the VM counts beyond {threshold}",
             lambda: self.count > threshold,
             seconds=180,
             details=lambda: self.text[-1000:],

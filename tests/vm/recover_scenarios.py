@@ -16,7 +16,7 @@ BOOT_ORDER: Final = "recovery: {order: [{machines: [db-*]}]}\n"
 
 
 @scenario(
-    "a region is lost, and one command starts all of its machines, the database first, and goes on where it "
+    "dwcp recover fails over all VMs of a lost region to libvirt in boot order, and resumes after it "
     "was killed"
 )
 def site_failover(site: Site) -> None:
@@ -35,7 +35,7 @@ def site_failover(site: Site) -> None:
         f"{site.name}-recover", [*recover, "--old-side-is-off"], environment=CHECKOUT_ENV
     )
     wait_until(
-        "the database answers, and others are on their way",
+        "the database is running and other disks are downloading",
         lambda: f"{names[0]}: running" in first.log.read_text() and _disk_files(host, names[1:]),
         seconds=240,
         details=first.log_tail,
@@ -45,7 +45,7 @@ def site_failover(site: Site) -> None:
     assert [(each["vm"], each["group"], each["state"]) for each in started] == [
         (name, number, "answered") for name, number in zip(names, (1, 2, 2, 2), strict=True)
     ], started
-    assert started[0]["got"] is None, "the database was started anew"
+    assert started[0]["got"] is None, "the database was started again"
     for name in names:
         if not name.startswith("c-"):
             host.console(name).wait_for_count()
@@ -55,8 +55,8 @@ def site_failover(site: Site) -> None:
 
 
 @scenario(
-    "a drill of all machines starts them together in a network of their own, leaves nothing, and the region "
-    "tells of it"
+    "a drill of all VMs boots them together on an isolated network, cleans up, and is reported by "
+    "the region's API"
 )
 def drill(site: Site) -> None:
     region, names = _replicate_and_lose_vms(site, has_network=True)
@@ -82,7 +82,7 @@ def _replicate_and_lose_vms(site: Site, *, has_network: bool = False) -> tuple[R
     for number, name in enumerate(names, start=1):
         vm_site = replace(site, name=name)
         kernel_args = f"address=192.0.2.{number}" + (" peer=192.0.2.1" if number > 1 else "")
-        options: dict[str, Any] = {"has_network": True, "kernel_words": kernel_args} if has_network else {}
+        options: dict[str, Any] = {"has_network": True, "kernel_args": kernel_args} if has_network else {}
         old.start(site.guest, name, vm_site.create_images(), **options).wait_for_count()
         vm_site.protect(old)
         old.virsh("destroy", name)

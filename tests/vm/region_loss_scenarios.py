@@ -42,17 +42,17 @@ def _script_from_web_ui(region: Region, site: Site) -> Path:
 
 
 @scenario(
-    "a region is lost: another one tells how old its copy of a machine is, and its commands start it, as of "
-    "then",
+    "failover after region loss: the API reports the age of the newest recovery point, and its script "
+    "boots the VM from it",
     commands=_script_from_api,
 )
-@scenario("the same with a browser: what the page lets copy starts it", commands=_script_from_web_ui)
+@scenario("failover with the script copied from the web UI boots the VM", commands=_script_from_web_ui)
 def lost_region(site: Site, commands: Callable[[Region, Site], Path]) -> None:
     region = site.start_region()
     vm = site.start_new_vm()
     sender = site.start_sender(vm, "--every", "2")
     wait_until(
-        "two copies arrive",
+        "two recovery points arrive",
         lambda: len(region.points(site.name)) >= 2,
         seconds=180,
         details=sender.log_tail,
@@ -81,7 +81,7 @@ def _assert_resumes_from(site: Site, console: Console, instant: float) -> None:
     assert last == count_at_boot(console)
     assert console.count > last
     assert written >= instant - MAX_TIMESTAMP_LAG_SECONDS, (
-        f"the copy is {instant - written:.1f} s older than was said"
+        f"the data is {instant - written:.1f} s older than reported"
     )
 
 
@@ -94,7 +94,7 @@ def _replicate_and_lose_domain(site: Site, *disks: Path) -> Region:
     return region
 
 
-@scenario("the same with libvirt")
+@scenario("failover under libvirt boots the VM, and its replication resumes")
 def lost_region_under_libvirt(site: Site) -> None:
     region = _replicate_and_lose_domain(site, *site.create_images(2))
     _delete_disks(site)
@@ -109,7 +109,7 @@ def lost_region_under_libvirt(site: Site) -> None:
     assert region.vm(site.name)["newest"]["point"] == result["point"]
 
 
-@scenario("a machine runs before its disks are there, and then without the region")
+@scenario("instant recovery under libvirt boots a VM before its disks arrive, and later without the region")
 def instant_recovery(site: Site) -> None:
     region = _replicate_and_lose_domain(site, *site.create_images(mebibytes=256))
     new = site.libvirt("-elsewhere")
@@ -121,14 +121,14 @@ def instant_recovery(site: Site) -> None:
     new.virsh("destroy", site.name)
     # It needs nothing of the region any more.
     new.virsh("start", site.name)
-    wait_until("it starts again", lambda: re.search(r"up, last count [1-9]", console.text), seconds=180)
+    wait_until("the VM restarts", lambda: re.search(r"up, last count [1-9]", console.text), seconds=180)
     assert "points/" not in new.virsh("dumpxml", site.name)
     assert not re.search("[0-9a-f]{8}-", new.virsh("secret-list"))
 
 
 @scenario(
-    "a host of another distribution tells at once what it lacks, before a disk is fetched, and starts the "
-    "machine when it has that"
+    "failover to a libvirt host of another distribution lists missing prerequisites before any download, "
+    "and succeeds once they are met"
 )
 def another_distribution(site: Site) -> None:
     region = _replicate_and_lose_domain(site, *site.create_images())
@@ -167,8 +167,8 @@ def _make_domain_foreign(record: Path) -> None:
 
 
 @scenario(
-    f"two disks are of one moment in {POINT_COUNT} of {POINT_COUNT} copies, while host, store and machine are killed "
-    "again and again"
+    f"two disks stay consistent in {POINT_COUNT} recovery points while the sender, the replica store and "
+    "the VM are killed repeatedly"
 )
 def disks_stay_consistent(site: Site) -> None:
     region = site.start_region()
@@ -181,15 +181,15 @@ def disks_stay_consistent(site: Site) -> None:
     last = 0
     for index in range(POINT_COUNT):
         listed = wait_until(
-            f"copy {index + 1} arrives",
+            f"recovery point {index + 1} arrives",
             lambda index=index: points if len(points := region.points(site.name)) > index else None,
             seconds=180,
             details=sender.log_tail,
         )
         point_dir = store_layout.vm_directory(site.received_dir, site.name) / listed[index]
         first, second = (read_counter(point_dir / disk_file(disk))[-1][0] for disk in ("vda", "vdb"))
-        assert first - second in (0, 1), f"{point_dir.name}: one disk is of {first}, the other of {second}"
-        assert first >= last, f"{point_dir.name} is of {first}, and the copy before it of {last}"
+        assert first - second in (0, 1), f"{point_dir.name}: disk counters differ: {first} and {second}"
+        assert first >= last, f"{point_dir.name} has counter {first}, but its predecessor has {last}"
         last = first
         if index % 5 == 4:
             time.sleep(rng.random())
@@ -205,7 +205,7 @@ def disks_stay_consistent(site: Site) -> None:
                     vm = site.start(images, kernel_args="pause=0.1")
 
 
-@scenario("a copy that is on its way, cancelled or damaged is never listed")
+@scenario("partial, canceled and damaged recovery points are never listed")
 def lists_only_complete_points(site: Site) -> None:
     region = site.start_region()
     vm = site.start_new_vm(mebibytes=64, kernel_args="busy=20")
@@ -214,7 +214,7 @@ def lists_only_complete_points(site: Site) -> None:
         sender = site.start_sender(vm, "--rate", "2M")
         site.wait_for_partial_sync()
         wait_until(
-            "the store tells of it",
+            "the replica store reports the sync",
             lambda: "in progress" in region.vm(site.name)["why"],
             seconds=60,
             details=sender.log_tail,
@@ -236,7 +236,7 @@ def _assert_listed(site: Site, region: Region, *expected: str) -> None:
     assert (newest or {}).get("point") == (expected or (None,))[-1], newest
 
 
-@scenario("what the old side sends after a takeover replaces nothing")
+@scenario("recovery points that the old source sends after a failover replace nothing")
 def old_source_returns(site: Site) -> None:
     region = site.start_region()
     images = site.create_images()
@@ -253,7 +253,7 @@ def old_source_returns(site: Site) -> None:
     assert f"/points/{started}" in region.start_script(site.name, "qemu").read_text()
 
 
-@scenario("a drill starts a copy, from the API as from the store's folder, and leaves it as it was")
+@scenario("a drill boots a recovery point from the API or a directory, and leaves it unchanged")
 def drill(site: Site) -> None:
     region = site.start_region()
     point = site.protect(site.start_new_vm(agent=True))["point"]

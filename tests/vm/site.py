@@ -229,14 +229,14 @@ class Site:
     def wait_for_partial_sync(self) -> None:
         incoming = self.received_dir / ".dwcp/incoming"
         wait_until(
-            "a part of a copy arrives",
+            "part of a recovery point arrives",
             lambda: any(each.stat().st_blocks > 2048 for each in incoming.glob("*")),
             seconds=60,
         )
 
     def newest_point(self) -> StoredPoint:
         point = store_layout.find_newest_point(self.received_dir, self.name)
-        assert point, "the receiver has no complete copy"
+        assert point, "the receiver has no complete recovery point"
         return point
 
 
@@ -246,15 +246,15 @@ def run_json(
     """What its line of JSON says, and all that it says to people."""
     env = {**os.environ, **environment}
     result = subprocess.run(command, capture_output=True, text=True, env=env, timeout=400)
-    message = f"{' '.join(command)} ended with {result.returncode}: {result.stderr}{result.stdout}"
+    message = f"{' '.join(command)} exited with {result.returncode}: {result.stderr}{result.stdout}"
     assert result.returncode == code, message
-    return {**json.loads(result.stdout), "said": result.stderr}
+    return {**json.loads(result.stdout), "stderr": result.stderr}
 
 
 def count_at_boot(console: Console, *, seconds: float = 180) -> int:
     """The last number that the machine found on its disk when it came up."""
     match = wait_until(
-        "the machine is up",
+        "the VM is up",
         lambda: re.search(r"up, last count (\d+)", console.text),
         seconds=seconds,
         details=lambda: console.text[-1000:],

@@ -159,14 +159,14 @@ class FaultInjector:
 
 
 @scenario(
-    f"{VM_COUNT} machines lose their place, run at another one, come home and go there again, while all that "
-    "copies them is killed"
+    f"{VM_COUNT} libvirt and QEMU VMs survive site failover, failback and a second failover while "
+    "replication processes are killed"
 )
 def round_trip(site: Site) -> None:
     rng = random.Random(SEED)
     primary, secondary = Datacenter(site, "home"), Datacenter(site, "there")
     primary.vms = create_vms(primary, site.name, VM_COUNT)
-    _progress(f"{VM_COUNT} machines count")
+    _progress(f"{VM_COUNT} VMs are running")
     primary.stale_vms = [each for each in primary.vms if isinstance(each.host, QemuVm)][:2]
     _fail_over_site(primary, secondary, rng)
 
@@ -177,7 +177,7 @@ def round_trip(site: Site) -> None:
     _fail_over_site(secondary, primary, rng)
     for old in primary.stale_vms:
         diverged = [each for each in list_points(secondary.region.directory, old.name) if each.diverged]
-        assert diverged, f"nothing has come of the old {old.name}"
+        assert diverged, f"no diverged recovery point from the old {old.name}"
 
     secondary.power_on()
     _fail_over_site(primary, secondary, rng)
@@ -215,18 +215,18 @@ def _fail_over_site(source: Datacenter, target: Datacenter, rng: random.Random) 
         return all(len(_points_since(started_at, region, vm.name)) >= MIN_NEW_POINTS for vm in vms)
 
     wait_until(
-        "all machines are copied",
+        "all VMs are replicated",
         all_replicated,
         seconds=TIMEOUT_SECONDS,
         details=lambda: _describe_pending(started_at, region, source),
     )
-    _progress(f"{source.name}: all are copied")
+    _progress(f"{source.name}: all VMs are replicated")
     source.power_off()
     reported = {vm.name: region.vm(vm.name)["newest"] for vm in vms}
     target.vms = _start_vms(target, vms, rng)
     for old, new in zip(vms, target.vms, strict=True):
         _assert_resumed(region, old, new, reported[old.name])
-    _progress(f"{target.name}: all run")
+    _progress(f"{target.name}: all VMs are running")
 
 
 def _points_since(started_at: float, region: Region, name: str) -> Sequence[StoredPoint]:
@@ -238,7 +238,9 @@ def _describe_pending(started_at: float, region: Region, source: Datacenter) -> 
     pending = [
         each.name for each in source.vms if len(_points_since(started_at, region, each.name)) < MIN_NEW_POINTS
     ]
-    return "\n".join([f"not {', '.join(pending)}", *(each.process.log_tail(8) for each in source.senders)])
+    return "\n".join(
+        [f"not replicated: {', '.join(pending)}", *(each.process.log_tail(8) for each in source.senders)]
+    )
 
 
 def _start_vms(datacenter: Datacenter, vms: Sequence[TrackedVm], rng: random.Random) -> list[TrackedVm]:
@@ -278,7 +280,7 @@ def recover(region: Region, host: Libvirt, rng: random.Random | None = None) -> 
         return False
 
     wait_until(
-        "all machines are started", done, seconds=TIMEOUT_SECONDS, details=lambda: command.process.log_tail()
+        "all VMs are started", done, seconds=TIMEOUT_SECONDS, details=lambda: command.process.log_tail()
     )
 
 
@@ -287,12 +289,12 @@ def _assert_resumed(region: Region, old: TrackedVm, new: TrackedVm, reported: di
     up = count_at_boot(new.console, seconds=TIMEOUT_SECONDS)
     instant = datetime.fromisoformat(reported["instant"]).timestamp()
     written = max(count for at, count in old.samples if at <= instant)
-    assert up >= written, f"{new.name} goes on from {up}, and had written {written}"
+    assert up >= written, f"{new.name} resumed from {up}, but had written {written}"
     (point,) = (
         each for each in list_points(region.directory, new.name) if each.path.name == reported["point"]
     )
     last, _ = read_counter(point.disk("vda"))[-1]
-    assert up == last, f"{new.name} goes on from {up}, and its copy is of {last}"
+    assert up == last, f"{new.name} resumed from {up}, but its recovery point has {last}"
     new.console.wait_for_count(beyond=last)
 
 
@@ -302,7 +304,7 @@ def _verify_recovery_points(directory: Path) -> None:
         for point in list_points(directory, name):
             for disk in point.record.disks:
                 digests = file_digests(point.disk(disk.name), disk.block_size)
-                assert disk.matches_digests(digests), f"{point.path}: {disk.name} is of another copy"
+                assert disk.matches_digests(digests), f"{point.path}: {disk.name} does not match its record"
 
 
 def _progress(message: str) -> None:

@@ -38,7 +38,7 @@ class Site:
         """One that the API takes within a second or two."""
         issued = issue_token(name, role)
         (self.region.root / "tokens" / name).write_text(issued.line)
-        real.until(lambda: self._accepts(issued.token), f"the token of {name} counts")
+        real.until(lambda: self._accepts(issued.token), f"the API accepts the token of {name}")
         return issued.token
 
     def start_sso_server(self, sign_on: dict[str, Any]) -> str:
@@ -50,7 +50,7 @@ class Site:
         finally:
             del os.environ[commands.SIGN_ON_VARIABLE]
         url = f"http://127.0.0.1:{port}/"
-        real.until(lambda: real.request_json(f"{url}openapi.json"), "the further server answers")
+        real.until(lambda: real.request_json(f"{url}openapi.json"), "the second API server responds")
         return url
 
     def _accepts(self, token: str) -> Any:

@@ -32,7 +32,7 @@ def main() -> None:
         tab.get_by_role("button", name="Generate script").click()
         tab.locator("#recipe").wait_for()
         tab.screenshot(path=OUTPUT_DIR / "start.png")
-    print(f"{OUTPUT_DIR} has them. Look at them before you commit them.")
+    print(f"Wrote the screenshots to {OUTPUT_DIR}. Review them before you commit them.")
 
 
 def _add_recovery_points(site: Site) -> None:

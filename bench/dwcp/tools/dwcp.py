@@ -41,7 +41,11 @@ def _seed_receiver(task: Task) -> None:
         measure(client, output=output, limit_s=_FIRST_VERSION_TIMEOUT_SECONDS, environment=environment())
         # The receiver writes down which pages a file has beside its transfers, and not once it is to end.
         pages = f"{RECEIVER_DIR}/inventory/*.pages"
-        wait_until("its index", lambda: any(task.target.parent.glob(pages)), seconds=_INDEX_TIMEOUT_SECONDS)
+        wait_until(
+            "the receiver's page index exists",
+            lambda: any(task.target.parent.glob(pages)),
+            seconds=_INDEX_TIMEOUT_SECONDS,
+        )
         receiver.stop(grace_s=10.0)
 
 

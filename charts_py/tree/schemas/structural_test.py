@@ -43,14 +43,14 @@ PRESERVE_UNKNOWN = {"x-kubernetes-preserve-unknown-fields": True}
 DOCUMENTATION = {"description": "d", "title": "t", "default": "x", "example": "e", "externalDocs": {}}
 NAMED_LIKE_KEYWORDS = {"properties": {"description": TEXT, "default": INTEGER}}
 TRANSLATED = {
-    "prose is left out": ({**TEXT, **DOCUMENTATION}, TEXT),
-    "rules are left out": ({**TEXT, "x-kubernetes-validations": [{"rule": "self == oldSelf"}]}, TEXT),
+    "documentation is dropped": ({**TEXT, **DOCUMENTATION}, TEXT),
+    "CEL rules are dropped": ({**TEXT, "x-kubernetes-validations": [{"rule": "self == oldSelf"}]}, TEXT),
     "a property named like a keyword is kept": (
         NAMED_LIKE_KEYWORDS, {**NAMED_LIKE_KEYWORDS, "additionalProperties": False}
     ),
-    "a format that nobody checks is left out": ({**INTEGER, "format": "int32"}, INTEGER),
-    "fields that an object does not declare are refused": (WITH_A, STRICT_A),
-    "an object without fields takes none, as the server would prune them": (
+    "an unchecked format is dropped": ({**INTEGER, "format": "int32"}, INTEGER),
+    "undeclared fields are rejected": (WITH_A, STRICT_A),
+    "an object without properties rejects all fields": (
         {"type": "object"}, {"type": "object", "properties": {}, "additionalProperties": False}
     ),
     "a map keeps the schema of its values": (
@@ -60,14 +60,14 @@ TRANSLATED = {
         {"type": "object", **PRESERVE_UNKNOWN, "properties": {"a": WITH_A}},
         {"type": "object", "properties": {"a": STRICT_A}, "additionalProperties": True},
     ),
-    "what keeps everything and has no type takes any value": (PRESERVE_UNKNOWN, {}),
-    "int or string is said by its type": (
+    "preserve-unknown-fields without a type accepts any value": (PRESERVE_UNKNOWN, {}),
+    "int or string becomes a list of types": (
         {**INT_OR_STRING, "pattern": "^a"}, {"type": ["integer", "string"], "pattern": "^a"}
     ),
-    "int or string is said only once": (
+    "int or string drops the redundant anyOf": (
         {**INT_OR_STRING, "anyOf": [INTEGER, TEXT]}, {"type": ["integer", "string"]}
     ),
-    "int or string is said only once in a branch": (
+    "int or string drops the redundant anyOf in a branch": (
         {**INT_OR_STRING, "allOf": [{"anyOf": [INTEGER, TEXT]}, {"pattern": "^a"}]},
         {"type": ["integer", "string"], "allOf": [{"pattern": "^a"}]},
     ),
@@ -75,17 +75,17 @@ TRANSLATED = {
         {**INT_OR_STRING, "anyOf": [{"enum": [1]}, {"enum": ["a"]}]},
         {"type": ["integer", "string"], "anyOf": [{"enum": [1]}, {"enum": ["a"]}]},
     ),
-    "a nullable field takes null also beside an enum": (
+    "a nullable enum accepts null": (
         {**TEXT, "nullable": True, "enum": ["a"]}, {"type": ["string", "null"], "enum": ["a", None]}
     ),
-    "a required field with a default may be left out": (
+    "a required field with a default is optional": (
         {"required": ["a", "b"], "properties": {"a": {**TEXT, "default": "x"}, "b": TEXT}},
         {"required": ["b"], "properties": {"a": TEXT, "b": TEXT}, "additionalProperties": False},
     ),
     "a list that is a set has unique items": (
         {"items": TEXT, "x-kubernetes-list-type": "set"}, {"items": TEXT, "uniqueItems": True}
     ),
-    "other lists have not": ({"items": TEXT, "x-kubernetes-list-type": "atomic"}, {"items": TEXT}),
+    "an atomic list may repeat items": ({"items": TEXT, "x-kubernetes-list-type": "atomic"}, {"items": TEXT}),
 }  # fmt: skip
 
 

@@ -94,7 +94,7 @@ async def test_private_aiohttp_attributes_have_the_meaning_that_connection_relie
 
 
 def test_project_allows_only_the_installed_minor_version_of_aiohttp():
-    project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())
+    project = tomllib.loads((Path(__file__).parents[3] / "pyproject.toml").read_text())
     major, minor = map(int, aiohttp.__version__.split(".")[:2])
     assert f"aiohttp>={major}.{minor},<{major}.{minor + 1}" in project["project"]["dependencies"]
 

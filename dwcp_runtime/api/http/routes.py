@@ -117,7 +117,7 @@ class Routes:
         """A decorator of the handler. One answer is that of 200. `head`: whether the handler knows HEAD, too.
         `takes` is what else `Route` has."""
         assert http_paths.required_roles(re.sub(r"{.*?}", "x", path)), (
-            f"{path} needs a row in http_paths.API_ROUTES, or nobody gets there"
+            f"{path} needs an entry in http_paths.API_ROUTES; otherwise no client can reach it"
         )
         by_status = {HTTPStatus.OK: responses} if isinstance(responses, ResponseSpec) else responses
 

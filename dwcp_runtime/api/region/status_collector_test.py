@@ -109,7 +109,7 @@ async def test_members_are_queried_directly_when_none_is_ready(stack):
     alone = await stack.enter_async_context(member(NO_QUORUM))
     statuses = await collect(ComponentAddresses(consensus=address(port()), members=address(alone), agents=()))
     assert not statuses.consensus.quorum.held
-    assert statuses.agents is None, "it is to have none"
+    assert statuses.agents is None, "the region is configured without agents"
 
 
 async def test_unresponsive_component_times_out():

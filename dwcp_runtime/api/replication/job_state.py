@@ -132,8 +132,8 @@ def correct_clock_skew(job: JobRecord, now: datetime) -> JobRecord:
 
 
 class StoreAction(Enum):
-    START = "the newest try, which may be there"
-    CANCEL = "the end of the newest try, which may never have begun"
+    START = "start the latest attempt, which may already exist"
+    CANCEL = "cancel the latest attempt, which may never have started"
 
 
 def due_attempts(jobs: Iterable[JobRecord], now: datetime) -> Iterator[JobRecord]:

@@ -113,12 +113,12 @@ async def test_leadership_passes_to_the_next_server_immediately_on_shutdown(tmp_
                 await asyncio.sleep(0.02)
 
 
-@pytest.mark.parametrize("skewed", ["gives", "does"])
+@pytest.mark.parametrize("skewed", ["creator", "worker"])
 async def test_jobs_run_although_one_api_server_has_a_skewed_clock(tmp_path, etcd, skewed):
     (tmp_path / "disk.img").touch()
     engine = FakeEngine()
     request = {"image": "disk.img", "region": "lab-2"}
-    days = {"gives": (-500, 0), "does": (0, 500)}[skewed]
+    days = {"creator": (-500, 0), "worker": (0, 500)}[skewed]
     creator_skew, worker_skew = (86400.0 * each for each in days)
     async with (
         serving(etcd.client_url) as member,
@@ -136,7 +136,7 @@ async def test_jobs_run_although_one_api_server_has_a_skewed_clock(tmp_path, etc
                 await asyncio.sleep(0.02)
         _, _, updated = await second.request(f"/v1/schedules/{schedule['id']}")
         assert datetime.fromisoformat(updated["next"]) - datetime.now(UTC) <= timedelta(hours=1)
-        (problem,) = (first if skewed == "gives" else second).clocks.problems()
+        (problem,) = (first if skewed == "creator" else second).clocks.problems()
         assert "500 days" in problem
 
 

@@ -40,6 +40,4 @@ def test_every_declared_api_metric_is_exported():
     text = metrics.exposition(metrics.registry(SharedMetrics(1), TokenDirectory(None))).decode()
     api_metrics = [each.name for each in METRICS if each.app == names.API]
     missing = [name for name in api_metrics if f"# HELP {name} " not in text]
-    assert not missing, (
-        "say in Board.collect, in dwcp_runtime/api/serving/shared_metrics.py, what they are now"
-    )
+    assert not missing, "export them in `collect`, in dwcp_runtime/api/serving/shared_metrics.py"

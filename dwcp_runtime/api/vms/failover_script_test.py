@@ -166,14 +166,14 @@ async def test_failover_script_lists_all_missing_prerequisites_before_downloadin
     assert not host.calls("curl")
 
 
-@pytest.mark.parametrize("reason", ["the copy is damaged", "the machine has run here"])
+@pytest.mark.parametrize("reason", ["the recovery point is damaged", "the VM has already run on this host"])
 async def test_instant_recovery_refuses_to_start(tmp_path, host, api, store, reason):
     raw, directory = (
         store.seal(definition=json.dumps(QEMU), disks={"vda": b"data"}) / "vda.raw",
         tmp_path / "disks",
     )
     script = await fetch_script(api, "web-1", f"for=libvirt&atOnce=1&folder={directory}")
-    if reason == "the copy is damaged":
+    if reason == "the recovery point is damaged":
         before = raw.stat()
         raw.write_bytes(b"atad")
         os.utime(raw, ns=(before.st_atime_ns, before.st_mtime_ns))
@@ -183,7 +183,9 @@ async def test_instant_recovery_refuses_to_start(tmp_path, host, api, store, rea
     code, stderr = await host.run(script)
     assert (code, host.calls("virsh start"), host.calls("qemu-img create")) == (1, [], [])
     assert (
-        "do not match their checksum" if reason == "the copy is damaged" else "start the VM directly"
+        "do not match their checksum"
+        if reason == "the recovery point is damaged"
+        else "start the VM directly"
     ) in stderr
 
 
@@ -228,12 +230,12 @@ async def test_unsupported_qemu_machine_type_falls_back_to_the_latest(host, api,
         assert f" -machine {expected},usb=off -name web" in host.calls("qemu-system-x86_64 -m 64")[-1]
 
 
-@pytest.mark.parametrize("outcome", ["it fails", "it is ended"])
+@pytest.mark.parametrize("outcome", ["failed", "terminated"])
 async def test_kubevirt_token_secret_is_deleted_if_the_vm_does_not_start(host, api, store, outcome):
     store.seal(definition=json.dumps(QEMU), disks={"vda": b"data"})
     script = await fetch_script(api, "web-1", "for=kubevirt")
-    process = host.start(script, wait="exit 1" if outcome == "it fails" else "exec sleep 60")
-    if outcome == "it is ended":
+    process = host.start(script, wait="exit 1" if outcome == "failed" else "exec sleep 60")
+    if outcome == "terminated":
         async with asyncio.timeout(60):
             while not host.wait_marker.exists():
                 await asyncio.sleep(0.05)
@@ -257,7 +259,7 @@ async def test_existing_kubevirt_vm_with_the_same_name_is_left_alone(host, api, 
     assert (await host.run(script, existing=f"x{failover_id}"))[0] == 0
 
 
-@pytest.mark.parametrize("existing", ["a link", "a folder for all", "a file"])
+@pytest.mark.parametrize("existing", ["a link", "a world-writable directory", "a file"])
 async def test_failover_script_refuses_an_unsafe_disk_directory(tmp_path, host, api, store, existing):
     store.seal(definition=json.dumps(QEMU), disks={"vda": b"data"})
     directory, other = tmp_path / "disks", tmp_path / "other"
@@ -265,7 +267,7 @@ async def test_failover_script_refuses_an_unsafe_disk_directory(tmp_path, host, 
     match existing:
         case "a link":
             directory.symlink_to(other)
-        case "a folder for all":
+        case "a world-writable directory":
             directory.mkdir()
             directory.chmod(0o777)
         case _:

@@ -51,11 +51,11 @@ def report_for(capsys, **fields):
         elapsed=2.0,
     )
     defaults = {
-        "left": [],
+        "skipped": [],
         "files": 4,
         "unchanged": 1,
         "unchanged_by_time": 0,
-        "left_behind": {},
+        "dropped_metadata": {},
         "changes": [],
     }
     report = report_many(SimpleNamespace(progress=lambda: done, **{**defaults, **fields}))

@@ -22,7 +22,7 @@ from dwcp_runtime.cli import runtime
 from dwcp_runtime.cli.roles import api, runtime_exit_codes
 from tests.worker import port
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 READER = issue_token("ci", Role.READER)
 
 

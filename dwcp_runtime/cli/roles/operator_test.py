@@ -11,7 +11,7 @@ from dwcp_runtime.cli.roles import runtime_exit_codes
 from dwcp_runtime.operator.kube import kind
 from tests.fakes.kubernetes import FakeKubernetes
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 REPLICA_OPTIONS = (
     "--environment lab --region lab-1 --name operator-0 --listen 127.0.0.1 --health-port 0 --metrics-port 0"
 )

@@ -55,7 +55,8 @@ def test_closed_standard_streams_do_not_change_exit_code(source, numbers):
 
 def test_character_that_the_locale_cannot_encode_is_escaped_and_output_continues():
     script = (
-        "from dwcp_runtime.cli import say; say.open_streams(); print(say.out('\\u2713.img')); say.out('next')"
+        "from dwcp_runtime.cli.shared import console; console.open_streams(); "
+        "print(console.out('\\u2713.img')); console.out('next')"
     )
     environment = {**os.environ, "PYTHONIOENCODING": "latin-1"}
     result = subprocess.run([sys.executable, "-c", script], env=environment, capture_output=True, timeout=60)

@@ -45,7 +45,7 @@ def test_join_replaces_certificate_of_the_same_host(tmp_path, issue_files):
     ids=["host", "region", "namesake"],
 )
 def test_join_overwrites_a_different_certificate_only_with_replace(tmp_path, issue_files, names, issuer):
-    directory, existing = tmp_path / "tls", issue_files(*names, **({"by": issuer} if issuer else {}))
+    directory, existing = tmp_path / "tls", issue_files(*names, **({"issuer": issuer} if issuer else {}))
     install_certificate(existing, directory, replace=False)
     new = issue_files(HOST, ROLE)
     with pytest.raises(UserError, match=rf"a different certificate \(for .*{names[0]}"):

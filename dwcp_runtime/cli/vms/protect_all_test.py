@@ -30,9 +30,9 @@ def running_vms(tmp_path, monkeypatch):
         return [LocalVm(name, "") for name in names]
 
     for module in (protect_all, protect_run):
-        monkeypatch.setattr(module, "residents", list_vms)
+        monkeypatch.setattr(module, "list_local_vms", list_vms)
     for module in (host_resources, discovery):
-        monkeypatch.setattr(module, "run_folder", lambda: tmp_path)
+        monkeypatch.setattr(module, "runtime_dir", lambda: tmp_path)
     return names
 
 

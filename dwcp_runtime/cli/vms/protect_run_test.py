@@ -14,7 +14,7 @@ def start_sync(capsys):
 
     def start(*, first=False, not_frozen_reason=None, firmware_state=None, **disks):
         """Disks that are as usual but for what is told of them."""
-        defaults = {"connections": (), "changes": "changes"}
+        defaults = {"connections": (), "dirty_context": "changes"}
         view = PointInTimeView(
             timestamp=datetime.now(UTC),
             uuid=None,
@@ -34,11 +34,14 @@ def start_sync(capsys):
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"first": True, "vda": {"changes": None}}, "web-1: starting the initial sync of all disks"),
+        ({"first": True, "vda": {"dirty_context": None}}, "web-1: starting the initial sync of all disks"),
         ({"first": True}, "before you run `virsh snapshot-revert`, delete the VM's checkpoints"),
-        ({"vda": {"changes": None}, "vdb": {"changes": None}}, "changed blocks of vda, vdb are unknown"),
-        ({"vdb": {"remembers": False}}, "web-1: every sync reads vdb in full"),
-        ({"not_frozen_why": "no guest agent runs"}, "not quiesced: no guest agent runs"),
+        (
+            {"vda": {"dirty_context": None}, "vdb": {"dirty_context": None}},
+            "changed blocks of vda, vdb are unknown",
+        ),
+        ({"vdb": {"supports_bitmaps": False}}, "web-1: every sync reads vdb in full"),
+        ({"not_frozen_reason": "no guest agent runs"}, "not quiesced: no guest agent runs"),
     ],
 )
 def test_unusual_conditions_are_reported_when_a_sync_starts(start_sync, fields, message):

@@ -120,7 +120,7 @@ async def test_certificate_without_permissions_is_denied_on_every_restricted_rou
         status, _, _ = await client.request(method, target, body)
         if status != 403:
             accepted.append((method, path))
-    assert accepted == [], "call `caller(request).check_...` there, or add it to FOR_EVERY_CERTIFICATE"
+    assert accepted == [], "call `caller(request).require_...`, or add it to ROUTES_FOR_ANY_CERTIFICATE"
 
 
 async def test_concurrent_puts_of_maximum_key_and_value_size_succeed(client):

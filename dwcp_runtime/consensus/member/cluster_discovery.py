@@ -38,7 +38,7 @@ def cluster_from_members(
         for entry in entries
     )
     matches_peers = cluster_identity.members_match_peers(members, peers)
-    fields = {**vars(shared), "cluster_id": cluster_id, "through": responder}
+    fields = {**vars(shared), "cluster_id": cluster_id, "responder": responder}
     return Cluster(**fields, members=members, matches_peers=matches_peers)
 
 

@@ -133,7 +133,7 @@ def crash_at(monkeypatch, owner, name, when=lambda *_: True, *, after=False):
 @pytest.mark.parametrize(
     "crash_point",
     [
-        (Recovery, "make_anew"),
+        (Recovery, "rebuild_cluster"),
         (Recovery, "_restore"),
         (FileGrant, "record"),
         (DataDir, "set_aside"),
@@ -157,7 +157,7 @@ def test_interrupted_recovery_resumes_from_any_step(
     run(with_member(lambda member: Recovery(member).execute()))
     revision, keys = read_recovered(data, tools, run)
     assert keys == WRITTEN
-    assert started_at * 1e6 <= revision <= time.time() * 1e6, "a revision of the old group may come twice"
+    assert started_at * 1e6 <= revision <= time.time() * 1e6, "an old revision may be reused"
     assert data.state().epoch == 2
     assert pending_recovery.read(data) is None
     assert not (data.root / pending_recovery.REJECTED_PLAN_FILE).exists()

@@ -60,7 +60,7 @@ def test_best_report_prefers_the_newer_term_and_then_the_leader():
         replace(LEADER_REPORT, members=LEADER_REPORT.voters),
         replace(LEADER_REPORT, leader=LEADER_REPORT.members[1].name),
     ],
-    ids=["of a learner", "of one that ends", "of none", "of another group", "not of it", "another leader"],
+    ids=["learner", "stopping", "no quorum field", "another cluster", "not a member", "another leader"],
 )
 def test_best_report_ignores_reports_that_do_not_describe_the_learners_quorum(report):
     assert cluster_status.best_report([report], LEARNER_STATUS) is None

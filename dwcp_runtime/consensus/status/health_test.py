@@ -35,7 +35,7 @@ RETIRED = ClusterStatus(name="d", phase=Phase.RETIRED, waiting_for=("it was remo
         (replace(LEARNER, leader=None, members=(), quorum=None), False, "NotTold", "no voter's agent"),
         (RETIRED, False, "NotAMember", "the member is retired: it was removed; 3 voters are wanted"),
     ],
-    ids=["alone", "election", "unheard", "learner", "learner-untold", "retired"],
+    ids=["alone", "election", "leader-unresponsive", "learner", "learner-no-report", "retired"],
 )
 def test_member_that_is_not_ready_reports_the_reason(status, healthy, reason, message):
     assert health.is_healthy(status) == healthy
@@ -67,7 +67,7 @@ def test_cluster_without_failure_tolerance_names_the_unreachable_voters():
         (("memberID:100 alarm:NOSPACE ",), "StoreFull"),
         (("memberID:100 alarm:NOSPACE ", "memberID:101 alarm:CORRUPT "), "StoreDamaged"),
     ],
-    ids=["well", "no-leader", "full", "damaged"],
+    ids=["healthy", "no-leader", "full", "damaged"],
 )
 def test_etcd_alarms_determine_the_writes_condition(errors, reason):
     condition = health.writes_condition(errors)

@@ -115,17 +115,20 @@ def api_over_quota():
         ({"deployment": workload(replicas=0)}, "ApiStopped", True),
         ({"deployment": api_over_quota()}, "FailedCreate", False),
         (
-            {"deployment": with_status(API, updatedReplicas=1), "stuck": (NO_IMAGE,)},
+            {"deployment": with_status(API, updatedReplicas=1), "stuck_pods": (NO_IMAGE,)},
             "ImagePullBackOff",
             False,
         ),
         (
-            {"reports": (report(unreachable=(2,)),), "lost": {"data-novacron-consensus-2": "pvc-2"}},
+            {"reports": (report(unreachable=(2,)),), "lost_volumes": {"data-novacron-consensus-2": "pvc-2"}},
             "VolumeLost",
             True,
         ),
         (
-            {"store": with_status(STORE, readyReplicas=0), "lost": {"data-novacron-dwcp-store-0": "pvc-9"}},
+            {
+                "store": with_status(STORE, readyReplicas=0),
+                "lost_volumes": {"data-novacron-dwcp-store-0": "pvc-9"},
+            },
             "VolumeLost",
             True,
         ),
@@ -138,7 +141,11 @@ def api_over_quota():
             "ConsensusRollsOut",
             False,
         ),
-        ({"reports": (report(unreachable=(1, 2), held=False),), "stuck": (NO_NODE,)}, "QuorumLost", True),
+        (
+            {"reports": (report(unreachable=(1, 2), held=False),), "stuck_pods": (NO_NODE,)},
+            "QuorumLost",
+            True,
+        ),
         ({"reports": (report(held=False),)}, "ConsensusElects", False),
         ({"reports": (report(learners=(2,)),)}, "MembersChange", False),
         ({"reports": (report(voters=1),)}, "MembersChange", False),
@@ -151,7 +158,7 @@ def api_over_quota():
         ({"certificates": {"tls": NOW + 86400}}, "CertificateEnds", True),
         ({"volume_problem": "no"}, "VolumesCannotGrow", True),
         ({"volumes_growing": "1Gi of 2Gi"}, "VolumesGrow", False),
-        ({"blind": ("403",)}, "NotObserved", True),
+        ({"watch_errors": ("403",)}, "NotObserved", True),
     ],
 )
 def test_each_problem_makes_the_region_not_ready_with_its_own_reason(overrides, reason, degraded):

@@ -29,7 +29,7 @@ ENTRY = {"select": {"namespace": "shop", "labels": {"tier": "gold"}}, "to": "eu"
 KINDS = {
     "ProtectedVM": "protected",
     "VolumeSnapshot": "snapshots",
-    "PersistentVolumeClaim": "claims",
+    "PersistentVolumeClaim": "pvcs",
     "Pod": "pods",
     "VirtualMachineBackup": "backups",
     "VirtualMachineBackupTracker": "trackers",
@@ -42,9 +42,7 @@ class FakeNamespace:
     def __init__(self) -> None:
         self.now = START.timestamp()
         self.entries = [ENTRY]
-        self.objects: dict[str, list[Manifest]] = {
-            key: [] for key in ("machines", "instances", *KINDS.values())
-        }
+        self.objects: dict[str, list[Manifest]] = {key: [] for key in ("vms", "instances", *KINDS.values())}
         self._uid_count = 0
         pod = {"containers": [{"name": "copy", "args": [], "volumeMounts": []}], "volumes": []}
         template = {"metadata": {"labels": {"app": "x"}}, "spec": pod}
@@ -57,7 +55,7 @@ class FakeNamespace:
         volumes = volumes or ({"name": "root", "dataVolume": {"name": f"{name}-root"}},)
         vm = {"metadata": {"name": name, "labels": {"tier": "gold" if gold else "none"}}}
         self._with_uid(vm)
-        self.objects["machines"].append(vm)
+        self.objects["vms"].append(vm)
         owner = [{"uid": vm["metadata"]["uid"]}]
         instance = {"metadata": {"name": name, "ownerReferences": owner}, "status": {"phase": "Running"}}
         instance["metadata"]["uid"] = f"{name}-run-1"
@@ -67,7 +65,7 @@ class FakeNamespace:
                 spec = {"volumeMode": "Block", "storageClassName": "fast"}
                 status = {"capacity": {"storage": "1Gi"}}
                 pvc = {"metadata": {"name": each["dataVolume"]["name"]}, "spec": spec, "status": status}
-                self.objects["claims"].append(pvc)
+                self.objects["pvcs"].append(pvc)
 
     def _with_uid(self, manifest: Manifest) -> Manifest:
         self._uid_count += 1
@@ -144,7 +142,7 @@ class FakeNamespace:
 
     def temporary_objects(self) -> list[Manifest]:
         """What was made for copies."""
-        manifests = [each for key in ("snapshots", "claims", "pods", "backups") for each in self.objects[key]]
+        manifests = [each for key in ("snapshots", "pvcs", "pods", "backups") for each in self.objects[key]]
         return [each for each in manifests if labels.VM_COPY in each["metadata"].get("labels", {})]
 
 
@@ -161,23 +159,23 @@ def kinds(actions: list[VmAction]) -> list[str]:
 
 def test_sync_creates_snapshot_then_pvc_then_pod_and_cleans_up(shop: FakeNamespace) -> None:
     assert kinds(shop.reconcile()) == ["ProtectedVM"]
-    assert kinds(shop.reconcile()) == ["Take"]
+    assert kinds(shop.reconcile()) == ["TakeSnapshot"]
     shop.finish_snapshots_and_pods()
     assert kinds(shop.reconcile()) == ["PersistentVolumeClaim"]
-    assert shop.objects["claims"][-1]["spec"]["resources"]["requests"]["storage"] == "2Gi"
+    assert shop.objects["pvcs"][-1]["spec"]["resources"]["requests"]["storage"] == "2Gi"
     assert kinds(shop.reconcile()) == ["Pod"]
     shop.finish_snapshots_and_pods()
     shop.reconcile()
     assert shop.status()["newestCopy"] == format_time(START.timestamp())
-    assert kinds(shop.reconcile()) == ["Remove"] * 3
+    assert kinds(shop.reconcile()) == ["DeleteObject"] * 3
     assert (shop.temporary_objects(), shop.reconcile()) == ([], [])
     shop.now += 3600
-    assert kinds(shop.reconcile()) == ["Take"]
+    assert kinds(shop.reconcile()) == ["TakeSnapshot"]
 
 
 def test_pod_gets_block_devices_and_disk_images_at_the_annotated_paths(shop: FakeNamespace) -> None:
     shop.add_vm("web", *({"name": each, "dataVolume": {"name": each}} for each in ("a", "b")))
-    shop.objects["claims"][-1]["spec"]["volumeMode"] = "Filesystem"
+    shop.objects["pvcs"][-1]["spec"]["volumeMode"] = "Filesystem"
     for _ in range(4):
         shop.reconcile()
         shop.finish_snapshots_and_pods()
@@ -191,7 +189,7 @@ def test_pod_gets_block_devices_and_disk_images_at_the_annotated_paths(shop: Fak
 
 def test_uefi_and_tpm_state_is_replicated_with_the_disks(shop: FakeNamespace) -> None:
     labelled = {"name": "x-1", "labels": {"persistent-state-for": "db"}}
-    shop.objects["claims"].append({**shop.objects["claims"][0], "metadata": labelled, "spec": {}})
+    shop.objects["pvcs"].append({**shop.objects["pvcs"][0], "metadata": labelled, "spec": {}})
     for _ in range(4):
         shop.reconcile()
         shop.finish_snapshots_and_pods()
@@ -239,7 +237,7 @@ def test_leftover_is_deleted_but_an_identical_object_of_another_owner_is_kept(
 def test_recreated_vm_with_the_same_name_gets_a_new_protected_vm(shop: FakeNamespace) -> None:
     shop.reconcile()
     (before,) = shop.objects["protected"]
-    shop.objects["machines"][0]["metadata"]["uid"] = "another"
+    shop.objects["vms"][0]["metadata"]["uid"] = "another"
     assert [each.manifest for each in shop.reconcile() if isinstance(each, DeleteObject)] == [before]
     shop.reconcile()
     assert shop.objects["protected"][0]["spec"]["uid"] == "another"
@@ -250,7 +248,7 @@ def test_vm_that_is_not_selected_has_no_protected_vm(shop: FakeNamespace) -> Non
     shop.reconcile()
     assert len(shop.objects["protected"]) == 1
     shop.entries = []
-    assert kinds(shop.reconcile()) == ["Remove"]
+    assert kinds(shop.reconcile()) == ["DeleteObject"]
     assert shop.reconcile() == []
 
 
@@ -263,7 +261,7 @@ def test_concurrent_syncs_are_limited_and_oldest_recovery_points_go_first(shop: 
         each.protected_vm["metadata"]["name"] for each in shop.reconcile() if isinstance(each, TakeSnapshot)
     ]
     assert started == [f"web-{number}" for number in range(vm_plan.MAX_CONCURRENT_SYNCS)]
-    assert "Take" not in kinds(shop.reconcile())
+    assert "TakeSnapshot" not in kinds(shop.reconcile())
 
 
 def test_failed_sync_reports_its_cause_and_is_retried_before_the_next_interval(shop: FakeNamespace) -> None:
@@ -278,13 +276,13 @@ def test_failed_sync_reports_its_cause_and_is_retried_before_the_next_interval(s
     shop.reconcile()
     assert shop.reconcile() == []
     shop.now += vm_plan.RETRY_INTERVAL_SECONDS + 1
-    assert kinds(shop.reconcile()) == ["Take"]
+    assert kinds(shop.reconcile()) == ["TakeSnapshot"]
 
 
 def test_attempt_dated_in_the_future_does_not_postpone_the_sync(shop: FakeNamespace) -> None:
     shop.reconcile()
     shop.objects["protected"][0]["status"] = {"tried": format_time(START.timestamp() + 10 * 365 * 86400)}
-    assert kinds(shop.reconcile()) == ["Take"]
+    assert kinds(shop.reconcile()) == ["TakeSnapshot"]
 
 
 def test_snapshot_that_never_becomes_ready_is_reported_and_times_out(shop: FakeNamespace) -> None:
@@ -318,7 +316,7 @@ def test_vm_with_cbt_uses_a_kubevirt_backup_instead_of_snapshots(
     shop.enable_cbt()
     shop.reconcile()
     assert kinds(shop.reconcile()) == ["VirtualMachineBackupTracker", "PersistentVolumeClaim"]
-    assert kinds(shop.reconcile()) == ["Take"]
+    assert kinds(shop.reconcile()) == ["TakeSnapshot"]
     shop.reconcile()
     assert shop.status()["message"] == "the KubeVirt backup is not ready: it has not started"
     shop.export_backup("root")
@@ -338,15 +336,11 @@ def test_vm_with_cbt_uses_a_kubevirt_backup_instead_of_snapshots(
     shop.finish_snapshots_and_pods()
     shop.reconcile()
     assert shop.status()["newestCopy"] == format_time(START.timestamp())
-    assert kinds(shop.reconcile()) == ["Remove"] * 2
+    assert kinds(shop.reconcile()) == ["DeleteObject"] * 2
     # What the next copy needs again stays.
-    assert (shop.temporary_objects(), len(shop.objects["trackers"]), len(shop.objects["claims"])) == (
-        [],
-        1,
-        2,
-    )
+    assert (shop.temporary_objects(), len(shop.objects["trackers"]), len(shop.objects["pvcs"])) == ([], 1, 2)
     shop.now += 3600
-    assert kinds(shop.reconcile()) == ["Take"]
+    assert kinds(shop.reconcile()) == ["TakeSnapshot"]
 
 
 @pytest.mark.parametrize(
@@ -432,10 +426,10 @@ def test_backup_waits_for_another_backup_and_for_a_large_enough_scratch_pvc(shop
     )
     del cbt_status["backupStatus"]
     shop.reconcile()
-    shop.objects["claims"][0]["status"]["capacity"]["storage"] = "5Gi"
-    assert kinds(shop.reconcile()) == ["Remove"]
+    shop.objects["pvcs"][0]["status"]["capacity"]["storage"] = "5Gi"
+    assert kinds(shop.reconcile()) == ["DeleteObject"]
     assert kinds(shop.reconcile()) == ["PersistentVolumeClaim"]
-    assert kinds(shop.reconcile()) == ["Take"]
+    assert kinds(shop.reconcile()) == ["TakeSnapshot"]
 
 
 def test_unquiesced_kubevirt_backup_is_reported_as_crash_consistent(shop: FakeNamespace) -> None:
@@ -496,7 +490,7 @@ def test_disks_follow_the_device_order_and_exclude_virtiofs_shares() -> None:
         "disks": [{"name": "root"}, {"name": "data"}],
         "filesystems": [{"name": "share", "virtiofs": {}}],
     }
-    assert [each.name for each in vm_plan.disks_to_replicate(instance, namespace.objects["claims"])] == [
+    assert [each.name for each in vm_plan.disks_to_replicate(instance, namespace.objects["pvcs"])] == [
         "root",
         "data",
     ]

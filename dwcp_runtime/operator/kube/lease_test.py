@@ -107,7 +107,7 @@ def test_stopped_leader_hands_over_the_lease_within_seconds():
     assert second[1] - first[2] < 3
 
 
-@pytest.mark.parametrize("fault", ["cut", "hangs"])
+@pytest.mark.parametrize("fault", ["partitioned", "hangs"])
 def test_partitioned_leader_stops_before_another_replica_takes_over(fault):
     async def scenario(replicas, first):
         setattr(replicas.clients[first], fault, True)

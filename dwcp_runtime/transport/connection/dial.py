@@ -93,7 +93,8 @@ async def _connect(host: str, port: int, plan: SocketOptions, deadline: asyncio.
         raise failure
     raise DwcpError(
         ErrorCode.CLOSED,
-        f"{format_endpoint(host, port)} cannot be reached: {describe_os_error(failure) if failure else 'it has no address'}; "
+        f"{format_endpoint(host, port)} cannot be reached: "
+        f"{describe_os_error(failure) if failure else 'it has no address'}; "
         "check that an agent is listening there",
     ) from failure
 

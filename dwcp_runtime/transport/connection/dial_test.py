@@ -22,7 +22,7 @@ async def wait_for_close(arrival):
 
 async def test_dial_rejects_an_unexpected_peer_name_and_leaks_no_socket(tls_dir, recwarn):
     gc.collect()
-    recwarn.clear()  # What other tests left open isn't ours.
+    recwarn.clear()  # Ignore sockets that other tests leaked.
     contexts = load(tls_dir("elsewhere.test"))
     listener = await listen(
         LOOPBACK, 0, wait_for_close, contexts=lambda: contexts, allowed=lambda: [LOCAL_NAME]

@@ -19,7 +19,7 @@ from dwcp_runtime.transport.wire.frame_decoder import Event, FrameArrived, Frame
 from dwcp_runtime.transport.wire.frames import Error, Frame, Ping, Pong
 from dwcp_runtime.transport.wire.handshake import Handshake
 
-FrameT = TypeVar("Kind", bound=Frame)
+FrameT = TypeVar("FrameT", bound=Frame)
 T = TypeVar("T")
 
 HANDSHAKE_TIMEOUT_SECONDS: Final = 10.0

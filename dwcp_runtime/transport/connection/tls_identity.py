@@ -53,7 +53,8 @@ def require_expected_name(names: frozenset[str], expected: Collection[str], peer
     if names.isdisjoint(name.lower() for name in expected):
         raise DwcpError(
             ErrorCode.UNAUTHORISED,
-            f"{peer} has a valid certificate for {_format_names(names)}, but {_format_names(expected)} was expected: the "
+            f"{peer} has a valid certificate for {_format_names(names)}, "
+            f"but {_format_names(expected)} was expected: the "
             "endpoint points to another agent; correct the endpoint or its certificate, or set the "
             "expected name with `dwcp send --peer`",
         )

@@ -77,7 +77,7 @@ class BaseDownloader(ABC):
     @abstractmethod
     def _is_done(self) -> bool: ...
 
-    def _on_response(self, response: Reply) -> None:  # noqa: B027 - who gets one file is told nothing
+    def _on_response(self, response: Reply) -> None:  # noqa: B027 - unused for a single file
         """What the sender says of what it sends."""
 
     def _on_transfer_ended(self, run: Progress) -> None:

@@ -43,7 +43,7 @@ def make_downloader(ends, name, path, **request):
     """A getter that gives up soon, unless `request` says otherwise."""
     path.parent.mkdir(exist_ok=True)
     get_request = GetRequest(
-        name=name, path=path, peer="test", **{"patience": 5.0, "streams": (1, 2), **request}
+        name=name, path=path, peer="test", **{"retry_timeout": 5.0, "streams": (1, 2), **request}
     )
     return Downloader(get_request, dial=ends.dial)
 

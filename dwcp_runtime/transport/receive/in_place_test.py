@@ -11,7 +11,7 @@ from dwcp_runtime.transport.wire.frames import StoreFlags
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import image, until
 
-IN_PLACE = {"wishes": StoreFlags.IN_PLACE, "needs": Capability.PUT, "level": 0}
+IN_PLACE = {"store_flags": StoreFlags.IN_PLACE, "needs": Capability.PUT, "level": 0}
 
 
 @pytest.mark.parametrize("size", [39 * MIN_BLOCK + 7, 40 * MIN_BLOCK, 50 * MIN_BLOCK])
@@ -61,7 +61,7 @@ async def test_concurrent_in_place_transfers_to_two_names_of_one_file_are_refuse
     slow = ends.sender(one, "disk.img", rate_limit=4_000_000, **IN_PLACE)
     sending = asyncio.ensure_future(slow.run())
     await until(lambda: slow.progress().durable > 0)
-    refused = await ends.sender(other, "link", **{**IN_PLACE, "patience": 0.1}).run()
+    refused = await ends.sender(other, "link", **{**IN_PLACE, "retry_timeout": 0.1}).run()
     assert refused.code == "busy"
     assert (await sending).state is State.DONE
     assert destination.read_bytes() == one.read_bytes()

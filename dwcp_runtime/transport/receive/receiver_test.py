@@ -170,7 +170,7 @@ async def test_stalled_handshake_gets_a_timeout_error_frame(tmp_path, monkeypatc
 
 async def test_second_sender_of_the_same_file_supersedes_the_first_with_busy(ends, tmp_path):
     source = image(tmp_path / "disk.img", 64 * MIN_BLOCK)
-    slow = {"rate_limit": 8 * len(source.read_bytes()), "patience": 60.0}
+    slow = {"rate_limit": 8 * len(source.read_bytes()), "retry_timeout": 60.0}
     first, second = ends.sender(source, **slow), ends.sender(source, **slow)
     running = asyncio.ensure_future(first.run())
     await until(lambda: first.progress().durable > 0)
@@ -198,7 +198,7 @@ async def test_attach_with_a_wrong_token_or_stream_number_is_refused(ends):
 
 
 async def test_receiver_at_its_transfer_or_memory_limit_is_busy(ends, monkeypatch):
-    for patch_args in ((receiver_module, "MOST_TRANSFERS", 0), (MemoryBudget, "join", lambda *_: None)):
+    for patch_args in ((receiver_module, "MAX_TRANSFERS", 0), (MemoryBudget, "admit", lambda *_: None)):
         with monkeypatch.context() as patched:
             patched.setattr(*patch_args)
             with pytest.raises(DwcpError) as refused:

@@ -9,7 +9,7 @@ from dwcp_runtime.transport.receive.journal import Journal
 from dwcp_runtime.transport.receive.target_file import TargetFile
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
-AS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="needs the right to give files away")
+AS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="needs permission to change file ownership")
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from dwcp_runtime.transport.bundle import NO_FLAGS, BundleFlags, ContentMode, En
 from dwcp_runtime.transport.receive.unpack import BundleTarget
 from dwcp_runtime.transport.wire.frames import Outcome
 
-AS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="needs the right to give files away")
+AS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="needs permission to change file ownership")
 TIME = 10**18 + 123_456_789
 
 

@@ -41,8 +41,8 @@ ACK_GRACE_SECONDS: Final = 1.0
 """Seconds that the receiver has to report what a lost stream had sent."""
 
 
-Params = ParamSpec("Given")
-Result = TypeVar("Found")
+Params = ParamSpec("Params")
+Result = TypeVar("Result")
 
 
 def _synchronized(

@@ -116,14 +116,14 @@ def test_file_system_without_fsync_is_accepted_only_if_read_only(tmp_path, monke
             FileSource(path)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs the right to make devices")
+@pytest.mark.skipif(os.geteuid() != 0, reason="requires root to create devices")
 def test_write_to_a_device_through_another_node_is_detected(tmp_path):
     (tmp_path / "behind").write_bytes(bytes(1 << 20))
     result = subprocess.run(
         ["losetup", "--find", "--show", tmp_path / "behind"], capture_output=True, text=True, check=False
     )
     if result.returncode:
-        pytest.skip(f"no loop device can be had: {result.stderr}")
+        pytest.skip(f"no loop device is available: {result.stderr}")
     device = Path(result.stdout.strip())
     try:
         os.mknod(tmp_path / "node", stat.S_IFBLK | 0o600, device.stat().st_rdev)

@@ -419,7 +419,7 @@ class Listing:
             user_name=owner_names.user_name,
             group_name=owner_names.group_name,
             device=(os.major(status.st_rdev), os.minor(status.st_rdev)) if status.st_rdev else (0, 0),
-            link=os.fsencode(os.readlink(path)) if stat.S_ISLNK(status.st_mode) else b"",  # noqa: PTH115 - a Path would write it otherwise
+            link=os.fsencode(os.readlink(path)) if stat.S_ISLNK(status.st_mode) else b"",  # noqa: PTH115 - Path would normalize it
             extended=extended,
         )
 

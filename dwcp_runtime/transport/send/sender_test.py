@@ -467,7 +467,7 @@ async def test_concurrent_transfers_share_one_memory_budget_and_all_complete(tmp
         budget = ends.receiver._budget
         bound = (2 + WORKING_BUFFERS) * block
         sources = [image(tmp_path / f"{number}.img", 2 * block, seed=number) for number in range(9)]
-        options = {"block_size": block, "level": 0, "rate_limit": 80_000_000, "patience": 15.0}
+        options = {"block_size": block, "level": 0, "rate_limit": 80_000_000, "retry_timeout": 15.0}
         sending = [asyncio.ensure_future(ends.send(source, **options)) for source in sources]
         peak = 0
         while not all(one.done() for one in sending):

@@ -111,7 +111,7 @@ class FrameDecoder:
         """Where the next bytes belong; never empty, never beyond the frame at hand."""
         self._raise_if_failed()
         if self._phase is _Phase.AWAITING_BUFFER:
-            raise RuntimeError("a BLOCK has started: provide() a buffer for its body first")
+            raise RuntimeError("a BLOCK has started: call provide_body_buffer() first")
         return self._target[self._filled :] if self._filled else self._target
 
     def buffer_updated(self, count: int) -> Event | None:
@@ -147,7 +147,10 @@ class FrameDecoder:
             position = f"after {self._filled} of {limits.HEADER} bytes of a frame header"
         else:
             before = 0 if self._phase in (_Phase.PAYLOAD, _Phase.BLOCK_HEADER) else limits.BLOCK_HEADER
-            position = f"after {before + self._filled} of {self._length} bytes of the payload of {self._frame_name()}"
+            position = (
+                f"after {before + self._filled} of {self._length} bytes "
+                f"of the payload of {self._frame_name()}"
+            )
         self._error = DwcpError(ErrorCode.CLOSED, f"{self.role.value}: closed {position}; reconnect")
         raise self._error
 

@@ -104,8 +104,8 @@ def test_every_frame_round_trips_however_it_is_chunked(case, sizes):
 
 
 @given(st.sampled_from(ConnectionRole), st.binary(max_size=400), sizes)
-def test_arbitrary_bytes_produce_frames_or_a_dwcp_error(lane, data, sizes):
-    read_to_the_end(decoder(lane), data, sizes)
+def test_arbitrary_bytes_produce_frames_or_a_dwcp_error(role, data, sizes):
+    read_to_the_end(decoder(role), data, sizes)
 
 
 @given(
@@ -115,8 +115,8 @@ def test_arbitrary_bytes_produce_frames_or_a_dwcp_error(lane, data, sizes):
     st.binary(max_size=130),
     sizes,
 )
-def test_arbitrary_payload_with_a_valid_tag_produces_a_frame_or_a_dwcp_error(where, payload, sizes):
-    role, frame_type = where
+def test_arbitrary_payload_with_a_valid_tag_produces_a_frame_or_a_dwcp_error(case, payload, sizes):
+    role, frame_type = case
     read_to_the_end(
         decoder(role), frame_with_valid_tag(frame_type, payload, stream_for(role, frame_type)), sizes
     )

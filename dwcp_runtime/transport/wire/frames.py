@@ -171,7 +171,7 @@ NO_STORE_FLAGS: Final = StoreFlags(0)
 _ALL_STORE_FLAGS: Final = StoreFlags.UNKNOWN_SIZE | StoreFlags.IN_PLACE | StoreFlags.PREALLOCATE
 
 
-@frame(0x1B, "H" + _OPEN, _NAME, needs=Capability.PUT, wishes=StoreFlags)
+@frame(0x1B, "H" + _OPEN, _NAME, needs=Capability.PUT, store_flags=StoreFlags)
 class Put(Open):
     """Sender: like OPEN, with wishes."""
 
@@ -181,7 +181,8 @@ class Put(Open):
         Open.__post_init__(self)
         if self.store_flags & ~_ALL_STORE_FLAGS:
             raise ValueError(
-                f"wishes is {int(self.store_flags)}, expected only bits within the mask {int(_ALL_STORE_FLAGS)}"
+                f"store_flags is {int(self.store_flags)}, expected only bits within the mask "
+                f"{int(_ALL_STORE_FLAGS)}"
             )
 
 
@@ -370,8 +371,8 @@ class Get(Frame):
 
     def __post_init__(self) -> None:
         _check_text("name", self.name, limits.MAX_NAME, min_bytes=1)
-        _check_range("least_streams", self.min_streams, 1, limits.MAX_STREAMS)
-        _check_range("most_streams", self.max_streams, self.min_streams, limits.MAX_STREAMS)
+        _check_range("min_streams", self.min_streams, 1, limits.MAX_STREAMS)
+        _check_range("max_streams", self.max_streams, self.min_streams, limits.MAX_STREAMS)
         _check_range("level", self.level, 0, limits.MAX_LEVEL)
 
 
@@ -383,7 +384,7 @@ class Call(Frame):
     """The secret by which the sender knows the connection."""
 
 
-_JSON_BODY: Final = text_field("words", limits.MAX_JSON_BODY, 2)
+_JSON_BODY: Final = text_field("body", limits.MAX_JSON_BODY, 2)
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
@@ -392,7 +393,7 @@ class _JsonFrame(Frame):
     """A JSON object."""
 
     def __post_init__(self) -> None:
-        _check_text("words", self.body, limits.MAX_JSON_BODY, min_bytes=2)
+        _check_text("body", self.body, limits.MAX_JSON_BODY, min_bytes=2)
 
 
 @frame(0x1C, trailing=_JSON_BODY, needs=Capability.ASK)

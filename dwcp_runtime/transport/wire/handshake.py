@@ -117,7 +117,7 @@ class Handshake:
     def _complete(self, frame: object) -> None:
         if isinstance(frame, Error):
             raise frame.to_error()
-        assert isinstance(frame, Hello), "the lane lets nothing else through"
+        assert isinstance(frame, Hello), "the connection role allows no other frame"
         peer = Offer(
             capabilities=Capability(frame.capabilities & ALL),
             max_block=frame.max_block,

@@ -96,12 +96,12 @@ def test_version_mismatch_sends_the_preamble_and_names_the_side_to_upgrade(versi
 
 
 @given(st.booleans(), st.binary(min_size=1, max_size=200), sizes, st.booleans())
-def test_arbitrary_bytes_produce_an_agreement_or_a_dwcp_error(initiator, data, cuts, well_begun):
+def test_arbitrary_bytes_produce_an_agreement_or_a_dwcp_error(initiator, data, chunk_sizes, valid_preamble):
     side = Handshake(initiator=initiator, offer=Offer())
     offset = 0
-    data = preamble.LOCAL_PREAMBLE + data if well_begun else data
+    data = preamble.LOCAL_PREAMBLE + data if valid_preamble else data
     try:
-        for size in cuts:
+        for size in chunk_sizes:
             if side.agreement is None:
                 assert 1 <= len(side.get_buffer()) <= 1027
                 receive(side, data[offset : offset + size])

@@ -136,7 +136,7 @@ class Layout:
 LAYOUTS: Final[dict[int, Layout]] = {}
 """Every frame type but BLOCK, by its number."""
 
-FrameT = TypeVar("Kind", bound=Frame)
+FrameT = TypeVar("FrameT", bound=Frame)
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(field,))

@@ -41,5 +41,8 @@ def check(data: memoryview) -> None:
         raise DwcpError(ErrorCode.MALFORMED, f"preamble: {lowest}..{highest} is not a valid version range")
     if not lowest <= VERSION <= highest:
         older = "this side" if lowest > VERSION else "the peer"
-        message = f"this side supports protocol version {VERSION}, but the peer supports {peer_versions}; upgrade {older}"
+        message = (
+            f"this side supports protocol version {VERSION}, but the peer supports {peer_versions}; "
+            f"upgrade {older}"
+        )
         raise DwcpError(ErrorCode.VERSION, message)

@@ -19,11 +19,11 @@ def test_merge_runs_keeps_the_blocks_and_leaves_gaps_between_runs(runs):
 
 
 @given(st.integers(0, 9), st.integers(1, 99), st.sets(st.integers(0, 110)))
-def test_filter_run_yields_exactly_the_accepted_blocks(start, count, wanted):
+def test_filter_run_yields_exactly_the_accepted_blocks(start, count, accepted):
     def predicate(first, length):
-        matches = len(wanted.intersection(range(first, first + length)))
+        matches = len(accepted.intersection(range(first, first + length)))
         return None if 0 < matches < length else matches > 0
 
     assert blocks(filter_run(start, count, predicate)) == sorted(
-        wanted.intersection(range(start, start + count))
+        accepted.intersection(range(start, start + count))
     )

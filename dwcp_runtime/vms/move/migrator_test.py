@@ -47,12 +47,12 @@ class FakeWorld:
 
     def tick(self) -> None:
         """Time goes by: who runs writes."""
-        assert (self.source, self.target) != (SourceState.RUNNING, TargetState.RUNNING), "it runs twice"
+        assert (self.source, self.target) != (SourceState.RUNNING, TargetState.RUNNING), "split brain"
         if SourceState.RUNNING is self.source:
-            assert self.source_disk == self.acknowledged_writes, "it goes on here without what it wrote there"
+            assert self.source_disk == self.acknowledged_writes, "the source lacks writes made on the target"
             self.source_disk = self.acknowledged_writes = self.acknowledged_writes + 1
         if TargetState.RUNNING is self.target:
-            assert self.target_disk == self.acknowledged_writes, "it goes on there without what it wrote here"
+            assert self.target_disk == self.acknowledged_writes, "the target lacks writes made on the source"
             self.target_disk = self.acknowledged_writes = self.acknowledged_writes + 1
 
     def reboot_source(self) -> None:
@@ -65,7 +65,9 @@ class FakeWorld:
         self.tick()
         if self.faults_left and self.random.random() < 0.15:
             self.faults_left -= 1
-            raise self.random.choice([KilledError, RetryableError, OSError, asyncio.CancelledError])("cut")
+            raise self.random.choice([KilledError, RetryableError, OSError, asyncio.CancelledError])(
+                "interrupted"
+            )
 
 
 class FakeHosts(FakeWorld):
@@ -88,7 +90,7 @@ class FakeHosts(FakeWorld):
         if start is None:
             return self.source
         if self.target_unreachable:
-            raise RetryableError("it doesn't answer")
+            raise RetryableError("the target is unreachable")
         return self.target
 
     async def autostart_enabled(self):
@@ -128,7 +130,7 @@ class FakeHosts(FakeWorld):
 
     async def start(self):
         if self.target is TargetState.ABSENT:
-            raise RetryableError("no such machine")
+            raise RetryableError("no such VM")
         self.target = TargetState.RUNNING
 
     async def discard(self):
@@ -153,8 +155,8 @@ class FakeHosts(FakeWorld):
 
 
 INTERRUPTIBLE_CALLS = {
-    *("state", "starts_with_host", "start_with_host", "shut_down", "show", "go_on", "end", "make", "look"),
-    *("prepare", "start", "forget", "finish"),
+    *("state", "autostart_enabled", "set_autostart", "shut_down", "start_paused", "resume", "stop_paused"),
+    *("create_point", "preflight", "prepare", "start", "discard", "finish"),
 }
 
 

@@ -41,7 +41,7 @@ def run(tmp_path):
         path = {"PATH": f"{programs}:{os.environ['PATH']}"}
         result = subprocess.run(["sh", "-c", script], capture_output=True, text=True, env=path)
         return SimpleNamespace(
-            code=result.returncode, said=result.stdout + result.stderr, calls=calls.read_text()
+            code=result.returncode, output=result.stdout + result.stderr, calls=calls.read_text()
         )
 
     return run
@@ -62,7 +62,7 @@ def test_claim_discards_only_our_download_of_another_recovery_point(run, tmp_pat
     disk.write_text("a neighbour's")
     refused = run(scripts.claim(make_record("a")))
     assert (refused.code, disk.read_text()) == (1, "a neighbour's")
-    assert str(disk) in refused.said
+    assert str(disk) in refused.output
 
     disk.unlink()
     assert run(scripts.claim(make_record("a"))).code == 0
@@ -80,22 +80,22 @@ def test_marker_of_an_earlier_release_counts_only_for_the_same_disks(run, tmp_pa
     defined = "export DOMAINS=u-1\n"
     marker.write_text(f"{thin_disk_etag(make_record('a').disks[0])}\n")
     disk.touch()
-    assert "never ran" not in run(defined + scripts.state(make_record("b"))).said
+    assert "never ran" not in run(defined + scripts.state(make_record("b"))).output
     assert (run(scripts.claim(make_record("b"))).code, marker.exists(), disk.exists()) == (1, True, True)
-    assert "never ran" in run(defined + scripts.state(make_record("a"))).said
+    assert "never ran" in run(defined + scripts.state(make_record("a"))).output
     assert (run(scripts.claim(make_record("a"))).code, marker.exists(), disk.exists()) == (0, False, True)
-    assert "never ran" in run(defined + scripts.state(None)).said
+    assert "never ran" in run(defined + scripts.state(None)).output
 
 
 def test_missing_prerequisites_are_reported_in_one_list(run, tmp_path):
     (tmp_path / "programs/id").write_text("#!/bin/sh\necho 0\n")
     (tmp_path / "programs/id").chmod(0o755)
     scripts, record = scripts_for(tmp_path), make_record("a")
-    assert run(scripts_for(tmp_path / "new/one").prerequisites(record, 1 << 20, None)).said == ""
+    assert run(scripts_for(tmp_path / "new/one").prerequisites(record, 1 << 20, None)).output == ""
     (tmp_path / "vda.qcow2").touch()
     result = run(scripts.prerequisites(record, 1 << 60, "home"))
     assert result.code == 1
-    first, *missing = result.said.splitlines()
+    first, *missing = result.output.splitlines()
     assert first == "This host lacks:"
     assert missing[0].startswith("- disk space in ")
     assert missing[1].startswith("- an unused file name: ")
@@ -116,7 +116,7 @@ def test_earlier_instance_is_moved_aside_without_shared_files(run, tmp_path):
     )
     for _ in range(2):
         result = run(script)
-        assert result.code == 0, result.said
+        assert result.code == 0, result.output
     assert aside_dir == f"{directory}/before-cccccccc"
     assert sorted(each.name for each in directory.glob("[!.]*")) == [
         "before-cccccccc",
@@ -134,7 +134,7 @@ def test_earlier_instance_is_moved_aside_without_shared_files(run, tmp_path):
 @pytest.mark.parametrize(
     ("theirs", "ours", "older"),
     [((), ("b",), True), (("a",), ("a", "b"), True), (("c",), ("a", "b"), False), ((), (), False)],
-    ids=["the first one", "an earlier start", "another side", "nobody knows"],
+    ids=["original instance", "earlier failover", "diverged", "unknown lineage"],
 )
 def test_instance_counts_as_older_only_if_this_vm_descends_from_it(theirs, ours, older):
     assert is_older(theirs, ours) is older
@@ -146,11 +146,11 @@ def test_reprotect_service_is_installed_once_and_other_units_are_unchanged(run, 
 
     unit = tmp_path / "protect-web-1.service"
     by_all = protect("home", services="7 dwcp protect --all home\n")
-    assert ("--all home" in by_all.said, by_all.code, unit.exists()) == (True, 0, False)
+    assert ("--all home" in by_all.output, by_all.code, unit.exists()) == (True, 0, False)
 
     for _ in range(2):
         result = protect("home", services="7 dwcp protect --all home --except web-1\n")
-        assert (result.said, result.code) == ("protect-web-1\n", 0)
+        assert (result.output, result.code) == ("protect-web-1\n", 0)
         assert "enable --now protect-web-1" in result.calls
         assert unit.read_text() == "ExecStart=dwcp protect web-1 home --unit\n"
     other = protect("elsewhere")

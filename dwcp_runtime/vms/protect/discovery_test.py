@@ -57,10 +57,10 @@ def test_claim_is_visible_until_its_block_ends():
 KILLED_SCRIPT = """
 import os, signal, sys
 from pathlib import Path
-from dwcp_runtime.vms.protect import residents
-residents.run_folder = lambda: Path(sys.argv[1])
-with residents.claimed("db", "there", by_name=True):
-    print(residents.claims()[0].vm, flush=True)
+from dwcp_runtime.vms.protect import discovery
+discovery.runtime_dir = lambda: Path(sys.argv[1])
+with discovery.claim_vm("db", "there", by_name=True):
+    print(discovery.active_claims()[0].vm, flush=True)
     os.kill(os.getpid(), signal.SIGKILL)
 """
 

@@ -45,40 +45,28 @@ def test_due_vm_with_oldest_recovery_point_is_synced_next():
 @pytest.mark.parametrize(
     ("scenario", "state", "count", "candidate", "starts"),
     [
-        ("few run at once", synced(0).after_start(99), MAX_RECENT_SYNCS, synced(0), False),
+        ("recent syncs are limited", synced(0).after_start(99), MAX_RECENT_SYNCS, synced(0), False),
+        ("slow syncs do not block others", synced(0).after_start(69), MAX_RECENT_SYNCS, synced(0), True),
         (
-            "others go on beside those that take long",
-            synced(0).after_start(69),
-            MAX_RECENT_SYNCS,
-            synced(0),
-            True,
-        ),
-        (
-            "but not too many",
+            "active syncs are limited",
             replace(synced(0).after_start(0), last_progress_at=99),
             MAX_ACTIVE_SYNCS,
             synced(0),
             False,
         ),
+        ("stalled syncs do not block others", synced(0).after_start(0), MAX_OPEN_SYNCS - 1, synced(0), True),
+        ("open syncs are limited", synced(0).after_start(0), MAX_OPEN_SYNCS, synced(0), False),
         (
-            "those that stand still hold up nobody",
-            synced(0).after_start(0),
-            MAX_OPEN_SYNCS - 1,
-            synced(0),
-            True,
-        ),
-        ("until they are many", synced(0).after_start(0), MAX_OPEN_SYNCS, synced(0), False),
-        (
-            "or nobody waits for them",
+            "stuck syncs do not count",
             synced(0).after_start(100 - STUCK_AFTER_SECONDS),
             MAX_OPEN_SYNCS,
             synced(0),
             True,
         ),
-        ("first copies leave room for others", NEW.after_start(70), MAX_RECENT_SYNCS, synced(0), True),
-        ("and wait for each other", NEW.after_start(70), MAX_RECENT_SYNCS, NEW, False),
-        ("machines that hang leave room for others", HUNG.after_start(70), MAX_RECENT_SYNCS, synced(0), True),
-        ("and wait for each other, too", HUNG.after_start(70), MAX_RECENT_SYNCS, HUNG, False),
+        ("initial syncs do not block others", NEW.after_start(70), MAX_RECENT_SYNCS, synced(0), True),
+        ("initial syncs wait for each other", NEW.after_start(70), MAX_RECENT_SYNCS, NEW, False),
+        ("hung VMs do not block others", HUNG.after_start(70), MAX_RECENT_SYNCS, synced(0), True),
+        ("hung VMs wait for each other", HUNG.after_start(70), MAX_RECENT_SYNCS, HUNG, False),
     ],
 )
 def test_sync_starts_only_within_concurrency_limits(scenario, state, count, candidate, starts):
@@ -117,7 +105,7 @@ class FakeHost:
 
     async def discover(self):
         if self.is_unresponsive:
-            raise RetryableError("libvirt doesn't answer")
+            raise RetryableError("libvirt does not respond")
         return sorted(self.present)
 
     @contextmanager
@@ -143,7 +131,7 @@ class FakeHost:
         finally:
             self.running -= 1
         if vm not in self.present:
-            raise VmUnavailableError("the machine is off")
+            raise VmUnavailableError("the VM is off")
         if vm.name in self.errors:
             raise self.errors[vm.name]
         self.completed_at[vm.name].append(now())
@@ -188,21 +176,21 @@ def test_after_restart_new_vms_are_synced_first_and_then_the_oldest(tmp_path):
 
 
 def test_hanging_vms_do_not_delay_healthy_vm():
-    host = FakeHost(present={local_vm(name) for name in ("a", "b", "c", "d", "e", "well")})
+    host = FakeHost(present={local_vm(name) for name in ("a", "b", "c", "d", "e", "healthy")})
     for name in "abcde":
-        host.durations[name], host.errors[name] = 180.0, RetryableError("libvirt doesn't answer")
+        host.durations[name], host.errors[name] = 180.0, RetryableError("libvirt does not respond")
     host.run(lambda: asyncio.sleep(60 * INTERVAL))
-    times = host.completed_at["well"]
+    times = host.completed_at["healthy"]
     assert max(b - a for a, b in pairwise(times)) < 2 * INTERVAL
     assert {name for name, _ in host.messages if name} == set("abcde")
 
 
 def test_vms_on_failed_storage_are_reported_and_do_not_delay_healthy_vm():
     dead = [f"dead-{number}" for number in range(20)]
-    host = FakeHost(present={local_vm(name) for name in [*dead, "well"]})
+    host = FakeHost(present={local_vm(name) for name in [*dead, "healthy"]})
     host.durations.update(dict.fromkeys(dead, float("inf")))
     host.run(lambda: asyncio.sleep(60 * INTERVAL))
-    times = host.completed_at["well"]
+    times = host.completed_at["healthy"]
     assert max(b - a for a, b in pairwise(times[10:])) <= INTERVAL + 1
     assert sum("has made no progress" in text for _, text in host.messages) == len(dead)
 
@@ -226,11 +214,13 @@ def test_removed_vm_is_dropped_silently_and_protected_again_with_new_uuid():
 
 
 def test_migrating_vm_is_reported_only_after_repeated_failures():
-    host = FakeHost(present={local_vm("db")}, errors={"db": VmUnavailableError("libvirt moves the machine")})
+    host = FakeHost(
+        present={local_vm("db")}, errors={"db": VmUnavailableError("libvirt is migrating the VM")}
+    )
     host.run(lambda: asyncio.sleep(INTERVAL))
     assert host.messages == []
     host.run(lambda: asyncio.sleep(10 * INTERVAL))
-    assert host.messages == [("db", "libvirt moves the machine")]
+    assert host.messages == [("db", "libvirt is migrating the VM")]
 
 
 def test_replication_continues_while_vm_discovery_fails():
@@ -244,7 +234,7 @@ def test_replication_continues_while_vm_discovery_fails():
         assert len(host.completed_at["db"]) - before >= 9
 
     host.run(script)
-    assert host.messages == [(None, "cannot list the VMs on this host: libvirt doesn't answer")]
+    assert host.messages == [(None, "cannot list the VMs on this host: libvirt does not respond")]
 
 
 @pytest.mark.parametrize("seed", range(5))
@@ -258,7 +248,7 @@ def test_healthy_vms_stay_on_schedule_under_random_faults_of_other_vms(seed):
         host.present.update(healthy)
         for _ in range(200):
             vm = rng.choice(others)
-            match rng.choice(["come", "go", "hang", "break", "mend", "move"]):
+            match rng.choice(["come", "go", "hang", "break", "repair", "move"]):
                 case "come":
                     host.present.add(vm)
                 case "go":
@@ -267,11 +257,11 @@ def test_healthy_vms_stay_on_schedule_under_random_faults_of_other_vms(seed):
                     host.durations[vm.name] = rng.choice([20.0, 70.0, 400.0])
                 case "break":
                     host.errors[vm.name] = rng.choice([RetryableError("full"), PermanentError("threads")])
-                case "mend":
+                case "repair":
                     host.durations[vm.name] = 1.0
                     host.errors.pop(vm.name, None)
                 case "move":
-                    host.errors[vm.name] = VmUnavailableError("libvirt moves the machine")
+                    host.errors[vm.name] = VmUnavailableError("libvirt is migrating the VM")
             await asyncio.sleep(rng.choice([1, 10, 60]))
         host.errors.clear()
         host.durations.clear()

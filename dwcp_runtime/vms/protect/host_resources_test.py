@@ -8,10 +8,10 @@ from tests.harness.wait import wait_until
 
 KILLED_SCRIPT = """
 import fcntl, os, signal, sys
-from dwcp_runtime.vms.protect.host_resources import last_will
+from dwcp_runtime.vms.protect.host_resources import run_if_killed
 lock = open(sys.argv[1])
 fcntl.flock(lock, fcntl.LOCK_EX)
-with last_will(["cp", "/proc/locks", sys.argv[2]], keeps=[lock.fileno()]):
+with run_if_killed(["cp", "/proc/locks", sys.argv[2]], pass_fds=[lock.fileno()]):
     os.kill(os.getpid(), signal.SIGKILL)
 """
 
@@ -31,7 +31,7 @@ def test_run_if_killed_skips_command_when_block_ends_normally(tmp_path):
         pass
     # The shell has the file open for as long as it lives.
     pgrep = ["pgrep", "-f", "dwcp-last-will echo"]
-    wait_until("the shell ends", lambda: not subprocess.run(pgrep, capture_output=True).stdout, seconds=10)
+    wait_until("the shell exits", lambda: not subprocess.run(pgrep, capture_output=True).stdout, seconds=10)
     assert (tmp_path / "said").read_bytes() == b""
 
 

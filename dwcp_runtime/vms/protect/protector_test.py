@@ -78,7 +78,7 @@ class FakeVm:
     @asynccontextmanager
     async def view(self, checkpoint_id, *, since):
         if self.off:
-            raise RetryableError("the machine is off")
+            raise RetryableError("the VM is off")
         self.view_count += 1
         self.blocks_read = set()
         known = self.bitmaps.get(since)
@@ -118,7 +118,7 @@ def make_protector(source, ends, tmp_path, *, vm="web-1", keep=3, reports=QUIET,
                 "peer": "there",
                 "needs": Capability.POINTS,
                 "block_size": MIN_BLOCK,
-                "patience": 1,
+                "retry_timeout": 1,
                 "level": 0,
                 **request,
             }
@@ -205,14 +205,14 @@ async def test_newly_attached_disk_is_included_in_next_sync(ends, tmp_path):
 
 async def test_no_view_is_opened_while_receiver_is_unreachable_or_too_old(tmp_path):
     async def refuse(plan):
-        raise DwcpError(ErrorCode.CLOSED, "nobody listens there")
+        raise DwcpError(ErrorCode.CLOSED, "connection refused")
 
     old = Offer(capabilities=ALL & ~Capability.POINTS)
     async with receiving(tmp_path / "there", offer=old) as ends:
         vm = FakeVm(vda=MIN_BLOCK)
         with pytest.raises(DwcpError, match="cannot store recovery points; upgrade it"):
             await sync_and_verify(vm, ends, tmp_path)
-        with pytest.raises(DwcpError, match="nobody listens there"):
+        with pytest.raises(DwcpError, match="connection refused"):
             await sync_and_verify(vm, ends, tmp_path, dial=refuse)
         assert vm.view_count == 0
 
@@ -233,7 +233,7 @@ async def test_run_retries_while_vm_is_off_and_reports_it_once(ends, tmp_path, m
     running.cancel()
     with suppress(asyncio.CancelledError):
         await running
-    assert retries == ["the machine is off"]
+    assert retries == ["the VM is off"]
 
 
 @pytest.mark.slow

@@ -27,7 +27,7 @@ def test_disk_is_named_after_device_then_drive_then_number():
     assert names(block("/machine/peripheral-anon/device[0]", "a", device="virtio0")) == ["virtio0"]
     anonymous = "/machine/peripheral-anon/device[{}]/virtio-backend"
     assert names(*(block(anonymous.format(n), "abc"[n]) for n in range(3))) == ["disk0", "disk1", "disk2"]
-    assert names(block("vda", "a"), block(VIRTIO, "b", device="vda")) == ["vda", "disk0"], "none twice"
+    assert names(block("vda", "a"), block(VIRTIO, "b", device="vda")) == ["vda", "disk0"], "names are unique"
 
 
 def test_removable_drives_are_not_disks():

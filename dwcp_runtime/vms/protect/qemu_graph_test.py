@@ -43,7 +43,7 @@ def test_foreign_jobs_views_and_leftover_nodes_block_a_sync():
     assert "backup job nightly" in busy_reason(make_graph("disk", jobs=["backup job nightly"]))
     assert "block node theirs" in busy_reason(make_graph("theirs", "disk", views=["theirs"]))
     assert NODES.top in busy_reason(make_graph(NODES.top, NODES.bottom, "disk")), (
-        "what a killed run left is still there"
+        "the nodes of a killed run remain"
     )
 
 

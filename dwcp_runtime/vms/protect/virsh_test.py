@@ -88,7 +88,7 @@ import asyncio, os, signal
 from dwcp_runtime.vms.protect.virsh import frozen
 async def main():
     async with frozen("web") as freeze:
-        assert freeze.why_not is None
+        assert freeze.failure is None
         os.kill(os.getpid(), signal.SIGKILL)
 asyncio.run(main())
 """

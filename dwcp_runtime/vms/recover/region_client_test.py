@@ -91,7 +91,7 @@ async def test_interrupted_checksum_request_is_retried(region, download, monkeyp
     async def fail_twice(self, method, path, *args, **kwargs):
         requested.append(path.rpartition("/")[2])
         if requested.count("SHA256SUMS-qcow2.txt") in (1, 2) and requested[-1] == "SHA256SUMS-qcow2.txt":
-            raise RetryableError("it was cut")
+            raise RetryableError("interrupted")
         return await read(self, method, path, *args, **kwargs)
 
     monkeypatch.setattr(RegionClient, "_read", fail_twice)

@@ -119,7 +119,7 @@ def _parse_part(name: str) -> IncomingPart:
         part = parse_part_name(name)
     except PointsError as error:
         raise DwcpError(ErrorCode.BAD_NAME, str(error)) from error
-    assert part is not None, "a receiver asks only for names of points"
+    assert part is not None, "the receiver passes only names of recovery point files"
     return part
 
 

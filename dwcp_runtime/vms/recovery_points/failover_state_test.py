@@ -11,16 +11,16 @@ FAILED_OVER = INITIAL.after_failover("1")
 @pytest.mark.parametrize(
     ("case", "lineage", "failover_ids", "diverged", "current_id"),
     [
-        ("a machine that nobody started from a copy", INITIAL, (), False, ORIGINAL_SIDE),
-        ("the old machine after a takeover", FAILED_OVER, (), True, "1"),
-        ("the one that was started", FAILED_OVER, ("1",), False, "1"),
-        ("one that another store started from that one's copy", FAILED_OVER, ("1", "2"), False, "2"),
-        ("one with a mark that a host invented", FAILED_OVER, ("x",), True, "1"),
-        ("one with the mark of an earlier start", FAILED_OVER.after_failover("2"), ("1",), True, "2"),
-        ("an earlier start with an invented one", FAILED_OVER.after_failover("2"), ("1", "x"), True, "2"),
-        ("marks in another order", FAILED_OVER.after_failover("2"), ("2", "1"), True, "2"),
-        ("one that was started elsewhere, at a store that has heard of nothing", INITIAL, ("1",), False, "1"),
-        ("whichever comes first when it was given back", FAILED_OVER.after_undo(), (), False, ORIGINAL_SIDE),
+        ("a VM that has never failed over", INITIAL, (), False, ORIGINAL_SIDE),
+        ("the old source after a failover", FAILED_OVER, (), True, "1"),
+        ("the failed-over VM", FAILED_OVER, ("1",), False, "1"),
+        ("a second failover from another replica store", FAILED_OVER, ("1", "2"), False, "2"),
+        ("a failover ID that a host invented", FAILED_OVER, ("x",), True, "1"),
+        ("the ID of an earlier failover", FAILED_OVER.after_failover("2"), ("1",), True, "2"),
+        ("an earlier ID followed by an invented one", FAILED_OVER.after_failover("2"), ("1", "x"), True, "2"),
+        ("IDs in the wrong order", FAILED_OVER.after_failover("2"), ("2", "1"), True, "2"),
+        ("a failover elsewhere, at a replica store that knows of none", INITIAL, ("1",), False, "1"),
+        ("the first sender after the failover is undone", FAILED_OVER.after_undo(), (), False, ORIGINAL_SIDE),
     ],
 )
 def test_failover_ids_determine_whether_a_point_is_diverged(

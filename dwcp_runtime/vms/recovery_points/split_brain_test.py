@@ -193,19 +193,20 @@ class Simulation:
     def step(self):
         vm, site = self.random.choice(self.vms), self.random.choice(SITES)
         action = self.random.choices(
-            ["goes on", "comes back", "arrives", "start", "taken back"], [40, 30, 15, 20, 5]
+            ["current side sends", "any side sends", "record arrives", "fail over", "undo failover"],
+            [40, 30, 15, 20, 5],
         )[0]
         match action:
-            case "goes on" | "comes back":
-                side = vm.last if action == "goes on" else self.random.randint(0, vm.last)
+            case "current side sends" | "any side sends":
+                side = vm.last if action == "current side sends" else self.random.randint(0, vm.last)
                 point = self.send(vm, site, side)
                 if self.random.random() < 0.8:
                     self.complete(vm, site, point)
-            case "arrives" if site in vm.expected and vm.expected[site].sent:
+            case "record arrives" if site in vm.expected and vm.expected[site].sent:
                 self.complete(vm, site, self.random.choice(vm.expected[site].sent))
-            case "start":
+            case "fail over":
                 self.fail_over(vm, site)
-            case "taken back" if vm.last:
+            case "undo failover" if vm.last:
                 self.undo_last_failover(vm)
 
     def check(self):

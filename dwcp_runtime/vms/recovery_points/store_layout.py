@@ -181,7 +181,10 @@ def decode_vm_name(directory_name: str) -> str | None:
 def name_to_send(vm: str, disk: str | None, *, uuid: str | None = None) -> str:
     """The name of a part on its way. A `uuid` is for receivers that have the capability of that name."""
     uuid_suffix = "" if uuid is None else f"@{uuid}"
-    return f"{POINTS_DIR}/{encode_vm_name(vm)}/{NEXT_DIR}{uuid_suffix}/{RECORD_FILE if disk is None else disk_file(disk)}"
+    return (
+        f"{POINTS_DIR}/{encode_vm_name(vm)}/{NEXT_DIR}{uuid_suffix}/"
+        f"{RECORD_FILE if disk is None else disk_file(disk)}"
+    )
 
 
 def split_uuid(name: str) -> tuple[str, str | None]:
@@ -308,7 +311,7 @@ def _if_unchanged(cached: tuple[int, int, StoredPoint] | None) -> StoredPoint | 
         return None
     inode, modified, point = cached
     try:
-        seal_stat = os.stat(f"{point.path}/{SEAL_FILE}")  # noqa: PTH116 - building a Path takes longer than the call
+        seal_stat = os.stat(f"{point.path}/{SEAL_FILE}")  # noqa: PTH116 - building a Path is slower
     except OSError:
         return None
     return point if (seal_stat.st_ino, seal_stat.st_mtime_ns) == (inode, modified) else None

@@ -302,7 +302,10 @@ def destination_rule_subset_selects_nothing(view: ClusterView) -> Iterator[Probl
         for field, subset in entries(manifest, "spec.subsets[]"):
             selector = selectors.from_labels({**mapping(base, "matchLabels"), **mapping(subset, "labels")})
             if not view.selects(selector, [host.service[0]]):
-                message = f"no pod of the Service matches {selectors.render(selector)}. Correct the subset's labels."
+                message = (
+                    f"no pod of the Service matches {selectors.render(selector)}. "
+                    "Correct the subset's labels."
+                )
                 yield identity, f"{field}.labels", message
 
 

@@ -12,7 +12,7 @@ import msgspec
 from msgspec import Struct, field
 
 Json = Mapping[str, Any]
-ResponseT = TypeVar("Answered")
+ResponseT = TypeVar("ResponseT")
 
 NO_SPACE: Final = "database space exceeded"
 """In etcd's answer to a write when its database has reached the quota. It looks at the quota before it

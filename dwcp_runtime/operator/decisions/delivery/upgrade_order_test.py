@@ -55,11 +55,11 @@ def test_upgrade_without_agents_continues_with_the_api():
         ([region("a"), region("b", None)], {"a", "b"}),
     ],
     ids=[
-        "the first one begins",
-        "nobody follows one that is on its way",
-        "the next one follows one that is ready",
+        "the first region starts",
+        "the next region waits for a rollout",
+        "the next region follows a ready one",
         "a region that failed stops the rest",
-        "one that isn't well keeps its version",
+        "an unhealthy region keeps its version",
         "a region that isn't there yet has no old version",
     ],
 )
