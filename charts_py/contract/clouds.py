@@ -1,4 +1,7 @@
-"""What differs between clouds, a row for each."""
+"""The differences between cloud providers: object storage, disks, spot nodes and load balancers.
+
+To support another provider, add an entry to `CLOUDS`.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from typing import Final, NamedTuple
 
 
 class NodeLabel(NamedTuple):
-    """Of nodes. Where they have a taint for the same reason, it has the same key and value."""
+    """A node label. If the nodes also have a taint for the same purpose, it has the same key and value."""
 
     key: str
     value: str
@@ -16,18 +19,18 @@ class NodeLabel(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class ObjectStore:
-    """Where backups lie, and the archives of databases."""
+    """An object storage service, which holds Velero backups and PostgreSQL archives."""
 
     velero_provider: str
-    """Velero's name for it."""
+    """Velero's provider name for the service."""
     velero_plugin: str
-    """Velero's image for it is `velero-plugin-for-` this."""
+    """Suffix of the Velero plugin image, which is named `velero-plugin-for-SUFFIX`."""
     url_template: str
-    """Of a bucket, for archives."""
+    """Format string for the URL of a bucket, used for PostgreSQL archives."""
     credentials_field: str
-    """How an archive is opened, in the words of the barman-cloud plugin: the field for it."""
+    """The field of the Barman Cloud plugin's configuration that holds the credentials."""
     secret_keys: Mapping[str, str]
-    """The fields of that, each with the key of the Secret that has the value."""
+    """Maps each subfield of `credentials_field` to the Secret key that holds its value."""
 
 
 S3: Final = ObjectStore(
@@ -55,35 +58,45 @@ AZURE_BLOBS: Final = ObjectStore(
 
 @dataclass(frozen=True, kw_only=True)
 class Cloud:
-    """Who runs a cluster's machines. The defaults are for machines that no cloud runs."""
+    """The provider of a cluster's nodes. Most defaults also apply to on-premises clusters."""
 
     is_cloud: bool = True
-    """Whether each node has the label of its zone, and a certificate of the cluster's authority, and nobody
-    may look into the control plane."""
+    """Whether every node has a zone label and a certificate from the cluster's CA, and the control plane is
+    hidden from users.
+    """
     object_store: ObjectStore = S3
     snapshot_config: Mapping[str, str] = field(default_factory=dict)
-    """How Velero snapshots volumes that CSI can't; nothing where there is nobody to ask for that."""
+    """Velero's configuration for snapshots of volumes that CSI cannot snapshot. Empty without a provider
+    API.
+    """
     csi_driver: str = ""
-    """The CSI driver of its disks."""
+    """The CSI driver of the provider's disks."""
     ssd_parameters: Mapping[str, str] = field(default_factory=dict)
-    """The driver's parameters for encrypted SSDs: every commit waits until the disk has written it."""
+    """The CSI driver's parameters for encrypted SSDs. Disk latency matters, because every commit waits for
+    its write.
+    """
     spot_labels: tuple[NodeLabel, ...] = ()
-    """What spot nodes really have, whoever makes them."""
+    """The labels that spot nodes carry, for each tool that can create them."""
     no_autoscaler_message: str = ""
-    """What to do instead where the tree brings no autoscaler for nodes."""
+    """Error message that says what to do instead, if NovaCron configures no node autoscaler for the
+    provider.
+    """
     built_in_add_ons: frozenset[str] = frozenset()
-    """Add-ons that its clusters have, as `contract.settings.add_ons` calls them."""
+    """The add-ons that the provider's clusters already include, by their field names in `AddOns`."""
     istio_platform: str = ""
-    """Istio's name for it, if it needs to know."""
+    """Istio's platform name for the provider, if Istio needs one."""
     load_balancer_annotations: Mapping[str, str] = field(default_factory=dict)
-    """Annotations of a Service whose balancer passes TCP through, for however long it is silent."""
+    """Service annotations for a TCP passthrough load balancer that keeps idle connections open."""
     load_balancer_scope_annotations: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """Further ones, by `network.dwcpBalancer`: from where it is reached."""
+    """Additional Service annotations for each value of `network.dwcpBalancer` (public or private)."""
     load_balancer_is_sticky: bool = False
-    """Whether those make it lead all connections of a sender to one node. Elsewhere the Service does."""
+    """Whether the annotations make the load balancer send all connections of one sender to the same node.
+    Otherwise the Service's session affinity does that.
+    """
     load_balancer_drain_seconds: int = 35
-    """For so long it may still send new connections to a node that takes no more. AWS checks each every 10 s
-    and reacts to the third failure; Google and Azure are quicker."""
+    """How long the load balancer may keep sending new connections to a node that has stopped accepting them.
+    AWS checks each node every 10 s and reacts to the third failure. Google Cloud and Azure are faster.
+    """
 
 
 KARPENTER_SPOT: Final = NodeLabel("karpenter.sh/capacity-type", "spot")
@@ -96,7 +109,8 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         csi_driver="ebs.csi.aws.com",
         ssd_parameters={"type": "gp3", "encrypted": "true"},
         spot_labels=(NodeLabel("eks.amazonaws.com/capacityType", "SPOT"), KARPENTER_SPOT),
-        # Its default balancer is closed to new clusters, and ends idle streams after a minute.
+        # AWS's default load balancer is not available to new clusters, and it closes idle streams after a
+        # minute.
         load_balancer_annotations={
             f"{_AWS_LOAD_BALANCER}-type": "nlb",
             f"{_AWS_LOAD_BALANCER}-cross-zone-load-balancing-enabled": "true",
@@ -121,7 +135,7 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         load_balancer_scope_annotations={
             "private": {
                 "networking.gke.io/load-balancer-type": "Internal",
-                # Else it answers its own region only.
+                # Without global access, the load balancer serves only clients in its own cloud region.
                 "networking.gke.io/internal-load-balancer-allow-global-access": "true",
             }
         },
@@ -145,4 +159,4 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         load_balancer_drain_seconds=0,
     ),
 }
-"""By `provider` of the fleet file."""
+"""Each provider, by the value of `provider` in the fleet file."""

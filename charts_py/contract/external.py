@@ -1,4 +1,4 @@
-"""Objects that a region's tree refers to and that somebody else installs."""
+"""Objects that a region's generated manifests refer to, but that an add-on or an administrator installs."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from charts_py.contract.manifest import ObjectId
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class SecretContent:
-    """What people put into a Secret."""
+    """The content that an administrator must put into a Secret."""
 
     keys: tuple[str, ...] = ()
-    """Its keys. Empty where people choose them."""
+    """The Secret's keys. Empty if the administrator chooses them."""
     type: str = "Opaque"
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class ExternalObject:
-    """An object that somebody else installs in the cluster before NovaCron comes."""
+    """An object that must be installed in the cluster before NovaCron is deployed."""
 
     group: str
     """Empty for core kinds."""
@@ -32,18 +32,24 @@ class ExternalObject:
     owner: str
     """The add-on or team that installs it."""
     labels: tuple[tuple[str, str], ...] = ()
-    """Of the pods that a workload runs, or of a Namespace. A workload without labels may run any pod."""
+    """The labels of a workload's pods, or of a Namespace. A workload without labels may run any pod."""
     content: SecretContent | None = None
-    """Of a Secret that people fill. None for all others."""
+    """The expected content of a Secret that an administrator fills. None for all other objects."""
     needed: bool = True
-    """False for what pods do without, and what the fleet file only says to be there. Nothing has to refer to
-    that."""
+    """False for objects that pods can run without, and for objects that the fleet file only declares to
+    exist. No manifest has to refer to such an object.
+    """
 
     @classmethod
     def create(
         cls, kind: str, name: str, owner: str, *, labels: Mapping[str, str] | None = None, **fields: Any
     ) -> ExternalObject:
-        """kind: as `Deployment.apps`. more: the other fields."""
+        """Describe an external object.
+
+        Args:
+            kind: The kind with its API group, such as `Deployment.apps`.
+            **fields: The remaining fields of the class.
+        """
         kind, _, group = kind.partition(".")
         defaults = {"group": group, "kind": kind, "namespace": "", **fields}
         return cls(name=name, owner=owner, labels=tuple((labels or {}).items()), **defaults)
@@ -57,7 +63,7 @@ class ExternalObject:
         namespace: str = names.NAMESPACE,
         type: str = SecretContent.type,
     ) -> ExternalObject:
-        """A Secret that people fill. keys: empty where they choose them."""
+        """Describe a Secret that an administrator fills. Pass no `keys` if the administrator chooses them."""
         content = SecretContent(keys=keys, type=type)
         return cls.create("Secret", name, owner, namespace=namespace, content=content)
 

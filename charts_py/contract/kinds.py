@@ -1,4 +1,6 @@
-"""Facts about kinds that their JSON Schemas do not contain."""
+"""Facts about Kubernetes kinds that their JSON Schemas do not state, such as which kinds are
+cluster-scoped.
+"""
 
 from __future__ import annotations
 
@@ -44,16 +46,18 @@ _BUNDLED: Final = {
 CLUSTER_SCOPED: Final = frozenset(
     (group, kind) for group, kinds in (_KUBERNETES | _BUNDLED).items() for kind in kinds.split()
 )
-"""Group and kind. For all other custom resources, only the CRD states the scope."""
+"""The group and kind of each known cluster-scoped kind. For other custom resources, only the CRD states the
+scope.
+"""
 
 
 def is_built_in(group: str) -> bool:
-    """Whether Kubernetes serves the API group without a CRD."""
+    """Return whether Kubernetes serves the API group without a CRD."""
     return group in _KUBERNETES
 
 
 def is_sops_encrypted(manifest: Mapping[str, Any]) -> bool:
-    """Whether SOPS encrypted the document. SOPS stores its metadata under the top-level key `sops`."""
+    """Return whether SOPS encrypted the document. SOPS stores its metadata under the top-level key `sops`."""
     metadata = manifest.get("sops")
     return isinstance(metadata, Mapping) and "mac" in metadata
 

@@ -1,4 +1,7 @@
-"""Labels and annotations that objects carry. Selectors use `app` alone, because a selector can't change."""
+"""The label and annotation keys that NovaCron sets or reads.
+
+Selectors use only the `app` label, because a workload's selector is immutable.
+"""
 
 from __future__ import annotations
 
@@ -12,55 +15,68 @@ ENVIRONMENT: Final = "novacron.io/environment"
 PART: Final = "novacron.io/part"
 
 ISSUE_CERTIFICATE: Final = "novacron.io/issue-certificate"
-"""On a workload: the Secret that the operator issues and renews for it, where nobody else does."""
+"""On a workload: the name of the TLS Secret that the operator issues and renews if cert-manager is not
+used.
+"""
 
 DELIVERED_BY: Final = "novacron.io/delivered-by"
-"""On an object that the operator has applied: the name of the NovaCronCluster that it belongs to."""
+"""On an object that the operator applied: the name of the NovaCronCluster that owns it."""
 
 OWNER: Final = "novacron.io/owner"
-"""On the same: the UID of that NovaCronCluster, since others may have its name."""
+"""On an object that the operator applied: the UID of its NovaCronCluster, because names are not unique."""
 
 HUB: Final = "novacron.io/hub"
-"""On the same: the cluster of that NovaCronCluster, by the UID of its namespace `kube-system`."""
+"""On an object that the operator applied: the cluster that holds its NovaCronCluster, identified by the UID
+of the `kube-system` namespace.
+"""
 
 DELIVERED_REGION: Final = "novacron.io/of-region"
-"""On the same: the region. `REGION` would make a Secret lead to a cluster."""
+"""On an object that the operator applied: its region. `REGION` cannot be used, because it would mark a Secret
+as the credentials of a region's cluster.
+"""
 
 HAND_OVER: Final = "novacron.io/hand-over-to"
-"""An annotation that people give to an object, or to the namespace `novacron` for a whole region: whose it is
-to be."""
+"""An annotation that names the new owner of an object. An administrator sets it on the object, or on the
+`novacron` namespace to transfer a whole region.
+"""
 
 PAUSED: Final = "novacron.io/paused"
-"""On a NovaCronCluster, with the value `true`: the operator changes nothing in its regions."""
+"""On a NovaCronCluster: with the value `true`, the operator changes nothing in the cluster's regions."""
 
 ARGOCD_SECRET: Final = "argocd.argoproj.io/secret-type"
-"""On a Secret of Argo CD: what it is, as `cluster`."""
+"""On an Argo CD Secret: its type, such as `cluster`."""
 
 CREATE_TOKEN: Final = "novacron.io/make-token"
-"""On the agents' DaemonSet: the Secret with the store's token. The operator makes it where there is none."""
+"""On the agents' DaemonSet: the name of the Secret with the replica store's token. The operator creates the
+Secret if it does not exist.
+"""
 
 ISSUE_FOR_HOSTS: Final = "novacron.io/issue-for-hosts"
-"""On the same: the Secret in which the operator keeps the certificates of hosts, where nobody else issues
-them."""
+"""On the agents' DaemonSet: the name of the Secret in which the operator keeps the host certificates if
+cert-manager is not used.
+"""
 
 VM_COPY: Final = "novacron.io/vm-copy"
-"""On what the operator makes for a copy of a machine: which copy. As an annotation of the pod that sends it:
-what there is to send."""
+"""As a label on the objects that the operator creates to replicate a VM: their recovery point. As an
+annotation on the sender pod: the data to send.
+"""
 
 CHANGED: Final = "novacron.io/changed"
-"""On a Secret that the operator issues: when its content last changed."""
+"""On a Secret that the operator issues: the time at which its content last changed."""
 
 EXPLANATION: Final = "novacron.io/explanation"
-"""For people: why an object is as it is, where that can't be seen from the object."""
+"""An annotation that explains an object to its readers when the reason for it is not obvious."""
 
 USES_POSTGRESQL: Final = "novacron.io/uses-postgresql"
-"""On pods of users, with the value `true`: they may connect to the region's database."""
+"""On user pods: with the value `true`, they may connect to the region's PostgreSQL."""
 
 USES_REDIS: Final = "novacron.io/uses-redis"
-"""The same for the region's cache."""
+"""On user pods: with the value `true`, they may connect to the region's Redis."""
 
 CONFIGURATION: Final = "novacron.io/configuration"
-"""Of what a pod reads at its start: a change of it makes new pods."""
+"""Identifies the configuration that a pod reads at startup, so that a configuration change replaces the
+pods.
+"""
 
 SELECTS_NOTHING: Final = "novacron.io/selects-nothing"
 SYNC_WAVE: Final = "argocd.argoproj.io/sync-wave"
@@ -77,19 +93,19 @@ MANAGED_BY: Final = "novacron-generator"
 
 
 def selector(app: str) -> dict[str, str]:
-    """The labels that find a workload's pods."""
+    """Return the labels that select a workload's pods."""
     return {APP: app}
 
 
 def match_labels(app: str) -> dict[str, dict[str, str]]:
-    """The same in the form that most kinds want."""
+    """Return a workload's selector in the `matchLabels` form that most kinds use."""
     return {"matchLabels": selector(app)}
 
 
 def standard(app: str, *, component: str, version: str | None = None) -> dict[str, str]:
-    """The labels of an object that belongs to `app`: the selector label first, then the recommended ones.
+    """Return the labels of an object that belongs to `app`: the selector label, then the recommended labels.
 
-    Pod templates leave `version` out only if a version change must not restart them.
+    A pod template omits `version` only if a version change must not restart its pods.
     """
     labels = {
         APP: app,

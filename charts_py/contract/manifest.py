@@ -1,4 +1,4 @@
-"""The plain form of a Kubernetes object that every layer passes on."""
+"""Kubernetes objects as plain data (`Manifest`), and their identity in a cluster (`ObjectId`)."""
 
 from __future__ import annotations
 
@@ -53,13 +53,15 @@ class ObjectId:
         return cls(group=group or "", kind=kind, namespace=namespace or "", name=name)
 
     def __str__(self) -> str:
-        """As kubectl spells it: `Deployment.apps novacron/novacron-api`."""
+        """Format the identity in kubectl's notation: `Deployment.apps novacron/novacron-api`."""
         kind = f"{self.kind}.{self.group}" if self.group else self.kind
         return f"{kind} {self.namespace}/{self.name}" if self.namespace else f"{kind} {self.name}"
 
 
 @lru_cache(maxsize=1 << 14)
 def identity_of(api_version: str, kind: str, namespace: str, name: str) -> ObjectId:
-    """The identity of what has these four, one object for equal ones: regions hold thousands."""
+    """Return the identity for these values. Equal identities share one instance, because regions hold
+    thousands.
+    """
     group, slash, _ = api_version.rpartition("/")
     return ObjectId(group=group if slash else "", kind=kind, namespace=namespace, name=name)

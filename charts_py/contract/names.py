@@ -1,4 +1,7 @@
-"""The names that people type in kubectl and that runbooks, alerts and the deployment guide rely on."""
+"""The names of NovaCron's Kubernetes objects and namespaces.
+
+Users type these names in kubectl, and runbooks, alerts and the deployment guide depend on them.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ from typing import Final
 PRODUCT: Final = "novacron"
 
 RUNBOOKS: Final = "https://github.com/novacron/novacron/blob/main/docs/runbooks"
-"""Where the pages are that say what to do."""
+"""Base URL of the runbooks."""
 
 NAMESPACE: Final = "novacron"
 SYSTEM_NAMESPACE: Final = "novacron-system"
@@ -21,17 +24,19 @@ DNS_NAMESPACE: Final = KUBE_NAMESPACE
 API: Final = "novacron-api"
 API_CONTAINER: Final = "api"
 API_SHARED: Final = "novacron-api-shared"
-"""What belongs to the API's name that several regions share."""
+"""The objects for the API host name that several regions share."""
 API_HPA: Final = "novacron-api-hpa"
 API_VPA: Final = "novacron-api-vpa"
 API_CANARY: Final = "novacron-api-canary"
-"""The Service of the pods of a new version that gets a part of the requests."""
+"""The Service for the canary pods, which receive a share of the requests during a rollout."""
 API_PREVIEW: Final = "novacron-api-preview"
-"""The Service of the pods of a new version that is to take over."""
+"""The Service for the preview pods of a blue-green rollout, before they take over."""
 API_SIZE_POLICY: Final = "novacron-api-size"
-"""Lets a Rollout begin with as many pods as the Deployment has."""
+"""The admission policy that starts a Rollout with as many pods as the Deployment has."""
 API_TOKENS: Final = "novacron-api-tokens"
-"""The Secret with a line for each token of the API. People make it; without it the API admits nobody."""
+"""The Secret that lists the API tokens, one per line. An administrator creates it. Without it, the API
+rejects every client.
+"""
 
 CONSENSUS: Final = "novacron-consensus"
 CONSENSUS_CONTAINER: Final = "consensus"
@@ -39,12 +44,15 @@ CONSENSUS_HEADLESS: Final = "novacron-consensus-headless"
 CONSENSUS_CLIENT: Final = "novacron-consensus"
 CONSENSUS_DATA: Final = "data"
 OPERATOR_AWAY: Final = "novacron-operator-away"
-"""What the agents of consensus may do when no operator looks at the region."""
+"""The RBAC objects that the consensus agents use while no operator is reconciling the region."""
 OPERATOR_KNOWN_GROUP: Final = "novacron-consensus-group"
-"""The ConfigMap by which the operator knows the region's group again, in its own namespace."""
+"""The ConfigMap, in the operator's namespace, in which the operator records the identity of the region's etcd
+cluster.
+"""
 CONSENSUS_FOUNDING: Final = "novacron-consensus-founding"
-"""The Lease that says the region's group has been founded. It outlives pods and volumes, so that a member
-that lost its volume joins the group instead of founding a second one."""
+"""The Lease that records that the region's etcd cluster has been bootstrapped. It outlives pods and volumes,
+so a member that lost its volume joins the existing cluster instead of bootstrapping a second one.
+"""
 CONSENSUS_BACKUP: Final = "novacron-consensus-backup"
 CONSENSUS_BACKUP_CONTAINER: Final = "backup"
 
@@ -54,38 +62,43 @@ DWCP_GATEWAY: Final = "novacron-dwcp-gateway"
 DWCP_CONFIG: Final = "novacron-dwcp-config"
 DWCP_CONFIG_FILE: Final = "dwcp.yaml"
 DWCP_STORE: Final = "novacron-dwcp-store"
-"""The agent that keeps what the region receives: its StatefulSet and its Service."""
+"""The StatefulSet and Service of the replica store, the agent that stores what the region receives."""
 DWCP_TOKEN: Final = "novacron-dwcp-token"
-"""The Secret by which the API may give orders to the store."""
+"""The Secret with the token that authorizes the API's requests to the replica store."""
 DWCP_TOKEN_KEY: Final = "token"
 DWCP_HOSTS: Final = "novacron-dwcp-hosts"
-"""The Secret with the certificates of all hosts that run VMs, where the operator issues them."""
+"""The Secret with the certificates of all hypervisor hosts, if the operator issues them."""
 DWCP_DATA: Final = "data"
 
 OPERATOR: Final = "novacron-operator"
 OPERATOR_CONTAINER: Final = "operator"
 OPERATOR_AUTHORITY: Final = "novacron-ca"
-"""The Secret in the operator's own namespace that holds the authority of a region, with its key."""
+"""The Secret, in the operator's namespace, with the certificate and key of the region's CA."""
 
 DELIVERY: Final = "novacron-delivery"
-"""What applies the regions of NovaCronClusters with `management: Operator`: its workload, its Lease
-and the field manager of what it applies."""
+"""The controller that applies the regions of NovaCronClusters with `management: Operator`. This is the name
+of its workload, its Lease and its field manager.
+"""
 DELIVERY_FINALIZER: Final = "novacron.io/delivery"
-"""On a NovaCronCluster whose regions it has applied: they go before the object does."""
+"""The finalizer on a NovaCronCluster whose regions the controller applied. It removes the regions before the
+object is deleted.
+"""
 
 POSTGRESQL: Final = "novacron-postgresql"
 POSTGRESQL_POOLER: Final = "novacron-postgresql-pooler"
 POSTGRESQL_ARCHIVE: Final = "novacron-postgresql-archive"
-"""Where the region's database is archived, and the Secret that opens that bucket."""
+"""The archive of the region's PostgreSQL, and the Secret with the credentials of its bucket."""
 POSTGRESQL_ORIGIN: Final = "novacron-postgresql-origin"
-"""The archive of the region that a replica follows, and the Secret that opens that bucket."""
+"""The archive of the region that a PostgreSQL replica follows, and the Secret with the credentials of its
+bucket.
+"""
 POSTGRESQL_OPERATOR_NAMESPACE: Final = "cnpg-system"
 
 REDIS: Final = "novacron-redis"
 REDIS_OPERATOR_NAMESPACE: Final = "ot-operators"
 
 SECRET_STORE: Final = "novacron"
-"""The ClusterSecretStore of a region's own."""
+"""The ClusterSecretStore that NovaCron generates for a region."""
 
 HOURLY_BACKUP: Final = "novacron-hourly-backup"
 DAILY_BACKUP: Final = "novacron-daily-full-backup"
@@ -95,15 +108,15 @@ CROSS_REGION_LOCATION: Final = "novacron-cross-region"
 VELERO_SERVER: Final = "velero"
 VELERO_NODE_AGENT: Final = "node-agent"
 RESTORE_NAMESPACE: Final = "novacron-restore"
-"""Where restores bring the consensus snapshot, beside everything that runs."""
+"""The namespace into which the etcd snapshot is restored, separate from the running workloads."""
 
 DRILL: Final = "novacron-drill"
-"""The recovery drill: its CronJob, its Restore, and the ConfigMap that says how the last one went."""
+"""The restore test: its CronJob, its Velero Restore, and the ConfigMap with the latest result."""
 DRILL_NAMESPACE: Final = "novacron-drill"
-"""Where drills restore a backup, beside everything that runs."""
+"""The namespace into which restore tests restore a backup, separate from the running workloads."""
 
 VMS: Final = "novacron-vms"
-"""What copies KubeVirt's machines, in their own namespaces."""
+"""The objects that replicate KubeVirt VMs. They are in the namespaces of the VMs."""
 VM_CONTAINER: Final = "copy"
 
 PROMETHEUS_SERVICE: Final = "prometheus"
@@ -111,25 +124,27 @@ PROMETHEUS_APP: Final = "prometheus"
 
 TRACES: Final = "novacron-traces"
 TRACES_SERVICE: Final = "novacron-traces-collector"
-"""What the OpenTelemetry operator makes of it, the Deployment and the Service."""
+"""The Deployment and Service that the OpenTelemetry Operator creates for `TRACES`."""
 
 TRANSFER_ATTRIBUTE: Final = "novacron.transfer.id"
-"""On each span of a transfer: its id, which both ends know."""
+"""The span attribute with a transfer's ID, which the sender and the receiver share."""
 
 PRIORITY_CRITICAL: Final = "novacron-critical"
 PRIORITY_SERVING: Final = "novacron-serving"
 CONSENSUS_STORAGE_CLASS: Final = "novacron-consensus"
 STORE_STORAGE_CLASS: Final = "novacron-store"
-"""The class of all our volumes that outlive their pods, the store's too."""
+"""The StorageClass of all NovaCron volumes that outlive their pods, including the replica store's."""
 SNAPSHOT_CLASS: Final = "novacron-snapshots"
 
 NODE_AUTOSCALER: Final = "cluster-autoscaler"
 SPARE_ROOM: Final = "novacron-spare-room"
-"""Pods that keep room free, and the priority by which they give way."""
+"""The placeholder pods that reserve spare capacity, and the PriorityClass that lets other pods preempt
+them.
+"""
 
 CONSENSUS_SCALE_POLICY: Final = "novacron-consensus-scale"
 CONSENSUS_VOLUMES_POLICY: Final = "novacron-consensus-volumes"
-"""Lets the fleet ask for larger volumes of that class."""
+"""The admission policy that lets the fleet file increase the size of volumes of NovaCron's StorageClass."""
 HOST_NETWORK_POLICY: Final = "novacron-host-network"
 
 IMAGE_POLICY: Final = "novacron-images"
@@ -137,24 +152,28 @@ IMAGE_POLICY: Final = "novacron-images"
 ACCESS_VIEWER: Final = "novacron-access-viewer"
 ACCESS_OPERATOR: Final = "novacron-access-operator"
 ACCESS_INSIDE: Final = "novacron-access-inside"
-"""What operators may do in pods, in the namespaces whose pods may do no more than they."""
+"""The role that lets the operators group work inside pods. It exists only in namespaces whose pods have no
+more permissions than that group.
+"""
 ACCESS_BACKUPS: Final = "novacron-access-backups"
-"""Keeps the backups that operators order from running commands."""
+"""The admission policy that prevents backups created by the operators group from running arbitrary
+commands.
+"""
 ACCESS_CLUSTER: Final = "novacron-access-cluster"
-"""What viewers and operators see outside of all namespaces."""
+"""The role that gives the viewers and operators groups read access to cluster-scoped objects."""
 ACCESS_BREAK_GLASS: Final = "novacron-access-break-glass"
 
 API_GROUP: Final = "novacron.io"
 API_VERSION: Final = "novacron.io/v1"
 
 FEDERATION: Final = "federation"
-"""The part that Karmada gets, not the region's cluster."""
+"""The layer that is synced to Karmada instead of the region's cluster."""
 
 ADD_ONS: Final = "add-ons"
-"""What Argo CD installs from Helm charts; no part of the tree."""
+"""The add-ons that Argo CD installs from Helm charts. They are not a layer of the generated manifests."""
 
 PARTS: Final = ("core", "dwcp", "monitoring", FEDERATION)
-"""The parts of a region's tree, each one Argo CD root Application `novacron-<part>`."""
+"""The layers of a region's generated manifests. Each has one Argo CD root Application, `novacron-<part>`."""
 
 APP_PART: Final = "app"
 """The layer that holds the charts of the user's app. It exists only in fleets that have an app."""
@@ -163,45 +182,49 @@ ALL_PARTS: Final = (*PARTS, APP_PART)
 
 
 def consensus_claim(member: str) -> str:
-    """The claim of a consensus member's volume, by the name of its pod."""
+    """Return the name of a consensus member's PVC, given the name of its pod."""
     return f"{CONSENSUS_DATA}-{member}"
 
 
 def argocd_application(part: str) -> str:
-    """The root Application of a part, as in `argocd app sync novacron-core`."""
+    """Return the name of a layer's root Application, as in `argocd app sync novacron-core`."""
     return f"{PRODUCT}-{part}"
 
 
 def region_application(environment: str, region: str, part: str) -> str:
-    """The Application that delivers one part to one region."""
+    """Return the name of the Application that syncs one layer to one region."""
     return f"{PRODUCT}-{environment}-{region}-{part}"
 
 
 def service_account_user(namespace: str, name: str) -> str:
-    """The user name that the API server gives to a ServiceAccount."""
+    """Return the user name that the API server gives to a ServiceAccount."""
     return f"system:serviceaccount:{namespace}:{name}"
 
 
 def application_set(environment: str, part: str) -> str:
-    """The ApplicationSet that makes one part's Applications for the regions of an environment."""
+    """Return the name of the ApplicationSet that generates a layer's Applications for an environment's
+    regions.
+    """
     return f"{PRODUCT}-{environment}-{part}"
 
 
 def rollout_application(environment: str, part: str) -> str:
-    """The Application that makes one part's Applications for the regions of an environment, in their order.
+    """Return the name of the Application that rolls out a layer's Applications region by region.
 
-    Its end keeps it apart from theirs, which end with a part.
+    The suffix keeps it distinct from the names of those Applications, which end with a layer.
     """
     return f"{PRODUCT}-{environment}-{part}-rollout"
 
 
 def copies_location(region: str) -> str:
-    """Where Velero finds another region's cross-region backups."""
+    """Return the name of the Velero storage location for another region's cross-region backups."""
     return f"{PRODUCT}-of-{region}"
 
 
 def fleet_project(part: str) -> str:
-    """The AppProject of a part's root Application. The regions' own project is `argocd_application(part)`."""
+    """Return the AppProject name of a layer's root Application. The regions use
+    `argocd_application(part)`.
+    """
     return f"{PRODUCT}-{part}-fleet"
 
 
@@ -210,24 +233,26 @@ def rollout_project(part: str) -> str:
 
 
 def vm_pods(receiver: str) -> str:
-    """The PodTemplate of what sends copies of KubeVirt's machines to a region."""
+    """Return the name of the PodTemplate for the pods that replicate KubeVirt VMs to the region
+    `receiver`.
+    """
     return f"{VMS}-{receiver}"
 
 
 def host_secret(host: str) -> str:
-    """The Secret with the certificate of a host that runs VMs, where cert-manager issues it."""
+    """Return the name of the Secret with a hypervisor host's certificate, if cert-manager issues it."""
     return f"{PRODUCT}-host-{host}"
 
 
 def host_file(host: str, file: str) -> str:
-    """What one of its `TLS_FILES` is called where those of all hosts lie together."""
+    """Return the name of one of a host's `TLS_FILES` in the Secret or directory that all hosts share."""
     return f"{host}.{file}"
 
 
 TLS_FILES: Final = ("tls.crt", "tls.key", "ca.crt")
-"""A certificate with its chain, its key, and every authority whose certificates are trusted."""
+"""The certificate with its chain, its private key, and the bundle of trusted CAs."""
 
 
 def tls_secret(workload: str) -> str:
-    """The Secret with a workload's own `TLS_FILES`."""
+    """Return the name of the Secret that holds a workload's `TLS_FILES`."""
     return f"{workload}-tls"

@@ -1,4 +1,8 @@
-"""A region as every component sees it: all defaults and overrides merged."""
+"""The settings of a region, from the fleet file's `defaults` to the merged `Region` that components receive.
+
+`RegionSettings` holds the settings that fleet files and the NovaCronRegion CRD share. `FleetSettings` adds
+those that only fleet files have, and `FleetRegion` is one entry of a fleet file's `regions`.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,7 @@ from charts_py.contract.third_party import KUBERNETES_VERSIONS
 
 
 def _azure_rule(key: str) -> Rule:
-    """On Azure a bucket is a container, which is found through its storage account."""
+    """Return the rule that a bucket on Azure names the storage account that contains its blob container."""
     return Rule(
         path=("backup", key, "account"),
         message=f"on Azure, backup.{key} requires account, the storage account that contains the container",
@@ -54,7 +58,9 @@ _S3_PROVIDERS: Final = [provider for provider, cloud in CLOUDS.items() if cloud.
 
 
 def _endpoint_rule(key: str) -> Rule:
-    """Only S3 is spoken by others, too."""
+    """Return the rule that only S3 buckets have a custom endpoint, because only S3 has third-party
+    implementations.
+    """
     return Rule(
         path=("backup", key, "endpoint"),
         message=f"backup.{key}.endpoint applies only to S3, so it requires provider {' or '.join(_S3_PROVIDERS)}",
@@ -65,7 +71,7 @@ def _endpoint_rule(key: str) -> Rule:
 
 @dataclass(frozen=True, kw_only=True)
 class RegionSettings:
-    """What `defaults` may set for all regions and a region may override."""
+    """Settings that `defaults` can set for all regions and that a region can override."""
 
     RULES: ClassVar[tuple[Rule, ...]] = (
         _azure_rule("bucket"),

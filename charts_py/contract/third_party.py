@@ -1,7 +1,7 @@
-"""The images of other projects that the tree names: the one place for their versions and digests.
+"""The versions and digests of the third-party container images in the generated manifests.
 
-A tag can be given to another build, and then clusters run that. The digest says which build is meant. An
-image without one here goes by its tag, and `novacron synth` tells of it.
+A tag can be moved to another build, which clusters would then run. A digest identifies one build. An image
+without a digest here is pulled by tag, and `novacron synth` warns about it.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ POSTGRESQL: Final = (
     "ghcr.io/cloudnative-pg/postgresql:18.6-202608170814-minimal-trixie"
     "@sha256:eb7979e4bd7fccaec0369b550b9649eec1f014de04621fac6e653244e75cca46"
 )
-"""As the image catalog of CloudNativePG has it: github.com/cloudnative-pg/artifacts, image-catalogs."""
+"""From CloudNativePG's image catalog: image-catalogs in github.com/cloudnative-pg/artifacts."""
 
 PGBOUNCER: Final = "ghcr.io/cloudnative-pg/pgbouncer:1.25.1"
-"""What CloudNativePG 1.30 takes where nobody names one."""
+"""The default PgBouncer image of CloudNativePG 1.30."""
 
 REDIS: Final = "quay.io/opstree/redis:v7.2.16"
 REDIS_EXPORTER: Final = "quay.io/opstree/redis-exporter:v1.44.0"
@@ -34,10 +34,12 @@ CLUSTER_AUTOSCALER: Final = {
     "1.36": _AUTOSCALER_1_36,
     "1.37": _AUTOSCALER_1_36,
 }
-"""By the cluster's version of Kubernetes, which it should be of: it simulates the scheduler."""
+"""The image for each Kubernetes version. The versions should match, because the autoscaler simulates the
+scheduler.
+"""
 
 KUBERNETES_VERSIONS: Final = tuple(CLUSTER_AUTOSCALER)
-"""Those that regions can have."""
+"""The Kubernetes versions that a region can use."""
 
 IMAGES: Final = frozenset(
     [POSTGRESQL, PGBOUNCER, REDIS, REDIS_EXPORTER, JAEGER, *CLUSTER_AUTOSCALER.values()]

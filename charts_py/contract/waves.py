@@ -1,4 +1,7 @@
-"""The order in which Argo CD applies a region: each object carries its wave as an annotation."""
+"""Argo CD sync waves, which set the order in which a region's objects are applied.
+
+Each object carries its wave as an annotation.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +13,15 @@ _LAST: Final = 0
 
 
 class Wave(IntEnum):
-    """Lower first. There are two: what pods must find in place, and everything else.
+    """The sync wave of an object. Lower waves are applied first.
 
-    Argo CD waits until a wave is well before it begins the next, and takes no newer commit meanwhile. It
-    doesn't wait for the last one. So nothing that may take long, or may never get well, comes before it: a
-    commit that hangs would keep out the one that mends it. Within a wave Argo CD applies namespaces,
-    definitions and roles before what needs them.
+    There are only two waves: the objects that must exist before pods start, and everything else. Argo CD
+    waits for a wave to become healthy before it starts the next one, and it syncs no newer commit in the
+    meantime. It does not wait for the last wave. An object that may be slow to become healthy, or may never
+    do so, therefore belongs in the last wave. Otherwise a stuck commit would block the commit that fixes it.
+    Within a wave, Argo CD applies namespaces, CRDs and roles before the objects that need them.
 
-    The names say what an object is, so that its place follows from that.
+    Each member names a category of objects, so choose the one that describes your object.
     """
 
     NAMESPACES = _FIRST
@@ -36,4 +40,6 @@ class Wave(IntEnum):
     OPERATIONS = _LAST
     CLUSTERS = _LAST
     ADD_ONS = _LAST
-    """A cluster may lack their kinds: the sync fails then, after it has applied everything else."""
+    """Objects whose CRDs a cluster may lack. The sync then fails, but only after it has applied everything
+    else.
+    """

@@ -1,6 +1,7 @@
-"""Which settings of a fleet file differ from those of an earlier version of it.
+"""Find the settings that differ between two versions of a fleet file.
 
-The files are read as people wrote them: enough to say where something stands, and quicker than a check.
+The files are compared as they were written, without validation or merging. That is enough to locate a
+setting, and it is faster.
 """
 
 from __future__ import annotations
@@ -21,25 +22,27 @@ _REGIONS: Final = ("regions",)
 
 @dataclass(frozen=True, kw_only=True)
 class SettingChange:
-    """A setting that was added, removed or given another value."""
+    """A setting that was added, removed or changed."""
 
     path: KeyPath
-    """Its path in the new file. A removed region is identified by its name."""
+    """The setting's path in the new file. A removed region is identified by its name."""
     mark: Mark
-    """Its position in the new file; for a removed setting, the position of its parent."""
+    """The setting's position in the new file. For a removed setting, this is the position of its parent."""
     old: Any = ABSENT
     new: Any = ABSENT
     region: str | None = None
-    """The name of the region whose entry contains it, or is it."""
+    """The name of the region that contains the setting, or that was itself added or removed."""
 
     @property
     def stable_path(self) -> KeyPath:
-        """Its path in either version of the file: the region is identified by its name."""
+        """The setting's path in both versions of the file. It identifies the region by name instead of by
+        index.
+        """
         return self.path if self.region is None else (*_REGIONS, self.region, *self.path[2:])
 
 
 def diff_settings(old: Any, new: Node) -> tuple[SettingChange, ...]:
-    """The innermost settings that differ. old: the earlier file as plain data."""
+    """Return the innermost settings that differ. `old` is the earlier version of the file as plain data."""
     return tuple(_diff(old, new, (), None))
 
 
@@ -59,7 +62,11 @@ def _diff(old: Any, new: Node, path: KeyPath, region: str | None) -> Iterator[Se
 
 
 def _diff_regions(old: list[Any], new: Node) -> Iterator[SettingChange]:
-    """An added or removed region is one change. So is a new order, which is the order of the rollout."""
+    """Compare regions by name.
+
+    An added or removed region is one change. So is a new order of the regions, because it changes the rollout
+    order.
+    """
     before, after = ({_region_name(each): each for each in side} for side in (old, new.value))
     for position, entry in new.entries.items():
         name, path = _region_name(entry.node.value), (*_REGIONS, position)
@@ -74,7 +81,10 @@ def _diff_regions(old: list[Any], new: Node) -> Iterator[SettingChange]:
 
 
 def transplant_setting(target: Mapping[str, Any], source: Mapping[str, Any], keys: KeyPath) -> dict[str, Any]:
-    """A copy of the file `target` that has the value of the file `source` at `Changed.keys`."""
+    """Return a copy of the file `target` with the value that the file `source` has at `keys`.
+
+    `keys` is a `SettingChange.stable_path`.
+    """
     keyed_target, keyed_source = (
         {**side, "regions": {_region_name(each): each for each in side["regions"]}}
         for side in (target, source)
@@ -108,19 +118,22 @@ def _region_name(region: Any) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class RawFleetFile:
-    """A fleet file with regions. Nothing else of it has been looked at."""
+    """A fleet file that was parsed but not validated."""
 
     name: str
-    """Of the file, for people."""
+    """The file's name, for messages."""
     root: Node
     regions: Mapping[str, int]
-    """The position of each region in the list, by its name."""
+    """The index of each region in the list, by region name."""
     waivers: tuple[Mapping[str, Any], ...]
-    """Those that are complete."""
+    """The waivers that have all required keys."""
 
 
 def read_raw_fleet_file(file: FilePath) -> RawFleetFile | None:
-    """None for a file that isn't there or isn't readable: `novacron synth` says why."""
+    """Parse a fleet file without validating it.
+
+    Return None if the file is missing or unreadable. `novacron synth` reports the reason.
+    """
     try:
         root = read_yaml(file.read_bytes(), file.as_posix()).root
     except OSError:

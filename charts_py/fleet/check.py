@@ -1,7 +1,7 @@
-"""Makes an environment of one document, or lists everything that is wrong with it.
+"""Validate a parsed fleet file, and return either its environment or every problem in it.
 
-A wrong value does not hide other mistakes: it is left out, and the rules are checked on the remaining values.
-Only the rules about the mapping that the value was in are not checked.
+One invalid value does not hide other problems. It is dropped, and the rules are checked on the remaining
+values. Only the rules about the mapping that contained the value are skipped.
 """
 
 from __future__ import annotations
@@ -31,17 +31,17 @@ from charts_py.fleet.yaml_reader import YamlDocument
 
 @dataclass(frozen=True, kw_only=True)
 class FleetSource:
-    """A fleet file without mistakes, and the environment that it describes."""
+    """A valid fleet file, and the environment that it describes."""
 
     source: SourceFile
     root: Node
     environment: Environment
     origins: Mapping[str, Mapping[ObjectId, tuple[str, int]]] = field(default_factory=dict)
-    """The file and line of each of the user's objects, by the name of the region."""
+    """The file and line of each custom manifest, by region name."""
 
 
 def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Problem, ...]:
-    """The environment of a document, or its problems. stem: the file's name without `.yaml`."""
+    """Return the validated file, or its problems. `stem` is the file's name without `.yaml`."""
     root, source = document.root, document.source
     if root is None:
         return document.problems
@@ -51,7 +51,7 @@ def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Pro
     if not is_valid(fleet_file_schema(), root.value):
         root = coerce_types(root, fleet_file_schema())
         schema_errors = find_schema_problems(root, source)
-        # A merge key brings what is wrong below another path, too.
+        # A merge key can bring an invalid value in under another path as well.
         invalid_paths |= {problem.path for problem in schema_errors}
         problems += (p for p in schema_errors if (p.line, p.column) not in reported_positions)
     if not isinstance(root.value, dict):
@@ -74,7 +74,7 @@ def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Pro
 
 
 def _deduplicate(problems: Iterable[Problem]) -> Iterable[Problem]:
-    """Without what is the same mistake at the same place: regions share values by anchors."""
+    """Drop repeats of the same problem at the same position, which occur when regions share a YAML anchor."""
     unique: dict[tuple[Any, ...], Problem] = {}
     for problem in problems:
         unique.setdefault(
@@ -84,7 +84,7 @@ def _deduplicate(problems: Iterable[Problem]) -> Iterable[Problem]:
 
 
 class _CheckedFile:
-    """The values of a file that have no mistake, and their places."""
+    """The valid values of a fleet file and their positions, used to check the rules."""
 
     def __init__(self, *, root: Node, invalid_paths: frozenset[KeyPath]) -> None:
         self.root = root
@@ -96,7 +96,7 @@ class _CheckedFile:
         self.waivers = self._entries("waivers")
 
     def _entries(self, key: str) -> dict[int, dict[str, Any]]:
-        """The mappings in a list, without their wrong values, by their position in the list."""
+        """Return the mappings in a top-level list by index, without their invalid values."""
         entry = self.root.find((key,))
         if entry is None or not isinstance(entry.node.value, list):
             return {}
@@ -107,7 +107,7 @@ class _CheckedFile:
         }
 
     def problem(self, finding: Finding, source: SourceFile) -> Problem:
-        """The problem of a finding whose path begins at the top of the file."""
+        """Convert a finding, whose path starts at the top of the file, to a problem."""
         return source.problem(
             self.root.mark_of(finding.path),
             finding.path,
@@ -117,7 +117,7 @@ class _CheckedFile:
         )
 
     def region_settings(self, source: SourceFile) -> tuple[list[FleetSettings], list[Problem]]:
-        """The merged settings of every region, and what is wrong with them."""
+        """Return the merged settings of every region, and the problems in them."""
         defaults_findings: set[Finding] | None = None
         all_settings: list[FleetSettings] = []
         problems: list[Problem] = []
@@ -134,7 +134,7 @@ class _CheckedFile:
                 if finding in defaults_findings and self.root.find(path) is None:
                     path = ("defaults", *finding.path)
                 if path in self.invalid_paths:
-                    continue  # left out because of what has been told of it
+                    continue  # The value was dropped because of a problem that is already reported.
                 problems.append(
                     source.problem(
                         self.root.mark_of(path),
@@ -147,7 +147,9 @@ class _CheckedFile:
         return all_settings, problems
 
     def describe_value(self, path: KeyPath, merged_data: Mapping[str, Any]) -> str | None:
-        """The scalar at `path`; where it isn't written there, the one in effect and where it comes from."""
+        """Describe the scalar at `path`. If it is not written there, give the effective value and its
+        origin.
+        """
         entry = self.root.find(path)
         if entry is not None:
             return None if entry.node.entries else describe_node(entry.node)
@@ -161,8 +163,11 @@ class _CheckedFile:
         return f"{value}, {'from defaults' if in_defaults is not None else 'the default'}"
 
     def may_be_follow_on_error(self, finding: Finding, layers: Iterable[KeyPath]) -> bool:
-        """Whether the rule may only fail because a wrong value was left out: one in the mapping that the rule
-        looks at, in any of the merged layers."""
+        """Return whether the rule may have failed only because an invalid value was dropped.
+
+        That is possible if the mapping that the rule inspects had an invalid value in any of the merged
+        `layers`.
+        """
         for layer in layers if finding.scope is not None else ():
             start: KeyPath = (*layer, *(finding.scope or ()))
             if start in self.invalid_ancestors or any(
@@ -173,10 +178,10 @@ class _CheckedFile:
 
 
 def check_settings(data: Mapping[str, Any]) -> tuple[FleetSettings, list[Finding]]:
-    """Merged settings as an object, and the rules that do not hold.
+    """Load merged settings, and return them with the findings of all violated rules.
 
-    A mapping that lacks a required key is left out of the object, and the rules about what is around that
-    mapping are not checked.
+    A mapping that lacks a required key is omitted from the settings, and the rules about its parent mapping
+    are skipped.
     """
     findings = list(_missing_key_findings(_region_schema(), data, ()))
     incomplete = {_innermost_optional_path(_region_schema(), finding.path[:-1]) for finding in findings}
@@ -206,7 +211,7 @@ def _missing_key_findings(schema: dict[str, Any], data: Any, path: KeyPath) -> I
 
 
 def _innermost_optional_path(schema: dict[str, Any], path: KeyPath) -> KeyPath:
-    """The innermost value at or around `path` that can be left out, as an entry of a list can."""
+    """Return the path of the innermost optional value or list item that is at `path` or contains it."""
     innermost = path
     for depth, step in enumerate(path, start=1):
         if isinstance(step, int) or step not in schema.get("required", ()):
@@ -216,7 +221,7 @@ def _innermost_optional_path(schema: dict[str, Any], path: KeyPath) -> KeyPath:
 
 
 def _without_paths(value: Any, excluded: Collection[KeyPath], path: KeyPath = ()) -> Any:
-    """The data without what stands at the paths."""
+    """Return `value` without the values at the `excluded` paths."""
     if not excluded:
         return value
     if isinstance(value, Mapping):
@@ -233,15 +238,17 @@ def _without_paths(value: Any, excluded: Collection[KeyPath], path: KeyPath = ()
     return list(remaining.values()) if isinstance(value, list) else remaining
 
 
-# People write values in another type than the one that is wanted. Where only one thing can be meant, that is
-# taken: `"3"` for 3, `cpu: 1` for `"1"`, and `{name: registry}` for the name in a list of names.
+# Users often write a value in a different type than the schema expects. If the intent is unambiguous, the
+# value is converted: `"3"` to 3, `cpu: 1` to `"1"`, and `{name: registry}` to the name in a list of names.
 _COERCIBLE_TYPES: Final[dict[str, type]] = {"integer": int, "boolean": bool}
 _UNAMBIGUOUS_SCALAR: Final = re.compile(r"[0-9]+(\.[0-9]+)?|true|false")
-"""Words that are the same to everybody, as a value and in quotes."""
+"""Scalars that every parser reads the same way, both unquoted and quoted."""
 
 
 def coerce_types(node: Node, schema: dict[str, Any]) -> Node:
-    """`node` with such values as `schema` wants them. Everything else stays, mistakes too."""
+    """Return `node` with unambiguous values converted to the types in `schema`. Invalid values are
+    unchanged.
+    """
     if isinstance(node.value, str):
         expected_type = _COERCIBLE_TYPES.get(schema.get("type", ""))
         value, rejection = resolve_scalar(node.value)
@@ -264,7 +271,7 @@ def coerce_types(node: Node, schema: dict[str, Any]) -> Node:
 
 
 def _unwrap_name_reference(node: Node, key: str | int, schema: dict[str, Any]) -> Node:
-    """In a list of texts the name that `{name: registry}` holds, as Kubernetes writes references."""
+    """In a list of strings, unwrap a Kubernetes-style reference such as `{name: registry}` to its name."""
     if (
         isinstance(key, int)
         and node.entries.keys() == {"name"}
@@ -275,7 +282,7 @@ def _unwrap_name_reference(node: Node, key: str | int, schema: dict[str, Any]) -
 
 
 def _child_schema(schema: dict[str, Any], key: str | int) -> dict[str, Any]:
-    """The schema of a value in a mapping or list; an empty one where the key is unknown."""
+    """Return the schema of a value in a mapping or list, or an empty schema if the key is unknown."""
     additional = schema.get("additionalProperties")
     child = schema.get("items") if isinstance(key, int) else schema.get("properties", {}).get(key, additional)
     return child if isinstance(child, dict) else {}

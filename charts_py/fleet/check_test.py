@@ -45,7 +45,7 @@ def test_error_in_anchor_shared_by_regions_is_reported_once() -> None:
 
 
 INVALID_FILES = {
-    # keys
+    # Keys
     "regions: [{name: a, api: {minReplcas: 3}}]": (
         f"3:27: regions[0].api.minReplcas: unknown key; did you mean minReplicas? allowed: {API_KEYS}"
     ),
@@ -54,7 +54,7 @@ INVALID_FILES = {
     "regions: [{name: a, api: {hots: null}}]": "3:27: regions[0].api.hots: unknown key; did you mean host?",
     "regions: [{cluster: a, name: }]": "3:24: regions[0].name: required key is missing: Name of the region.",
     "regions:": "3:1: regions: required key is missing: Regions of the environment, in rollout order.",
-    # types
+    # Types
     "regions: []": "3:10: regions: must have at least 1 entry; found 0",
     "regions: [a]": '3:11: regions[0]: must be a mapping; found "a"',
     "regions: [{name: 7}]": "3:18: regions[0].name: must be text in quotes: at most 31 lower-case letters, ",
@@ -72,7 +72,7 @@ INVALID_FILES = {
     ONE_REGION + "defaults: {network: {dwcpCIDRs: 10.0.0.0/8}}": "must be a list, as in [10.0.0.0/8]; found",
     ONE_REGION + "defaults: {api: yes}": 'write true, or "yes" in quotes; found yes',
     ONE_REGION + "defaults: {labels: {cost: 0x1F}}": 'quote it: "0x1F"',
-    # values
+    # Values
     ONE_REGION + "defaults: {provider: AWS}": (
         'unsupported value; found "AWS"; did you mean aws? allowed: aws, gcp, azure'
     ),
@@ -90,7 +90,7 @@ INVALID_FILES = {
     f"regions: [{', '.join(f'{{name: r{i}}}' for i in range(501))}]": (
         "must have at most 500 entries, because"
     ),
-    # rules over several values
+    # Rules that involve several values
     "regions: [{name: a, api: {maxReplicas: 2}}]": (
         "3:21: regions[0].api.minReplicas: minReplicas must not exceed maxReplicas; found 3, the default"
     ),
@@ -108,7 +108,7 @@ INVALID_FILES = {
     ONE_REGION
     + "images: {api: {tag: latest}}": "4:21: images.api.tag: `latest` can point to a different image",
     ONE_REGION + "argocd: {mode: hub}": "4:1: argocd.repoURL: Argo CD needs repoURL",
-    # rules over the whole file
+    # Rules about the whole file
     "regions: [{name: a}, {name: a}]": "3:29: regions[1].name: regions[0] already has this name; found",
     "regions: [{name: a}, {name: b, cluster: a}]": "regions[1].cluster: regions[0] already uses cluster a",
     f"regions: [{{name: a, {ENDPOINT}}}, {{name: b, {ENDPOINT}}}]": (
@@ -120,7 +120,7 @@ INVALID_FILES = {
     ),
     ONE_REGION
     + "waivers: [{rule: r, object: o, expires: 2030-02-29, reason: x}]": "not a valid calendar date",
-    # rules over a region's settings
+    # Rules about a region's settings
     ONE_REGION + f"defaults: {{provider: azure, backup: {{bucket: {AZURE}}}}}": "backup.bucket.account: ",
     ONE_REGION
     + f"defaults: {{provider: azure, backup: {{crossRegion: {AZURE}}}}}": "backup.crossRegion.account: ",
@@ -145,7 +145,7 @@ INVALID_FILES = {
     + "defaults: {network: {dwcpCIDRs: [10.0.0.0/8, 300.0.0.0/8]}}": "dwcpCIDRs[1]: not a valid CIDR: ",
     ONE_REGION + "defaults: {network: {dwcpCIDRs: [10.0.0.1/8]}}": "did you mean 10.0.0.0/8?",
     ONE_REGION + "defaults: {network: {dwcpEndpoint: 'a.example:65536'}}": "must be from 1 to 65535; found",
-    # what systems need of each other
+    # Dependencies between features
     "regions: [{name: a, postgresql: {rebuilds: 1}}]": "postgresql.rebuilds restores the database from",
     "regions: [{name: a, redis: {}}, {name: b}]": "regions[0].redis: Redis uses TLS with a certificate from",
     "regions: [{name: a, addOns: {}}]": "addOns: add-ons are installed by Argo CD, but argocd.mode",
@@ -175,7 +175,7 @@ INVALID_FILES = {
     "regions: [{name: a, store: {hosts: [{name: novacron-api.example}, {name: novacron-api.example}]}}]": (
         "hosts[1].name: store.hosts[0] already has this name"
     ),
-    # additions that would break what is there
+    # Customizations that would break generated objects
     "regions: [{name: a, labels: {app: x}}]": "labels.app: this key is reserved for NovaCron; use a",
     "regions: [{name: a, labels: {team a: x}}]": "not a valid label or annotation key",
     "regions: [{name: a, pods: {env: {NOVACRON_X: x}}}]": (
@@ -197,7 +197,7 @@ INVALID_FILES = {
     "regions: [{name: a, patches: {Service/x: {spec: {$setElementOrder/ports: []}}}}]": (
         "unknown patch directive; use $patch or $retainKeys"
     ),
-    # objects of others
+    # Objects that are managed outside NovaCron
     "regions: [{name: a, existing: {registry: us}}]": "not a valid object reference; use the format",
     "regions: [{name: a, existing: {Namespace novacron: us}}]": "NovaCron manages this",
     "regions: [{name: a, patches: {Namespace/novacron: {$patch: delete}}}]": "NovaCron manages this",
@@ -321,7 +321,9 @@ ARCHIVED = "backup: {enabled: true, bucket: {name: backups, region: x}}"
 
 
 def replica_fleet(origin: str) -> str:
-    """A fleet in which region b follows the database of `a`, whose settings are given."""
+    """Return a fleet in which region `b` replicates the database of region `a`, which has the settings
+    `origin`.
+    """
     return f"regions: [{{name: a, {origin}}}, {{name: b, postgresql: {{replicaOf: a}}}}]"
 
 
@@ -382,7 +384,7 @@ def test_promoted_database_reads_archive_of_former_primary_unless_that_is_a_repl
     [
         ("labels: {team: a}", "labels: null", {}),
         (f"patches: {{{PATCH}, Service/z: {{}}}}", "patches: {Service/x: null}", {"Service/z": {}}),
-        # There it is for the object.
+        # Inside a patch, null applies to the patched object and is preserved.
         ("patches: {}", f"patches: {{{PATCH}}}", {"Service/x": {"spec": {"clusterIP": None}}}),
     ],
 )
@@ -409,7 +411,7 @@ SHARED = "healthCheck: 0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01, host: api.example"
 
 
 def shared_host_fleet(*regions: str, provider: str = "route53") -> str:
-    """A fleet whose regions share a name, each as it says."""
+    """Return a fleet whose regions share a host name. Each argument holds one region's routing settings."""
     entries = (
         f"{{name: r{position}, api: {{host: r{position}.example}}, serviceMesh: {{enabled: true}}, "
         f"dns: {{provider: {provider}, shared: {{{SHARED}, {routing}}}}}}}"

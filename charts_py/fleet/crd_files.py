@@ -1,4 +1,4 @@
-"""CRDs in `schemas/`: they supply the schema and scope of a kind, and are not deployed."""
+"""Read the CRDs in `schemas/`. They supply the schema and scope of a kind, and are not deployed."""
 
 from __future__ import annotations
 
@@ -14,8 +14,13 @@ CRD: Final = "CustomResourceDefinition"
 
 
 def read_crds(schemas: Path) -> Iterator[tuple[Path, Manifest]]:
-    """Every CRD in the directory or one level below it, with its file. Other documents are skipped, so that
-    a project's whole install file can be used. Raises FleetError for a file that cannot be read."""
+    """Yield every CRD in the directory or one level below it, with its file.
+
+    Other documents are skipped, so that a project's whole install file can be used.
+
+    Raises:
+        FleetError: A file cannot be read or parsed.
+    """
     for file in sorted([*schemas.glob("*"), *schemas.glob("*/*")]):
         if file.suffix.lower() not in SUFFIXES or file.name.startswith(".") or not file.is_file():
             continue
@@ -24,7 +29,7 @@ def read_crds(schemas: Path) -> Iterator[tuple[Path, Manifest]]:
         except OSError as error:
             message = f"cannot read the file: {error.strerror}"
             raise FleetError([Problem(file=file.as_posix(), message=message)]) from error
-        # Without the zero bytes, the word is also found in UTF-16.
+        # Removing zero bytes lets the search also match a file in UTF-16.
         if CRD.encode() not in data.replace(b"\0", b""):
             continue
         problems: list[Problem] = []

@@ -1,4 +1,4 @@
-"""Assign the user's manifests in `fleet/manifests/` to environments and regions."""
+"""Assign the custom manifests in `fleet/manifests/` to environments and regions."""
 
 from __future__ import annotations
 
@@ -31,7 +31,9 @@ ALL_ENVIRONMENTS: Final = "_all"
 def attach_custom_manifests(
     fleet: Path, sources: Sequence[FleetSource]
 ) -> tuple[list[FleetSource], list[Problem]]:
-    """`sources` with the manifests in the directory `fleet`, and the problems of those manifests."""
+    """Return `sources` with the custom manifests under `fleet` added to their regions, and the problems
+    found.
+    """
     directory = fleet / MANIFESTS_DIR
     if not directory.exists() and not directory.is_symlink():
         return list(sources), []
@@ -54,7 +56,9 @@ def attach_custom_manifests(
 
 
 def origin_lookup(fleet: Path) -> Callable[[str, str], dict[ObjectId, tuple[str, int]]]:
-    """A function from an environment and a region to the file and line of each of the user's objects."""
+    """Return a function that maps an environment and a region to the file and line of each custom
+    manifest.
+    """
     library = _ManifestIndex(fleet)
     return lambda environment, region: _origins(library.region_documents(environment, region))
 
@@ -64,14 +68,14 @@ def _origins(documents: Mapping[ObjectId, ManifestDocument]) -> dict[ObjectId, t
 
 
 class _ManifestIndex:
-    """The manifests of one fleet. Each directory is read once, however many regions use it."""
+    """The custom manifests of one fleet. Each directory is read once, however many regions use it."""
 
     def __init__(self, fleet: Path) -> None:
         self.problems: list[Problem] = []
         self._fleet = fleet
         self._directories: dict[str, list[ManifestDocument]] = {}
-        # Taken from the files as they are written, so that an error in a fleet file does not also make its
-        # directories look wrong.
+        # The region names come from the unvalidated files, so that an error in a fleet file does not also
+        # cause errors about its manifest directories.
         files = {
             file.stem: read_raw_fleet_file(file) for file in sorted(fleet.glob("*.y*ml")) if file.is_file()
         }
@@ -123,7 +127,7 @@ class _ManifestIndex:
 
     @cached_property
     def _known_regions(self) -> Collection[str]:
-        """Regions of all environments. One that was just removed still has its generated manifests."""
+        """The regions of all environments, including removed regions that still have generated manifests."""
         generated = (each.name for each in (self._fleet.parent / GENERATED).glob("*/*") if each.is_dir())
         return {*generated, *(region for regions in self._regions.values() for region in regions)}
 

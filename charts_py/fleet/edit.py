@@ -1,7 +1,8 @@
-"""Changes values in the text of a fleet file, and leaves every other character as its owner wrote it.
+"""Set values in the text of a fleet file without reformatting it.
 
-Comments, quotes, order, line ends and a byte-order mark stay. What comes out is read again and compared: a
-spelling that this module doesn't foresee is refused, never damaged.
+Comments, quotes, key order, line endings and a byte-order mark are preserved. The result is parsed again and
+compared with the expected data, so a YAML layout that this module does not support causes an error instead of
+a damaged file.
 """
 
 from __future__ import annotations
@@ -19,25 +20,30 @@ from charts_py.fleet.yaml_reader import detect_encoding, read_yaml
 _BOM: Final = "\ufeff"
 _LINE = re.compile(r"([^\r\n]*)(\r\n|\r|\n|\Z)")
 _ANCHOR = re.compile(r"&\S+\s+")
-"""An anchor in front of a value."""
+"""Matches a YAML anchor in front of a value."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class _Edit:
-    """`removed` characters at a place give way to `text`."""
+    """Replaces `removed` characters at a position with `text`."""
 
     line: int
     column: int
-    """Both from 1."""
+    """Both `line` and `column` start at 1."""
     text: str
     removed: int = 0
 
 
 def set_values(data: bytes, file: str, values: Mapping[KeyPath, str]) -> bytes:
-    """The bytes of a file in which each path of `values` has its value; mappings that lack are written.
+    """Return the file's bytes with each path in `values` set. Missing mappings are created.
 
-    data: a fleet file without mistakes; `file` is its name in errors. Values are single words, such as tags.
-    FleetError for a file that must be edited by hand.
+    Args:
+        data: The content of a valid fleet file.
+        file: The file's name, for error messages.
+        values: The new value for each path. Each value is a single word, such as an image tag.
+
+    Raises:
+        FleetError: The file must be edited manually.
     """
     document = read_yaml(data, file)
     if document.root is None or document.problems:
@@ -50,7 +56,7 @@ def set_values(data: bytes, file: str, values: Mapping[KeyPath, str]) -> bytes:
     edits = [_replacement(root, path, value, lines) for path, value in values.items() if root.find(path)]
     new = {path: value for path, value in values.items() if not root.find(path)}
     edits += _insertions(root, new, lines)
-    # Values that share a word by an alias have the same edit.
+    # Values that share a scalar through an alias produce the same edit, which is applied once.
     for edit in sorted(dict.fromkeys(edits), key=lambda edit: (edit.line, edit.column), reverse=True):
         line = lines[edit.line - 1]
         start = edit.column - 1
@@ -61,7 +67,7 @@ def set_values(data: bytes, file: str, values: Mapping[KeyPath, str]) -> bytes:
 
 
 def _replacement(root: Node, path: KeyPath, value: str, lines: list[list[str]]) -> _Edit:
-    """The edit that gives a value that is there another word, in the quotes that it has."""
+    """Return the edit that replaces an existing value and keeps its quotes."""
     entry = root.find(path)
     assert entry is not None
     mark = entry.node.mark
@@ -76,7 +82,7 @@ def _replacement(root: Node, path: KeyPath, value: str, lines: list[list[str]]) 
 
 
 def _insertions(root: Node, new: Mapping[KeyPath, str], lines: list[list[str]]) -> Iterable[_Edit]:
-    """One edit for each mapping that gets keys, so that they stand in the order of `new`."""
+    """Yield one edit for each mapping that gains keys, so that the keys appear in the order of `new`."""
     groups: dict[KeyPath, dict[KeyPath, str]] = {}
     for path, value in new.items():
         depth = len(path) - 1
@@ -99,7 +105,8 @@ def _insertion(root: Node, parent: KeyPath, added: dict[str, Any], lines: list[l
         return _Edit(line=mark.line, column=mark.column + 1, text=_flow_style(added)[1:-1] + separator)
     first = next(iter(node.entries.values()), None)
     column = first.mark.column if first else entry.mark.column + 2 if entry else 1
-    # Below the mapping's key, or the version at the top: a comment stays above what it is about.
+    # Insert directly below the mapping's key, or below `version` at the top level, so that each comment stays
+    # above the key that it describes.
     above = entry.mark.line if entry else root.entries["version"].node.mark.line
     text = "".join(f"\n{' ' * (column - 1)}{line}" for line in _block_style(added))
     return _Edit(line=above, column=len(lines[above - 1][0]) + 1, text=text)
@@ -122,7 +129,7 @@ def _flow_style(value: Any) -> str:
 
 
 def _format_scalar(value: str) -> str:
-    """`word`, in quotes if YAML would read it as something other than text, such as the tag 1.10."""
+    """Return `value`, quoted if YAML would not read it as a string, as with the tag 1.10."""
     document = read_yaml(f"key: {value}".encode(), "")
     is_string = document.root is not None and not document.problems and document.root.value == {"key": value}
     return value if is_string else f'"{value}"'
@@ -138,12 +145,13 @@ def _block_style(value: dict[str, Any]) -> Iterable[str]:
 
 
 def _verify_edit(data: bytes, file: str, before: Node, values: Mapping[KeyPath, str]) -> None:
-    """FleetError if the edited file says anything but what it said before and `values`."""
+    """Raise FleetError unless the edited file equals the original data with `values` applied."""
     expected = dict(before.value)
     for path, value in values.items():
         mapping = expected
         for key in path[:-1]:
-            # A key without a value is an empty mapping, too. A copy: an alias has the same mapping elsewhere.
+            # A key without a value counts as an empty mapping. Copy the mapping, because an alias may share
+            # it.
             child = dict(mapping.get(key) or {})
             mapping[key] = child
             mapping = child

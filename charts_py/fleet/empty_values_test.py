@@ -1,4 +1,4 @@
-"""At every key of a fleet file, an empty value means that the key is not set, or it is refused."""
+"""Test that an empty value at any key of a fleet file either means "not set" or is rejected."""
 
 import copy
 from itertools import pairwise
@@ -15,13 +15,15 @@ from charts_py.fleet.yaml_reader import read_yaml
 
 FLEET = yaml.safe_load((Path(__file__).parents[2] / "fleet/production.yaml").read_text(encoding="utf-8"))
 FLEET["regions"] = FLEET["regions"][:1]
-# They go to another one.
+# The VMs are replicated to a region that was dropped above.
 del FLEET["regions"][0]["vms"]
 
 
 def schema_paths(schema, path=()):
-    """Every key, and one entry of every list and mapping. Not what is in patches and values of charts: there
-    null has a meaning."""
+    """Yield the path of every key, and of one item in every list and mapping.
+
+    The contents of patches and Helm values are skipped, because null has its own meaning there.
+    """
     children = dict(schema.get("properties", {}))
     if schema.get("additionalProperties"):
         children["any"] = schema["additionalProperties"]
@@ -33,7 +35,7 @@ def schema_paths(schema, path=()):
 
 
 def parent_container(fleet, path):
-    """What holds the value at `path`; made where the file has none."""
+    """Return the list or mapping that holds the value at `path`, and create it if the file has none."""
     for step, next_step in pairwise(path):
         if isinstance(fleet, list) and len(fleet) <= step:
             fleet.append(None)
@@ -54,7 +56,9 @@ def with_null_at(path):
 
 
 def without_key(path):
-    """The file without the key. What a region leaves empty is not taken from the defaults either."""
+    """Return the file without the key. For a region's key, the default is removed too, as null would remove
+    it.
+    """
     fleet = copy.deepcopy(FLEET)
     layers = [path]
     if path[:2] == ("regions", 0) and path != ("regions", 0, "images"):
@@ -73,7 +77,7 @@ def check_data(fleet):
 
 
 LIMITS = ("regions", 0, "agent", "resources", "limits")
-"""Agents have a limit by default, and an empty value takes that away."""
+"""Agents have a memory limit by default, and an empty value removes it."""
 
 
 @pytest.mark.slow

@@ -1,4 +1,7 @@
-"""Where an effective value comes from: a place in a fleet file, a default, or other settings."""
+"""Implement `novacron explain`: show the effective value of a setting and where it comes from.
+
+A value is written in a fleet file, is a built-in default, or is derived from other settings.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ _SEPARATORS = re.compile(r"[\s./\[\]]+")
 _DERIVED_FIELDS = frozenset(
     {"environment", "position", "members", "federated", "federated_others", "synced_by_argocd", "manifests"}
 )
-"""Fields of a region that no fleet file sets."""
+"""Fields of `Region` that no fleet file sets."""
 
 _FROM_OTHER_REGIONS = {
     "peers": "every other region with dwcp.enabled and network.dwcpEndpoint",
@@ -34,13 +37,15 @@ class Origin:
     """Where a value comes from."""
 
     kind: Literal["file", "default", "derived"]
-    """Written in the file; the built-in default; or derived from other settings."""
+    """Whether the value is written in the file, is the built-in default, or is derived from other
+    settings.
+    """
     file: str | None = None
-    """With `line` and `column`, the place of a value of kind `file`."""
+    """Together with `line` and `column`, the position of a value of kind `file`."""
     line: int | None = None
     column: int | None = None
     words: str | None = None
-    """What a value that no file gives becomes or is derived from."""
+    """For a value that no file sets, a description of its default or of what it is derived from."""
 
     def __str__(self) -> str:
         if self.kind == "file":
@@ -50,20 +55,20 @@ class Origin:
 
 @dataclass(frozen=True, kw_only=True)
 class Row:
-    """An effective value, as JSON-compatible data, and where it comes from."""
+    """An effective value as JSON-compatible data, with its path and its origin."""
 
     path: str
     value: Any
     origin: Origin
 
     def to_json(self) -> dict[str, Any]:
-        """As JSON-compatible data; what an origin doesn't have is left out."""
+        """Return the row as JSON-compatible data. Fields of the origin that are None are omitted."""
         origin = {key: entry for key, entry in dataclasses.asdict(self.origin).items() if entry is not None}
         return {"path": self.path, "value": self.value, "origin": origin}
 
 
 class UnknownPathError(UserError):
-    """A path that names nothing, with what could stand in its place."""
+    """A path does not name a setting. The message lists the valid names at the step that failed."""
 
     def __init__(self, path: str, step: str, allowed: Sequence[str]) -> None:
         self.path = path
@@ -82,12 +87,15 @@ class UnknownPathError(UserError):
 
 
 def explain(files: Sequence[FleetSource], path: str) -> tuple[Row, ...]:
-    """The value at `path`, or all values below it, in the order of the settings.
+    """Return the value at `path`, or all values below it in declaration order.
 
-    `production.regions.us-east-1.api.minReplicas`, `production/us-east-1 api.minReplicas` and the
-    `regions[0].api.minReplicas` of an error with `production` before it are the same: dots, slashes, blanks
-    and brackets all separate, and `regions` may be left out. Without a region, the value of each region is
-    listed. UnknownPathError names the nearest step where nothing is called so.
+    Dots, slashes, spaces and brackets all separate steps, and `regions` is optional. So
+    `production.regions.us-east-1.api.minReplicas`, `production/us-east-1 api.minReplicas` and `production
+    regions[0].api.minReplicas` (the form in error messages) are equivalent. A path without a region lists the
+    value of every region.
+
+    Raises:
+        UnknownPathError: A step does not exist. The error suggests the closest name.
     """
     steps = [step for step in _SEPARATORS.split(path) if step]
     tree = {file.environment.name: _environment_tree(file) for file in files}
@@ -95,7 +103,7 @@ def explain(files: Sequence[FleetSource], path: str) -> tuple[Row, ...]:
 
 
 def render_rows(rows: Sequence[Row]) -> str:
-    """Rows as aligned columns: path, value, origin."""
+    """Format rows as aligned columns of path, value and origin."""
     cells = [
         (row.path, "-" if row.value is None else _format_value(row.value), str(row.origin)) for row in rows
     ]
@@ -110,7 +118,7 @@ def _format_value(value: Any) -> str:
 
 
 class _Regions(dict[str, Any]):
-    """Regions by name. A position in the fleet file finds a region, too."""
+    """Regions by name. A region can also be looked up by its index in the fleet file."""
 
     def __missing__(self, step: str) -> Any:
         if step.isdecimal() and int(step) < len(self):
@@ -126,7 +134,7 @@ def _rows(tree: Any, steps: Sequence[str], prefix: KeyPath) -> Iterator[Row]:
     elif not steps:
         for key, child in tree.items():
             if key == "defaults" and len(prefix) == 1:
-                continue  # each region shows what it takes from them
+                continue  # Each region already shows the values that it inherits.
             yield from _rows(child, (), (*prefix, key))
     else:
         yield from _descend(tree, steps, prefix)
@@ -233,7 +241,7 @@ def _row(
     path = ".".join(str(step) for step in display_path)
     for candidate in candidates:
         entry = file.root.find(candidate)
-        # A digest of the fleet is not that of a region with a version of its own.
+        # The fleet's digest does not apply to a region that runs its own version.
         if entry is not None and (value is not None or entry.node.value is None):
             return Row(path=path, value=value, origin=_file_origin(file, entry.node.mark))
     if default_text is not None and value not in (None, []):

@@ -1,4 +1,4 @@
-"""Rules over a fleet file as a whole, and over all files of a fleet."""
+"""Validation rules that span a whole fleet file, such as rules between its regions."""
 
 from __future__ import annotations
 
@@ -26,10 +26,13 @@ def file_findings(
     waivers: Mapping[int, Mapping[str, Any]],
     stem: str,
 ) -> Iterator[Finding]:
-    """What is wrong with a file beside its regions' settings.
+    """Yield the findings of a file that do not concern the merged settings of its regions.
 
-    data: what is sound of the file. regions, waivers: what is sound of each entry of
-    those lists, by position. stem: the file's name without `.yaml`.
+    Args:
+        data: The valid values of the file.
+        regions: The valid values of each entry of `regions`, by index.
+        waivers: The valid values of each entry of `waivers`, by index.
+        stem: The file's name without `.yaml`.
     """
     if data.get("environment", stem) != stem:
         yield Finding(
@@ -38,7 +41,7 @@ def file_findings(
     settings: list[tuple[KeyPath, Any]] = [((key,), data.get(key)) for key in ("images", "argocd")]
     settings += [(("regions", position, "images"), each.get("images")) for position, each in regions.items()]
     for path, value in settings:
-        without_nulls = deep_merge({}, value or {})  # without nulls, which take a default away
+        without_nulls = deep_merge({}, value or {})  # Drops nulls, which only remove a default.
         for violation in rule_violations(load(ArgoCd if path[-1] == "argocd" else Images, without_nulls)):
             yield Finding((*path, *violation.path), violation.message, scope=(*path, *violation.path[:-1]))
     yield from _duplicate_findings(regions)
@@ -56,8 +59,12 @@ def file_findings(
 def cross_region_findings(
     regions: Mapping[str, FleetSettings], argocd: Mapping[str, Any]
 ) -> Iterator[Finding]:
-    """What regions lack of each other. of: the settings of all by name, in the file's order. argocd: as the
-    file has it."""
+    """Yield the findings about what regions require of each other.
+
+    Args:
+        regions: The merged settings of every region by name, in file order.
+        argocd: The `argocd` mapping as it is written in the file.
+    """
     yield from _postgresql_replica_findings(regions)
     yield from _vm_replication_findings(regions)
     yield from _shared_host_findings(regions)
@@ -66,7 +73,7 @@ def cross_region_findings(
 
 
 def _postgresql_replica_findings(regions: Mapping[str, FleetSettings]) -> Iterator[Finding]:
-    """Those that are to follow one that can't be followed."""
+    """Report databases whose `replicaOf` or `promotedFrom` names a region that cannot be their primary."""
     primaries = [
         name
         for name, settings in regions.items()
@@ -100,7 +107,7 @@ def _postgresql_replica_findings(regions: Mapping[str, FleetSettings]) -> Iterat
 
 
 def _vm_replication_findings(regions: Mapping[str, FleetSettings]) -> Iterator[Finding]:
-    """Those whose copies can't get to another region."""
+    """Report `vms` entries that cannot be replicated to their target region."""
     receiving = [
         name
         for name, settings in regions.items()
@@ -134,8 +141,11 @@ def _vm_replication_findings(regions: Mapping[str, FleetSettings]) -> Iterator[F
 
 
 def _shared_host_findings(regions: Mapping[str, FleetSettings]) -> Iterator[Finding]:
-    """Regions that can't share a name as they say. Route 53 refuses records of one name that are chosen in
-    different ways, and two for one continent."""
+    """Report regions whose settings for a shared host name conflict.
+
+    Route 53 rejects records of one name that have different routing policies, and two records for one
+    continent.
+    """
     first: dict[str, tuple[int, SharedName]] = {}
     continents: dict[tuple[str, str | None], int] = {}
     for position, settings in enumerate(regions.values()):
@@ -158,7 +168,9 @@ def _shared_host_findings(regions: Mapping[str, FleetSettings]) -> Iterator[Find
 
 
 def _secret_store_findings(regions: Mapping[str, FleetSettings]) -> Iterator[Finding]:
-    """Secrets that are to be read in a region of AWS that nobody names."""
+    """Report regions that use AWS Secrets Manager when the AWS region is neither set nor implied by their
+    name.
+    """
     for position, (name, settings) in enumerate(regions.items()):
         store = settings.secrets.aws if settings.secrets is not None else None
         if store is not None and store.region is None and not re.fullmatch(AWS_REGION, name):
@@ -170,7 +182,9 @@ def _secret_store_findings(regions: Mapping[str, FleetSettings]) -> Iterator[Fin
 
 
 def _argocd_findings(regions: Mapping[str, FleetSettings], argocd: Mapping[str, Any]) -> Iterator[Finding]:
-    """What Argo CD can't deliver as its mode is, and regions that can't be one federation."""
+    """Report settings that the Argo CD mode does not support, and federated regions with different control
+    planes.
+    """
     for position, settings in enumerate(regions.values()):
         if settings.add_ons is not None and argocd.get("mode", "none") == "none":
             message = (
@@ -196,7 +210,7 @@ def _argocd_findings(regions: Mapping[str, FleetSettings], argocd: Mapping[str, 
 
 
 def cluster_name(region: Mapping[str, Any]) -> str | None:
-    """The cluster of an entry of `regions`; None where neither it nor the name is sound."""
+    """Return the cluster name of an entry of `regions`, or None if it has no valid `cluster` or `name`."""
     cluster: str | None = region.get("cluster") or region.get("name")
     return cluster
 

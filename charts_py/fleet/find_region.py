@@ -1,4 +1,4 @@
-"""A region by its name: in the fleet as it is, in a file that was kept, or in the fleet's history in Git."""
+"""Find a region by name in the current fleet, in a saved fleet file, or in the fleet's Git history."""
 
 from __future__ import annotations
 
@@ -20,16 +20,16 @@ FLEET_DIR = "fleet"
 
 @dataclass(frozen=True, kw_only=True)
 class LocatedRegion:
-    """A region, and the words for where its settings are from."""
+    """A region, and a description of where its settings were read from."""
 
     region: Region
     source: str
     commit: str | None = None
-    """The last commit that has it, where the fleet has it no more."""
+    """The last commit that contains the region, if it has since been removed from the fleet."""
 
 
 def in_fleet(root: Path, name: str, environment: str | None) -> LocatedRegion | None:
-    """From the fleet files under `root`; None if they have it no more."""
+    """Return the region from the fleet files under `root`, or None if they do not define it."""
     region = select_region(read_fleet(root / FLEET_DIR), name, environment)
     if region is None:
         return None
@@ -37,7 +37,7 @@ def in_fleet(root: Path, name: str, environment: str | None) -> LocatedRegion | 
 
 
 def in_file(file: Path, name: str, environment: str | None) -> LocatedRegion:
-    """From a fleet file that somebody kept, whatever its name is now."""
+    """Return the region from a saved fleet file. The file's name does not have to match its environment."""
     try:
         data = file.read_bytes()
     except OSError as error:
@@ -53,7 +53,11 @@ def in_file(file: Path, name: str, environment: str | None) -> LocatedRegion:
 
 
 def in_history(root: Path, name: str, environment: str | None) -> LocatedRegion:
-    """From the newest commit whose fleet files have it. Raises UserError."""
+    """Return the region from the newest commit whose fleet files define it.
+
+    Raises:
+        UserError: No commit defines the region, or the Git history cannot be read.
+    """
     region_path = _region_path(name, environment)
     unreadable = ""
     for line in _git(root, "log", "--format=%H %cs", "--", FLEET_DIR).splitlines():
@@ -77,7 +81,11 @@ def in_history(root: Path, name: str, environment: str | None) -> LocatedRegion:
 
 
 def select_region(environments: Iterable[Environment], name: str, environment: str | None) -> Region | None:
-    """The region of that name. Raises UserError if several environments have one."""
+    """Return the region with this name, or None if there is none.
+
+    Raises:
+        UserError: Several environments have such a region, and `environment` does not select one.
+    """
     matches = [
         region
         for each in environments
@@ -100,7 +108,7 @@ def _check_file(data: bytes, file: str) -> FleetSource | Sequence[Problem]:
 
 
 def _files_mentioning(root: Path, commit: str, name: str) -> Iterator[str]:
-    """The fleet files of a commit in which the name stands somewhere."""
+    """Return the fleet files of a commit that contain `name` as a word."""
     listed = _git(root, "grep", "-lwF", "-e", name, commit, "--", FLEET_DIR, no_match_code=1)
     files = (line.removeprefix(f"{commit}:") for line in listed.splitlines())
     return (file for file in files if file.endswith(SUFFIX))

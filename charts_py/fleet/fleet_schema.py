@@ -1,7 +1,7 @@
-"""The shape of a fleet file as it is written.
+"""The JSON Schema of a fleet file before merging, for the reader and for editors.
 
-`defaults` and a region state only what they change, so nothing below them is required but a region's name;
-what must be there after merging is checked on the merged region.
+`defaults` and each region state only what they override, so no key in them is required except a region's
+name. Required keys are checked on the merged region instead.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ DIALECT = "https://json-schema.org/draft/2020-12/schema"
 
 @cache
 def fleet_file_schema() -> dict[str, Any]:
-    """The JSON Schema of a fleet file. Made once; not to be changed."""
+    """Return the JSON Schema of a fleet file. The result is cached, so callers must not modify it."""
     schema = {"$schema": DIALECT, **json_schema(FleetFile, strict=True)}
     properties = schema["properties"]
     properties["defaults"] = _without_required(properties["defaults"])
@@ -34,7 +34,7 @@ def fleet_file_schema() -> dict[str, Any]:
 
 
 def _without_required(schema: dict[str, Any]) -> dict[str, Any]:
-    """`schema` with nothing required at any level."""
+    """Return `schema` with no required keys at any level."""
     partial = {key: value for key, value in schema.items() if key != "required"}
     if "properties" in partial:
         partial["properties"] = {
@@ -44,8 +44,7 @@ def _without_required(schema: dict[str, Any]) -> dict[str, Any]:
 
 
 def fleet_schema_text() -> str:
-    """The text of `schemas/fleet.schema.json`: what the reader validates against, and the keys
-    that it leaves to users."""
+    """Return the text of `schemas/fleet.schema.json`: the reader's schema, plus the `x-` extension keys."""
     schema = {
         "$schema": DIALECT,
         "title": "NovaCron fleet file",
@@ -60,7 +59,9 @@ def fleet_schema_text() -> str:
 
 
 def _allow_unquoted_numbers(schema: dict[str, Any]) -> dict[str, Any]:
-    """The schema, but for texts that may be numbers without quotes, as in `cpu: 1`: the reader takes them."""
+    """Return `schema` with numbers allowed for strings that can be numeric. The reader accepts `cpu: 1`, for
+    example.
+    """
     result = {
         key: _allow_unquoted_numbers(value) if isinstance(value, dict) else value
         for key, value in schema.items()

@@ -24,7 +24,7 @@ CORRUPT_VALUES = st.sampled_from([*SCALARS, [], [None], ["x"], {}, {"x": 1}])
 
 
 def valid_data() -> dict[str, Any]:
-    # The same data as the reader gives: dates stay text.
+    # BaseLoader keeps dates as strings, as the fleet reader does.
     data: dict[str, Any] = yaml.load(VALID_FILE, yaml.BaseLoader)
     data["defaults"]["api"] = {"minReplicas": 3, "spot": True}
     return data
@@ -66,7 +66,7 @@ def test_built_in_validator_agrees_with_jsonschema_on_corrupted_files(
     if is_valid(fleet_file_schema(), value):
         assert reference_accepts(value)
     else:
-        # What jsonschema alone would let pass: 3.0 as a whole number, a line break after the end.
+        # Only jsonschema accepts 3.0 as an integer, and a trailing newline after a pattern's `$`.
         assert not reference_accepts(value) or spoilt in (3.0, "x\n")
 
 

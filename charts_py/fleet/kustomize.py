@@ -23,11 +23,11 @@ class BuildError(Exception):
 
 
 def build(kustomization: Path) -> bytes:
-    """The manifests that the file `kustomization` produces, as a YAML stream.
+    """Return the manifests that the file `kustomization` produces, as a YAML stream.
 
     Raises:
-        BuildError: the build failed or timed out.
-        MissingToolError: neither kustomize nor kubectl is installed.
+        BuildError: The build failed or timed out.
+        MissingToolError: Neither kustomize nor kubectl is installed.
     """
     command = next((each for each in _COMMANDS if shutil.which(each[0])), None)
     if command is None:

@@ -1,4 +1,4 @@
-"""Read a directory of the user's manifests. Every entry is either read, known to be harmless, or reported."""
+"""Read a directory of custom manifests. Every entry is either read, known to be harmless, or reported."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from charts_py.fleet.problem import Problem
 from charts_py.fleet.suggestions import closest_match
 
 SETTINGS_FILE: Final = ".novacron.yaml"
-"""Sets the default namespace of its directory, and marks the directory as an app's."""
+"""The file that sets the default namespace of its directory, and marks the directory as an app directory."""
 
 _DOCUMENTATION: Final = re.compile(
     r".*\.(md|markdown|rst|adoc|png|svg)|(README|LICENSE|LICENCE|NOTICE|NOTES|CHANGELOG|AUTHORS|MAINTAINERS)"
@@ -30,15 +30,15 @@ _CLOUD_REGION: Final = re.compile(r"[a-z-]*-(north|south|east|west|central)+-?[0
 
 @dataclass(frozen=True, kw_only=True)
 class ManifestDocument:
-    """One of the user's objects, and the place where it is defined."""
+    """One custom manifest, and the position at which it is defined."""
 
     manifest: Manifest
     file: str
     line: int
     region: str
-    """The only region that gets the object; "" for every region."""
+    """The only region that gets the object, or "" for every region."""
     namespace: str
-    """The default namespace of its directory; "" if there is none."""
+    """The default namespace of the object's directory, or "" if there is none."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -46,7 +46,7 @@ class _Scope:
     region: str = ""
     namespace: str = ""
     parents: frozenset[Path] = frozenset()
-    """The resolved directories above. A symlink to one of them is a loop."""
+    """The resolved paths of the parent directories. A symlink to one of them is a loop."""
 
 
 def is_documentation(entry: Path) -> bool:
@@ -54,7 +54,10 @@ def is_documentation(entry: Path) -> bool:
 
 
 def list_directory(directory: Path, problems: list[Problem]) -> list[Path]:
-    """The visible entries, sorted. A broken symlink is reported, because its objects would be pruned."""
+    """Return the visible entries in sorted order.
+
+    A broken symlink is reported as a problem, because ignoring it would prune its objects.
+    """
     try:
         entries = [entry for entry in sorted(directory.iterdir()) if not entry.name.startswith(".")]
         broken = [entry for entry in entries if not entry.exists()]
@@ -67,14 +70,18 @@ def list_directory(directory: Path, problems: list[Problem]) -> list[Path]:
 
 @dataclass(frozen=True, kw_only=True)
 class DirectoryReader:
+    """Reads the manifests below a directory, and appends every error to `problems`."""
+
     regions: Collection[str]
     """A subdirectory with one of these names holds objects for that region only."""
     other_regions: Collection[str]
-    """Removed regions and those of other environments. A directory with such a name is not an app's."""
+    """Removed regions, and the regions of other environments. A directory with such a name is not an app
+    directory.
+    """
     problems: list[Problem]
 
     def read(self, directory: Path) -> list[ManifestDocument]:
-        """All objects below `directory`, following symlinks."""
+        """Return all objects below `directory`, following symlinks."""
         return list(self._read_directory(directory, _Scope())) if directory.is_dir() else []
 
     def _read_directory(self, directory: Path, scope: _Scope) -> Iterator[ManifestDocument]:
@@ -105,7 +112,9 @@ class DirectoryReader:
                 yield from self._read_file(entry, scope)
 
     def _is_app(self, directory: Path) -> bool:
-        """Whether the objects are meant for every region, rather than for a misspelled or removed one."""
+        """Return whether the directory is meant for every region, rather than for a misspelled or removed
+        one.
+        """
         name = directory.name
         suggestion = closest_match(name, self.regions)
         if suggestion is None and name not in self.other_regions and not _CLOUD_REGION.fullmatch(name):

@@ -14,20 +14,24 @@ from charts_py.fleet.problem import Problem, SourceFile
 from charts_py.fleet.yaml_reader import decode_text, syntax_problem
 
 SUFFIXES: Final = (".yaml", ".yml", ".json")
-"""In any letter case."""
+"""The file suffixes of manifests. They are matched case-insensitively."""
 
 MAX_DEPTH: Final = 150
-"""The deepest CRD schemas have about 60 levels. An alias inside its own anchor has no end."""
+"""Maximum nesting depth. The deepest CRD schemas have about 60 levels, and a recursive alias is infinitely
+deep.
+"""
 MAX_VALUES: Final = 1_000_000
-"""Per document, with aliases expanded. etcd stores at most 1.5 MiB per object, which holds fewer values."""
+"""Maximum number of values per document after expanding aliases. etcd limits an object to 1.5 MiB, which
+holds fewer.
+"""
 
 _TAG: Final = "tag:yaml.org,2002:"
 _STRING_TAGS: Final = (f"{_TAG}timestamp", f"{_TAG}value")
-"""What YAML 1.1 takes for a date, and the word `=`."""
+"""The YAML 1.1 tags of dates and of `=`. Such scalars are read as strings."""
 
 
 class _Loader(yaml.CSafeLoader):
-    """Leaves dates, `=` and times such as 22:30 as text, as the API server does."""
+    """A YAML loader that reads dates, `=` and times such as 22:30 as strings, as the API server does."""
 
     yaml_implicit_resolvers = {  # noqa: RUF012
         first: [(tag, pattern) for tag, pattern in resolvers if tag not in _STRING_TAGS]
@@ -52,9 +56,9 @@ _Loader.add_constructor(f"{_TAG}float", _Loader.construct_yaml_float)
 
 
 def read_documents(data: bytes, file: str, problems: list[Problem]) -> list[tuple[int, Any]]:
-    """The non-empty documents of a file, each with its first line. A `List` is replaced by its items.
+    """Return the non-empty documents of a file, each with its first line. A `List` is replaced by its items.
 
-    Never raises: syntax errors are appended to `problems`, where `file` names the file.
+    This function does not raise. It appends syntax errors to `problems`, with `file` as the file's name.
     """
     try:
         text = decode_text(data)
@@ -79,7 +83,9 @@ def _syntax_error(source: SourceFile, error: Exception) -> Problem:
 
 
 def _check_size(text: str) -> None:
-    """Reject documents that would exhaust the stack or the memory. Parsing events needs neither."""
+    """Reject documents that would exhaust the stack or the memory. Scanning parser events needs little of
+    either.
+    """
     anchors: dict[str, tuple[int, int]] = {}  # number of values, and height
     open_nodes: list[tuple[str | None, int]] = []  # anchor, and the number of values before the node
     heights, values = [0], 0
@@ -120,7 +126,7 @@ def _documents(text: str, file: str, problems: list[Problem]) -> Iterator[tuple[
 
 
 def _items(document: Any) -> list[Any]:
-    """The items of a `List` or of a typed list such as `RoleList`; otherwise the document itself."""
+    """Return the items of a `List` or of a typed list such as `RoleList`, or else the document itself."""
     if not isinstance(document, dict) or not str(document.get("kind")).endswith("List"):
         return [document]
     if document["kind"] == "List" and not document.get("items"):
@@ -129,7 +135,9 @@ def _items(document: Any) -> list[Any]:
 
 
 def _duplicate_keys(document: yaml.Node, file: str) -> Iterator[Problem]:
-    """Keys that occur twice in one mapping. Only the last would count, and the API server rejects them."""
+    """Report keys that occur twice in one mapping. Only the last would count, and the API server rejects
+    them.
+    """
     pending, visited = [document], set()
     while pending:
         node = pending.pop()

@@ -1,4 +1,6 @@
-"""The one place where defaults and a region's own settings become the region that components see."""
+"""Merge a fleet file's defaults and per-region overrides into the `Region` objects that components
+receive.
+"""
 
 from __future__ import annotations
 
@@ -28,9 +30,13 @@ REGION_ONLY_KEYS = ("name", "cluster", "version", "images")
 def deep_merge(
     base: Mapping[str, Any], override: Mapping[str, Any], *, keep_nulls: bool = False
 ) -> dict[str, Any]:
-    """`base` with `over` on top: mappings merge key by key, null takes a key away, and everything else, lists
-    too, is replaced. `nulls` keeps them: in a patch and in a chart's values, null takes away what is there.
-    In place of a patch, or of all values of a chart, it takes those away."""
+    """Return `base` with `override` applied on top.
+
+    Mappings are merged key by key, null removes a key, and every other value, including a list, is replaced.
+    `keep_nulls` preserves nulls instead. They are always preserved inside a patch or a chart's Helm values,
+    where they remove a field later. A null in place of a whole patch, or of all values of a chart, removes
+    that entry.
+    """
     result = dict(base)
     for key, value in override.items():
         current = result.get(key)
@@ -48,7 +54,7 @@ def deep_merge(
 
 
 def merged_settings(*layers: Mapping[str, Any]) -> dict[str, Any]:
-    """The settings of a region: the built-in defaults with each layer on top, the last one wins."""
+    """Return the built-in defaults with each layer merged on top. Later layers take precedence."""
     result = _built_in_defaults()
     for layer in layers:
         result = deep_merge(
@@ -64,8 +70,11 @@ def _built_in_defaults() -> dict[str, Any]:
 
 
 def _region_images(data: Mapping[str, Any], region: Mapping[str, Any]) -> Images:
-    """What the region runs. A build that is pinned for another version would run under this one's name, and
-    so would the fleet's digest under a tag of the region's own."""
+    """Return the image settings of a region.
+
+    Tags and digests that are pinned for another version are dropped, and so is the fleet's digest if the
+    region sets its own tag. Otherwise a different build would run under the region's version or tag.
+    """
     version = region.get("version") or data["version"]
     fleet_images, region_images = (
         layer if pinned in (None, version) else {key: layer[key] for key in layer.keys() - IMAGES.values()}
@@ -82,13 +91,17 @@ def _region_images(data: Mapping[str, Any], region: Mapping[str, Any]) -> Images
 
 
 def pinned_version(mapping: Mapping[str, Any]) -> str | None:
-    """The version that the tags and digests are of which a file or a region has under `images`. None for a
-    region that doesn't say: they are of its own."""
+    """Return the version that the tags and digests under `images` belong to, for a file or a region.
+
+    Return None for a region that states no version. Its pins then belong to the version that it runs.
+    """
     return (mapping.get("images") or {}).get("version") or mapping.get("version")
 
 
 def build_environment(data: Mapping[str, Any], settings: Sequence[FleetSettings]) -> Environment:
-    """The environment of a valid fleet file. `settings` are those of its regions, in the file's order."""
+    """Build the environment of a valid fleet file. `settings` holds its regions' merged settings in file
+    order.
+    """
     entries = data["regions"]
     settings_by_name = dict(zip((entry["name"] for entry in entries), settings, strict=True))
     clusters = {entry["name"]: entry.get("cluster") or entry["name"] for entry in entries}

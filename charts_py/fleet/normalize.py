@@ -20,17 +20,19 @@ _HOOKS: Final = (
     ("argocd.argoproj.io/hook", "argocd.argoproj.io/hook-delete-policy", "BeforeHookCreation"),
     ("helm.sh/hook", "helm.sh/hook-delete-policy", "before-hook-creation"),
 )
-"""The annotation that declares a hook, that of its deletion policy, and the policy that recreates it."""
+"""For Argo CD and Helm: the hook annotation, the deletion policy annotation, and the policy that recreates
+the hook.
+"""
 _MAX_JOB_NAME: Final = 63
 
 
 def normalize_manifest(document: object) -> Manifest:
-    """The desired state in `document`, without the fields that an API server adds to an export.
+    """Return the desired state in `document`, without the fields that an API server adds to an export.
 
     Nulls in the body of a custom resource are kept, because only its schema says whether they are data.
 
     Raises:
-        ValueError: the document is not a Kubernetes object. The message is meant for the user.
+        ValueError: The document is not a Kubernetes object. The message is meant for the user.
     """
     if isinstance(document, dict) and kinds.is_sops_ciphertext(document.get("kind")):
         raise ValueError(
@@ -103,7 +105,9 @@ def _named_hook(metadata: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def cluster_scoped_kinds(documents: Iterable[Mapping[str, Any]]) -> set[tuple[str, str]]:
-    """Group and kind of the cluster-scoped custom resources that the CRDs among `documents` define."""
+    """Return the group and kind of each cluster-scoped custom resource that a CRD among `documents`
+    defines.
+    """
     specs = (each.get("spec") for each in documents if each.get("kind") == "CustomResourceDefinition")
     return {
         (str(spec.get("group")), str(spec["names"].get("kind")))
@@ -115,7 +119,7 @@ def cluster_scoped_kinds(documents: Iterable[Mapping[str, Any]]) -> set[tuple[st
 def apply_default_namespace(
     manifest: Manifest, default: str, cluster_scoped: Collection[tuple[str, str]]
 ) -> Manifest:
-    """`manifest` in the namespace that `kubectl apply --namespace default` would put it in.
+    """Return `manifest` in the namespace that `kubectl apply --namespace DEFAULT` would put it in.
 
     The API server ignores the namespace of a cluster-scoped object. It is removed here, because the
     AppProject would otherwise list the kind as namespaced and Argo CD would refuse to sync the object.

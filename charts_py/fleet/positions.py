@@ -1,4 +1,4 @@
-"""Where each key and value of a file stands."""
+"""A tree of parsed YAML values that records the line and column of every key and value."""
 
 from __future__ import annotations
 
@@ -6,28 +6,30 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 KeyPath = tuple[str | int, ...]
-"""Keys and list positions from the top of a file down to a value."""
+"""The keys and list indexes that lead from the top of a file to a value."""
 
 
 class Mark(NamedTuple):
+    """A position in a file. The name follows PyYAML."""
+
     line: int
-    """From 1."""
+    """Starts at 1."""
     column: int
-    """From 1, in characters."""
+    """Starts at 1, and counts characters."""
 
 
 class Node(NamedTuple):
-    """A value of a file."""
+    """A parsed value and its position."""
 
     value: Any
     mark: Mark
     raw: str | None
-    """How it was written; None for text in quotes, mappings and lists."""
+    """The source text of an unquoted scalar. None for quoted strings, mappings and lists."""
     entries: Mapping[str | int, Entry]
-    """What a mapping or list holds."""
+    """The children of a mapping or list, by key or index."""
 
     def find(self, path: KeyPath) -> Entry | None:
-        """The entry at `path` below this node, None where there is none. The empty path has no entry."""
+        """Return the entry at `path` below this node, or None if there is none or the path is empty."""
         entry: Entry | None = None
         node = self
         for step in path:
@@ -38,7 +40,9 @@ class Node(NamedTuple):
         return entry
 
     def mark_of(self, path: KeyPath) -> Mark:
-        """The place of the value at `path`, else of the key of what should hold it."""
+        """Return the position of the value at `path` or, if it is absent, of the key of its closest
+        ancestor.
+        """
         entry = self.find(path)
         if entry is not None:
             return entry.node.mark
@@ -47,17 +51,22 @@ class Node(NamedTuple):
 
 
 class Entry(NamedTuple):
-    """A value inside a mapping or list."""
+    """A child of a mapping or list. `mark` is the position of its key, or of the item itself in a list."""
 
     mark: Mark
     node: Node
 
 
 def locate_setting(root: Node, region: int, setting: KeyPath) -> tuple[KeyPath, Mark]:
-    """The path and place of a region's setting: its own, else the one in `defaults`.
+    """Return the path and position of a region's setting: in the region if it is set there, or else in
+    `defaults`.
 
-    A setting that nobody wrote has the place of the key that would hold it. With the empty path it is the
-    region's entry. root: of the fleet file. region: its position in the list.
+    For a setting that is not written anywhere, the position is that of the key that would contain it.
+
+    Args:
+        root: The root node of the fleet file.
+        region: The region's index in `regions`.
+        setting: The path within the region. The empty path selects the region's entry.
     """
     region_path, defaults_path = ("regions", region, *setting), ("defaults", *setting)
     path = (

@@ -1,4 +1,4 @@
-"""A mistake in a fleet file, as people and as programs read it."""
+"""Problems in fleet files, and their rendering as text and as JSON."""
 
 from __future__ import annotations
 
@@ -13,15 +13,17 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.positions import KeyPath, Mark
 
 MAX_SHOWN_PROBLEMS = 200
-"""How many problems are shown. Where there are more, most of them have one cause."""
+"""Maximum number of problems to show. If there are more, most of them have the same cause."""
 
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]{1,64}")
 UNICODE_SPACES = r"\xa0\u1680\u2000-\u200a\u202f\u205f\u3000"
 _UNICODE_SPACE = re.compile(rf"""(?:[^"'#\s]|[ \t]|"[^"]*"|'[^']*')*([{UNICODE_SPACES}])""")
-"""Up to a space that YAML takes for a letter, outside of quotes and comments."""
+"""Matches up to a Unicode space outside quotes and comments. YAML treats such a space as an ordinary
+character.
+"""
 
 _MAX_SEARCHED_COLUMNS = 1000
-"""How much of a line is searched for them: a line of a megabyte can have thousands of problems."""
+"""How much of a line is searched for Unicode spaces. A one-megabyte line can have thousands of problems."""
 
 _MAX_SHOWN_COLUMNS = 100
 """How much of a long source line is shown."""
@@ -32,25 +34,25 @@ _MAX_QUOTED_LENGTH = 80
 
 @dataclass(frozen=True, kw_only=True)
 class Problem:
-    """One mistake in a fleet file."""
+    """One error or warning in a fleet file."""
 
     file: str
-    """As the user named it."""
+    """The file's name as the user gave it."""
     message: str
     path: KeyPath = ()
-    """Keys and list positions down to the wrong value."""
+    """The keys and list indexes that lead to the invalid value."""
     line: int | None = None
-    """From 1, like `column`. Both are None where the file as a whole is wrong."""
+    """Starts at 1, like `column`. Both are None if the problem concerns the whole file."""
     column: int | None = None
     found: str | None = None
     allowed: tuple[str, ...] = ()
-    """The keys or values that would be right, if there are only a few."""
+    """The valid keys or values, if there are only a few."""
     nearest: str | None = None
-    """The one of them that was probably meant."""
+    """The valid key or value that the user probably meant."""
     source: str | None = None
 
     def headline(self) -> str:
-        """`file:line:column: path: message; found ...; did you mean ...? allowed: ...` on one line."""
+        """Format the problem on one line: `file:line:column: path: message; found ...; did you mean ...?`."""
         location = self.file if self.line is None else f"{self.file}:{self.line}:{self.column}"
         text = f"{location}: {format_path(self.path)}: " if self.path else f"{location}: "
         text += self.message
@@ -63,6 +65,7 @@ class Problem:
         return text
 
     def render(self) -> str:
+        """Return the headline, followed by the source line and a caret under the column if they are known."""
         if self.source is None or self.column is None:
             return self.headline()
         start = max(0, self.column - 1 - _MAX_SHOWN_COLUMNS // 2)
@@ -107,8 +110,10 @@ class FleetError(UserError):
 
 @dataclass(frozen=True, kw_only=True)
 class SourceFile:
+    """The name and lines of a file, from which problems with a source excerpt are created."""
+
     file: str
-    """Its name as the user wrote it."""
+    """The file's name as the user gave it."""
     lines: tuple[str, ...] = ()
 
     def problem(
@@ -121,8 +126,11 @@ class SourceFile:
         allowed: tuple[str, ...] = (),
         nearest: str | None = None,
     ) -> Problem:
-        """A problem at a place of this file. Where a character that only looks like a space stands in that
-        line, it is the cause."""
+        """Return a problem at a position in this file.
+
+        If the line contains a Unicode character that only looks like a space, that character is reported as
+        the cause instead.
+        """
         line = self.lines[mark.line - 1] if mark.line <= len(self.lines) else None
         if line is not None and (space := _UNICODE_SPACE.match(line, 0, _MAX_SEARCHED_COLUMNS)) is not None:
             name = unicodedata.name(space[1]).lower()
@@ -144,7 +152,7 @@ class SourceFile:
 
 
 def format_path(path: KeyPath) -> str:
-    """`regions[0].api.minReplicas`."""
+    """Format a path as in `regions[0].api.minReplicas`."""
     text = ""
     for step in path:
         if isinstance(step, int):
@@ -157,13 +165,15 @@ def format_path(path: KeyPath) -> str:
 
 
 def quoted(text: str) -> str:
-    """Text in double quotes on one line, cut when long."""
+    """Return `text` in double quotes on one line, truncated if it is long."""
     truncated = text if len(text) <= _MAX_QUOTED_LENGTH else f"{text[:_MAX_QUOTED_LENGTH]}…"
     return printable(json.dumps(truncated, ensure_ascii=False))
 
 
 def printable(text: str) -> str:
-    """Text that a terminal shows as it is: one column a character, no control sequences."""
+    """Replace tabs and unprintable characters, so that each character takes one column and none is a control
+    code.
+    """
     return "".join(" " if char == "\t" else char if char.isprintable() else "�" for char in text)
 
 

@@ -66,7 +66,9 @@ def load_regions(root: str | os.PathLike[str] = ".") -> list[Region]:
 
 
 _VALID: Final[WeakValueDictionary[int, Region]] = WeakValueDictionary()
-"""By `id`, because a region is not hashable. Every component of a region asks, and validation is slow."""
+"""The regions that passed validation, by `id` because a region is not hashable. Every component validates its
+region, and validation is slow.
+"""
 
 
 def mark_valid(region: Region) -> Region:

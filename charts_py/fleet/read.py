@@ -1,4 +1,4 @@
-"""Fleet files from disk: all of a folder, or the ones given."""
+"""Read and validate fleet files from disk, either a whole directory or a list of files."""
 
 from __future__ import annotations
 
@@ -19,15 +19,19 @@ _APP = FilePath(APP)
 
 
 def read_fleet(location: FilePath | Sequence[FilePath]) -> tuple[Environment, ...]:
-    """The environments of a fleet: a folder of `.yaml` files, or the files given, in the order of names.
+    """Return the environments of a fleet, sorted by file name.
 
-    FleetError with every problem of every file if any has one.
+    Args:
+        location: A directory of `.yaml` files, or the files themselves.
+
+    Raises:
+        FleetError: A file is invalid. The error lists every problem of every file.
     """
     return tuple(file.environment for file in read_sources(location))
 
 
 def read_sources(location: FilePath | Sequence[FilePath]) -> tuple[FleetSource, ...]:
-    """As `read_fleet`, with the places of all values, for `explain`."""
+    """Like `read_fleet`, but also return the position of every value, which `explain` needs."""
     sources, problems = _read_all(location)
     if problems:
         raise FleetError(problems)
@@ -37,8 +41,14 @@ def read_sources(location: FilePath | Sequence[FilePath]) -> tuple[FleetSource, 
 def read_for_environment(
     directory: FilePath, name: str
 ) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
-    """The sound environments of a fleet and the problems of the others, where only that called `name` has to
-    be sound. FleetError if it isn't, or isn't there."""
+    """Read a fleet of which only the environment `name` has to be valid.
+
+    Returns:
+        The valid environments, and the problems of the others.
+
+    Raises:
+        FleetError: The environment `name` is invalid or does not exist.
+    """
     sources, problems = _read_all(directory)
     fleet_file = directory / f"{name}{SUFFIX}"
     used = (fleet_file, directory / MANIFESTS_DIR / name, directory / MANIFESTS_DIR / ALL_ENVIRONMENTS)
@@ -120,9 +130,9 @@ def _read_file(file: FilePath) -> FleetSource | tuple[Problem, ...]:
 
 
 def _read_bytes(file: FilePath) -> bytes | None:
-    """At most one byte more than a fleet file may have; None for folders, pipes and devices.
+    """Read at most one byte more than the size limit. Return None for directories, pipes and devices.
 
-    Opened without waiting: a pipe that nobody writes to must not stop the program.
+    The file is opened in non-blocking mode, so that a pipe without a writer cannot hang the program.
     """
     handle = os.open(file, os.O_RDONLY | getattr(os, "O_NONBLOCK", 0))
     if not stat.S_ISREG(os.fstat(handle).st_mode):
@@ -133,7 +143,7 @@ def _read_bytes(file: FilePath) -> bytes | None:
 
 
 def _cross_file_problems(sources: Iterable[FleetSource]) -> Iterator[Problem]:
-    """What two files must not both say."""
+    """Report environments that two files define, and cluster names that two regions of an Argo CD hub use."""
     environments: dict[str, str] = {}
     clusters: dict[str, str] = {}
     for file in sources:

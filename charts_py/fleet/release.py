@@ -1,4 +1,4 @@
-"""What a fleet file says once a release has reached it: the version, and the digest of each image."""
+"""Compute the values that `novacron release` writes to a fleet file: the version and the image digests."""
 
 from __future__ import annotations
 
@@ -15,19 +15,24 @@ from charts_py.fleet.problem import FleetError, Problem
 
 @dataclass(frozen=True, kw_only=True)
 class Release:
+    """A NovaCron version, and the container image builds that belong to it."""
+
     version: str
     digests: Mapping[str, str]
-    """By the images' names. An image without one runs by its tag."""
+    """The digest of each image, by image name. An image without a digest is pulled by tag."""
     registry: str | None = None
-    """Where they are, if that changes."""
+    """The new registry of the images, or None to keep the current one."""
     tags: Mapping[str, str] = field(default_factory=dict)
-    """By the images' names, the tags that differ from the version."""
+    """The tags that differ from the version, by image name."""
 
 
 def running_release(file: FleetSource) -> Release:
-    """The release that all regions of an environment run. UserError if they run different builds.
+    """Return the release that all regions of an environment run.
 
-    The registry is not part of it: each environment keeps its own, which may be a mirror.
+    The registry is not included, because each environment keeps its own, which may be a mirror.
+
+    Raises:
+        UserError: The regions run different builds.
     """
     first, *others = file.environment.regions
     release = _region_release(first)
@@ -51,10 +56,11 @@ def _region_release(region: Region) -> Release:
 
 
 def release_values(file: FleetSource, release: Release) -> dict[KeyPath, str]:
-    """The values that the release gives to a file.
+    """Return the values to set in a fleet file to deploy `release`, by path.
 
-    FleetError where the file pins an image that the release has no digest for: the pin would win over the new
-    version, and the old build would go on running.
+    Raises:
+        FleetError: The file pins a digest that the release does not replace. The digest would take precedence
+            over the new version, so the old build would keep running.
     """
     updates: dict[KeyPath, str] = {("version",): release.version}
     if release.registry is not None:
@@ -80,7 +86,7 @@ def release_values(file: FleetSource, release: Release) -> dict[KeyPath, str]:
 
 
 def _stale_region_pins(file: FleetSource, release: Release) -> Iterator[Problem]:
-    """Regions that would run an old build under the new version."""
+    """Report regions whose own digests would run an old build under the new version."""
     for position, region in enumerate(file.root.value["regions"]):
         for image, key in IMAGES.items():
             pin = (region.get("images") or {}).get(key) or {}

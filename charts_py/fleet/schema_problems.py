@@ -1,4 +1,4 @@
-"""A document against the shape of a fleet file: every deviation as a problem with its place."""
+"""Validate a parsed fleet file against its JSON Schema, and turn each violation into a readable problem."""
 
 from __future__ import annotations
 
@@ -23,12 +23,13 @@ _TYPE_NAMES: Final = {
     "number": "a number",
 }
 _MAX_MISSPELLED_KEYS: Final = 20
-"""For how many unknown keys of one mapping a similar key is looked for. A mapping with more of them is not
-misspelt: it is something else."""
+"""Suggestions are computed only for mappings with at most this many unknown keys. A mapping with more is not
+misspelled, but something else entirely.
+"""
 
 
 def find_schema_problems(root: Node, source: SourceFile) -> tuple[Problem, ...]:
-    """Where the document deviates from the shape, one problem for each key or value. Empty if it fits."""
+    """Return one problem for each key or value that violates the schema."""
     schema = fleet_file_schema()
     problems: dict[tuple[KeyPath, Mark], Problem] = {}
     for violation in iter_violations(schema, _without_unset(root.value, schema)):
@@ -38,8 +39,7 @@ def find_schema_problems(root: Node, source: SourceFile) -> tuple[Problem, ...]:
 
 
 def _without_unset(value: Any, schema: dict[str, Any]) -> Any:
-    """The data without required keys that hold nothing, and without the nulls of regions: those take a
-    default away, whatever its type is."""
+    """Drop required keys that are null, and the nulls in regions, which remove a default of any type."""
     if not isinstance(value, dict):
         return value
     remaining = {
@@ -52,7 +52,7 @@ def _without_unset(value: Any, schema: dict[str, Any]) -> Any:
 
 
 def _without_null(value: Any, schema: dict[str, Any]) -> Any:
-    """A null stays where the key is unknown, so that it is told."""
+    """Drop the nulls of known keys. An unknown key is kept, so that it is reported."""
     if not isinstance(value, dict):
         return value
     known = schema.get("properties", value)
@@ -64,7 +64,7 @@ def _without_null(value: Any, schema: dict[str, Any]) -> Any:
 
 
 def describe_node(node: Node) -> str:
-    """A value in the words of a problem: as it was written, or what kind of thing it is."""
+    """Describe a value for an error message: a scalar as it was written, and anything else by its type."""
     if isinstance(node.value, dict):
         return "a mapping"
     if isinstance(node.value, list):
@@ -181,7 +181,7 @@ def _range_text(schema: dict[str, Any]) -> str:
 
 
 def _suggest_key(key: str, schema: dict[str, Any]) -> str | None:
-    """The key that `key` is a misspelling of, or else the path to a key of that name further down."""
+    """Return the key that `key` is a misspelling of, or else the path to a nested key with that name."""
     return closest_match(key, schema["properties"]) or _find_nested_key(key, schema)
 
 
@@ -237,5 +237,5 @@ _PATTERN_DESCRIPTIONS: Final[dict[str, str]] = {
 
 
 def describe_pattern(pattern: str) -> str:
-    """What a text that matches `pattern` looks like; the pattern itself where no words are known."""
+    """Describe the strings that match `pattern`. If there is no description, quote the pattern itself."""
     return _PATTERN_DESCRIPTIONS.get(pattern, f"text that matches {pattern}")

@@ -1,4 +1,4 @@
-"""Rules over the merged settings of one region that neither types nor patterns can state."""
+"""Validation rules for the merged settings of one region that types and patterns cannot express."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from _typeshed import DataclassInstance
 
 MIN_BYTE_QUANTITY = "1Mi"
-"""Less is a mistake: the unit is missing, or it is `m`, which means thousandths, and not `M`."""
+"""A smaller amount of bytes is a mistake: the unit is missing, or it is `m` (thousandths) instead of `M`."""
 
 _MIN_NANO = parse(MIN_BYTE_QUANTITY).nano
 _MAX_PORT = 65535
@@ -39,25 +39,29 @@ _LABEL_KEY = re.compile(
 )
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _WORKLOADS_WITHOUT_POD_VARIABLES = (("agent",), ("store",))
-"""Workloads whose processes need not know their pod's name and namespace."""
+"""The workloads that NovaCron does not give the variables with their pod's name and namespace."""
 _TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
-"""Of taints. The API server refuses others, and the schema of pods doesn't name them."""
+"""The valid taint effects. The API server rejects any other, but the pod schema does not list them."""
 _BYTE_QUANTITY_KEYS = ("memory", "size", "nodeDisk")
-"""Settings whose quantity is an amount of bytes."""
+"""The keys of the settings whose quantity is an amount of bytes."""
 
 
 class Finding(NamedTuple):
+    """A violated rule, before its position in the file is known."""
+
     path: KeyPath
-    """Where, below the object that was checked."""
+    """The path of the offending value, relative to the object that was checked."""
     message: str
     nearest: str | None = None
-    """The value that was probably meant."""
+    """The value that the user probably meant."""
     scope: KeyPath | None = None
-    """The mapping whose other values the rule looks at, too; None if it looks at one value only."""
+    """The path of the mapping whose other values the rule also inspects. None if it inspects only one
+    value.
+    """
 
 
 def settings_findings(settings: Any) -> Iterator[Finding]:
-    """Every rule that does not hold in a settings object and those below it."""
+    """Yield a finding for every rule that `settings` or its nested settings violate."""
     for violation in rule_violations(settings):
         yield Finding(violation.path, violation.message, scope=violation.path[:-1])
     values = tuple(_walk_values(settings, ()))
@@ -137,7 +141,11 @@ def _check_database_parameters(settings: FleetSettings) -> Iterator[Finding]:
 
 
 def _check_sign_on_groups(settings: FleetSettings) -> Iterator[Finding]:
-    """Not a pattern of the setting: an API pod that already has such a group must still start."""
+    """Check the SSO group names.
+
+    This is not a pattern on the setting, because an API pod that is already configured with such a group must
+    still start.
+    """
     sign_on = settings.api.sign_on
     for key, groups in (("readers", sign_on.readers), ("admins", sign_on.admins)) if sign_on else ():
         for position, group in enumerate(groups):
@@ -164,7 +172,9 @@ def _host_names(settings: FleetSettings) -> Iterator[Finding]:
 
 
 def _check_keys(path: KeyPath, additions: Additions | PodAdditions) -> Iterator[Finding]:
-    """Labels by which NovaCron finds its own objects, and variables that it sets, are not the fleet's."""
+    """Reject invalid keys, the labels that NovaCron selects its objects by, and the variables that it
+    sets.
+    """
     for field in ("labels", "annotations"):
         for key in getattr(additions, field):
             if not _LABEL_KEY.fullmatch(key):
@@ -190,7 +200,8 @@ def _check_keys(path: KeyPath, additions: Additions | PodAdditions) -> Iterator[
 
 def _check_tolerations(path: KeyPath, additions: PodAdditions) -> Iterator[Finding]:
     for position, toleration in enumerate(additions.tolerations):
-        effect = toleration.get("effect") or _TAINT_EFFECTS[0]  # without one, all are tolerated
+        # Without an effect, the toleration matches all effects.
+        effect = toleration.get("effect") or _TAINT_EFFECTS[0]
         if effect not in _TAINT_EFFECTS:
             message = "unknown taint effect; use NoSchedule, PreferNoSchedule or NoExecute"
             effect_path = (*path, "tolerations", position, "effect")
@@ -201,7 +212,9 @@ def _check_tolerations(path: KeyPath, additions: PodAdditions) -> Iterator[Findi
 
 
 def _check_patches(additions: Additions) -> Iterator[Finding]:
-    """In a patch, null removes a field."""
+    """Reject patches that delete a managed namespace, set a required field to null, or use invalid
+    directives.
+    """
     for key, patch in additions.patches.items():
         if patch.get("$patch") == "delete" and key in (f"Namespace/{name}" for name in _MANAGED_NAMESPACES):
             yield Finding((PATCHES, key), _MANAGED_NAMESPACE_MESSAGE)
@@ -219,7 +232,7 @@ def _check_patches(additions: Additions) -> Iterator[Finding]:
 
 
 _DIRECTIVES = {"$patch": ("delete", "merge", "replace"), "$retainKeys": None}
-"""How a patch says what to do with a value, and the words for it; None for a list of keys."""
+"""The supported patch directives and their allowed values. None means that the value is a list of keys."""
 
 
 def _check_directives(path: KeyPath, patch: Any) -> Iterator[Finding]:
@@ -324,9 +337,11 @@ def _check_nodes(settings: FleetSettings, nodes: Nodes) -> Iterator[Finding]:
 def _check_agent_memory(
     settings: RegionSettings, key: str, resources: Resources, volume: str
 ) -> Iterator[Finding]:
-    """Whether an agent may need more memory than its limit: it would be killed again and again.
+    """Report an agent that can need more memory than its limit, because it would be OOM-killed repeatedly.
 
-    key: where the settings of its pod are. volume: how much data it may have.
+    Args:
+        key: The key of the workload's settings, `agent` or `store`.
+        volume: The size of the workload's data volume.
     """
     streams = settings.dwcp.amst.max_streams
     required = required_memory(max_streams=streams, volume=volume)
@@ -352,7 +367,7 @@ def _check_limits(path: KeyPath, resources: Resources) -> Iterator[Finding]:
 def _check_cidr(path: KeyPath, value: str) -> Iterator[Finding]:
     if value == "0.0.0.0/0":
         return
-    import ipaddress  # here, because few fleets name networks
+    import ipaddress  # Imported here, because few fleets specify networks.
 
     try:
         network = ipaddress.ip_network(value, strict=False)
@@ -372,7 +387,7 @@ def _check_endpoint(path: KeyPath, value: str) -> Iterator[Finding]:
 
 
 def _walk_values(settings: DataclassInstance, path: KeyPath) -> Iterator[tuple[KeyPath, SettingInfo, Any]]:
-    """Every value of the settings and of those below them; the entries of a list one by one."""
+    """Yield every value of `settings` and of its nested settings. List items are yielded individually."""
     for name, key, info in _declared_fields(type(settings)):
         value, child_path = getattr(settings, name), (*path, key)
         if isinstance(value, tuple):
@@ -385,5 +400,5 @@ def _walk_values(settings: DataclassInstance, path: KeyPath) -> Iterator[tuple[K
 
 @cache
 def _declared_fields(cls: type[DataclassInstance]) -> tuple[tuple[str, str, SettingInfo], ...]:
-    """Name, outside spelling and declaration of each field."""
+    """Return the name, key and `SettingInfo` of each field."""
     return tuple((field.name, setting_key(field), setting_info(field)) for field in dataclasses.fields(cls))

@@ -1,17 +1,17 @@
-"""Which of the allowed words somebody probably meant."""
+"""Find the closest match to a misspelled word, for "did you mean" suggestions."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
 _MAX_WORD_LENGTH = 64
-"""Longer words are not compared: the time for it grows with the square of their length."""
+"""Longer words are not compared, because the time grows with the square of their length."""
 
 
 def closest_match(word: str, candidates: Iterable[str]) -> str | None:
-    """The candidate with the fewest edits from `word`, None if more than a third must change.
+    """Return the candidate with the fewest edits from `word`, or None if more than a third of it must change.
 
-    An edit is a letter added, left out, replaced or swapped with its neighbour; case counts for nothing.
+    An edit inserts, deletes or replaces a character, or swaps two adjacent ones. Case is ignored.
     """
     if not 0 < len(word) <= _MAX_WORD_LENGTH:
         return None
@@ -27,7 +27,7 @@ def closest_match(word: str, candidates: Iterable[str]) -> str | None:
 
 
 def _edit_distance(left: str, right: str) -> int:
-    """Optimal string alignment distance."""
+    """Return the optimal string alignment distance between two strings."""
     second_last_row: list[int] = []
     last_row = list(range(len(right) + 1))
     for i, a in enumerate(left, start=1):

@@ -1,5 +1,8 @@
-"""What is told of a fleet file though nothing in it is wrong: versions that are pinned to no
-build, members too small for the largest values, and agents that can't trust each other."""
+"""Warnings about fleet files that are valid but risky.
+
+They cover versions that are not pinned to a build, etcd members that are too small for the largest values,
+and agents that cannot authenticate each other.
+"""
 
 from __future__ import annotations
 
@@ -17,16 +20,16 @@ from charts_py.fleet.problem import Problem
 
 
 def small_member_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
-    """One for each place that gives members less than the largest values ask for.
+    """Yield one warning for each setting that gives etcd members too few resources for the largest values.
 
-    No mistake, because a group that keeps small values works with less.
+    This is not an error, because a cluster that stores only small values works with less.
     """
     for file in sources:
         reported = set()
         for region in file.environment.regions:
             for setting, message in _too_small(region):
                 path, mark = locate_setting(file.root, region.position, ("consensus", *setting))
-                if mark not in reported:  # which regions can share, by `defaults` or an anchor
+                if mark not in reported:  # Regions can share a setting through `defaults` or an anchor.
                     reported.add(mark)
                     yield file.source.problem(mark, path, message)
 
@@ -58,7 +61,9 @@ def _format_bytes(count: int) -> str:
 
 
 def unpinned_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
-    """One for each version that does without the digests of its file, since they are of another one."""
+    """Yield one warning for each version that runs by tag because the file's digests belong to another
+    version.
+    """
     for file in sources:
         data = file.root.value
         pinned, pins = pinned_version(data), {key for key, pin in (data.get("images") or {}).items() if pin}
@@ -85,9 +90,9 @@ _CERTIFICATES: Final = ("security", "certificates")
 
 
 def trust_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
-    """At most one for each file: where regions that exchange data have an authority each.
+    """Yield one warning for each file in which regions exchange data but have separate self-signed CAs.
 
-    No mistake, because everything else in these regions works.
+    This is not an error, because everything else in those regions works.
     """
     for file in sources:
         regions = file.environment.regions

@@ -1,7 +1,8 @@
-"""YAML text into plain data with the place of every key and value.
+"""Parse YAML into plain data, and record the position of every key and value.
 
-Only what a fleet file needs: one document of mappings, lists and scalars, plain anchors and merge keys. What
-is left out is refused by name, and every size is bounded, so that no input can hang or exhaust the process.
+The reader supports only what a fleet file needs: one document of mappings, lists and scalars, with anchors
+and merge keys. Any other YAML feature is rejected with a message that names it. All sizes are limited, so
+that no input can hang the process or exhaust its memory.
 """
 
 from __future__ import annotations
@@ -18,24 +19,27 @@ from charts_py.fleet.positions import Entry, KeyPath, Mark, Node
 from charts_py.fleet.problem import UNICODE_SPACES, Problem, SourceFile, quoted
 
 MAX_FILE_BYTES: Final = 1024 * 1024
-"""Largest file: some 700 regions of 30 lines."""
+"""Maximum file size. It fits about 700 regions of 30 lines each."""
 MAX_VALUES: Final = 50_000
-"""Most values in a file. Each use of an anchor counts as all the values below it, so that a short file can't
-stand for billions of values."""
+"""Maximum number of values in a file. Each alias counts as all the values that it expands to, so that a short
+file cannot expand to billions of values.
+"""
 MAX_DEPTH: Final = 32
-"""Most levels of nesting; the settings have 7."""
+"""Maximum nesting depth. The settings have 7 levels."""
 
 EXTENSION_PREFIX: Final = "x-"
-"""Keys at the top that begin so are left to users, for anchors that several places refer to."""
+"""Top-level keys with this prefix are ignored. Users can define shared anchors under them."""
 
 _MERGE_KEY: Final = "<<"
-"""The key whose mapping, or list of mappings, gives its mapping the keys that it lacks."""
+"""The YAML merge key. Its mapping, or list of mappings, supplies the keys that the enclosing mapping
+lacks.
+"""
 
 _FORBIDDEN_CHARACTER = re.compile(
     "[^\t\n\x20-\x7e\xa0-\u2027\u202a-\ud7ff\ue000-\ufefe\uff00-\ufffd\U00010000-\U0010ffff]"
 )
 _MISPLACED_UNICODE_SPACE = re.compile(rf"^\s*(- +)?[{UNICODE_SPACES}]|^[^#'\"]*[:-] *[{UNICODE_SPACES}]")
-"""Where only a plain space can stand."""
+"""Matches a Unicode space in the indentation or after `:` or `-`, where only an ASCII space is valid."""
 _NO_COLON = "could not find expected ':'"
 _HINTS = {
     # Newer versions of libyaml have their own limit, which the scanner can reach before it yields any event.
@@ -61,15 +65,19 @@ _CONFLICT = "unresolved merge conflict; resolve it and remove the conflict marke
 
 @dataclass(frozen=True, kw_only=True)
 class YamlDocument:
+    """The result of parsing one file."""
+
     source: SourceFile
     root: Node | None
-    """None where nothing could be read."""
+    """None if nothing could be parsed."""
     problems: tuple[Problem, ...]
-    """Mistakes in the YAML itself."""
+    """Errors in the YAML itself, as opposed to the settings."""
 
 
 def read_yaml(data: bytes, file: str) -> YamlDocument:
-    """Read the bytes of one file. Never raises for what they hold; `file` is its name in problems."""
+    """Parse the bytes of one file. Invalid content is reported in `problems`, under the name `file`, not
+    raised.
+    """
     source = SourceFile(file=file)
     if len(data) > MAX_FILE_BYTES:
         return _rejected_document(
@@ -89,13 +97,17 @@ def read_yaml(data: bytes, file: str) -> YamlDocument:
 
 
 def detect_encoding(data: bytes) -> str:
-    """The encoding that a file's byte-order mark names, which stays in the decoded text; else UTF-8."""
+    """Return the encoding that the byte-order mark indicates, or UTF-8. Decoding with it keeps the mark."""
     marks = {codecs.BOM_UTF16_LE: "UTF-16-LE", codecs.BOM_UTF16_BE: "UTF-16-BE"}
     return marks.get(data[:2], "UTF-8")
 
 
 def decode_text(data: bytes) -> str:
-    """The text of a file, with plain line ends. ValueError says what to do with another encoding."""
+    """Decode a file, and normalize its line endings to line feeds.
+
+    Raises:
+        ValueError: The bytes are not valid in the detected encoding. The message tells the user what to do.
+    """
     encoding = detect_encoding(data)
     try:
         text = data.decode(encoding).removeprefix("\ufeff")
@@ -113,33 +125,33 @@ def _rejected_document(source: SourceFile, message: str) -> YamlDocument:
 
 
 class _StopReading(Exception):  # noqa: N818 - not an error: reading ends here, with the problems found so far
-    """Nothing after this place can be read."""
+    """Raised when the rest of the file cannot be read."""
 
 
 @dataclass
 class _OpenCollection:
-    """A mapping or list whose end is not yet read."""
+    """A mapping or list whose end has not been read yet."""
 
     mark: Mark
     anchor: str | None
     first_value_number: int
-    """Its number among the values of the file."""
+    """The count of values in the file up to and including this collection."""
     entries: dict[str | int, Entry] = field(default_factory=dict)
     merged: dict[str | int, Entry] = field(default_factory=dict)
-    """What a merge key gives it."""
+    """The entries that a merge key supplies."""
     is_list: bool = False
     key: str | int | None = None
-    """The key or position of the next value; None where a key comes next."""
+    """The key or index of the next value, or None if a key comes next."""
     key_mark: Mark | None = None
     skip: bool = False
-    """Whether the next value is left out, because something is wrong with its key."""
+    """Whether to drop the next value because its key is invalid."""
     height: int = 0
-    """How many levels are below it."""
+    """The number of nesting levels below this collection."""
 
 
 @dataclass(kw_only=True)
 class _Reader:
-    """Builds nodes from the events of the parser, with a stack instead of recursion."""
+    """Builds nodes from parser events, using a stack instead of recursion."""
 
     source: SourceFile
     problems: list[Problem] = field(default_factory=list)
@@ -290,7 +302,9 @@ class _Reader:
             top.entries[key] = Entry(mark, node)
 
     def _merge(self, top: _OpenCollection, node: Node, height: int) -> None:
-        """Give the mapping `top` what it lacks; of two merged mappings the first counts."""
+        """Apply a merge key to the mapping `top`. If two merged mappings have the same key, the first one
+        wins.
+        """
         top.height = max(top.height, height)
         nodes = [entry.node for entry in node.entries.values()] if isinstance(node.value, list) else [node]
         for mapping in nodes:
@@ -329,12 +343,12 @@ class _Reader:
 
 
 def syntax_problem(source: SourceFile, error: yaml.MarkedYAMLError) -> Problem:
-    """What keeps the lines of `source` from being YAML, where it stands, and what to do."""
+    """Convert a PyYAML syntax error to a problem with the likely position and a remedy."""
     for number, line in enumerate(source.lines, 1):
         if line.startswith(("<<<<<<< ", ">>>>>>> ")):
             return source.problem(Mark(number, 1), (), _CONFLICT)
     error_mark = error.problem_mark or error.context_mark
-    # What lacks its colon is only noticed in the next line.
+    # The parser notices a missing colon only on the next line.
     detected_late = (
         error_mark is not None and error_mark.line >= len(source.lines)
     ) or error.problem == _NO_COLON
@@ -343,7 +357,8 @@ def syntax_problem(source: SourceFile, error: yaml.MarkedYAMLError) -> Problem:
     mark = Mark(error_mark.line + 1, error_mark.column + 1) if error_mark is not None else Mark(1, 1)
     parser_message = error.problem or "unreadable"
     message = _HINTS.get(parser_message)
-    # A line whose indentation or colon has an odd space is read as text, and a later one fails.
+    # A line with a Unicode space in its indentation or after its colon is read as text, so the parser fails
+    # on a later line.
     suspect_lines = [
         n for n, line in enumerate(source.lines[: mark.line], 1) if _MISPLACED_UNICODE_SPACE.search(line)
     ]
@@ -359,7 +374,7 @@ def syntax_problem(source: SourceFile, error: yaml.MarkedYAMLError) -> Problem:
 
 
 def _without_extension_keys(root: Node) -> Node:
-    """The top of a file without the keys that are left to users."""
+    """Return the root node without the `x-` extension keys."""
     entries = {key: entry for key, entry in root.entries.items() if not str(key).startswith(EXTENSION_PREFIX)}
     if len(entries) == len(root.entries):
         return root
@@ -367,7 +382,7 @@ def _without_extension_keys(root: Node) -> Node:
 
 
 def _is_empty(event: Any) -> bool:
-    """Whether a document holds nothing: what follows a `---` at the end of a file."""
+    """Return whether a document is empty, like the one that follows a `---` at the end of a file."""
     return event.__class__ is yaml.ScalarEvent and not event.value and event.style in (None, "")
 
 

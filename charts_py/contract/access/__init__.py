@@ -1,1 +1,6 @@
-"""Who reaches whom, at which port, and what is asked of them there."""
+"""The platform's access model: which client connects to which port, and how it authenticates.
+
+Start with `ports.py` (every port and its authentication) and `flows.py` (the allowed connections).
+`http_paths.py` lists the HTTP endpoints, `certificates.py` the TLS identities, and `clients.py` the
+permissions of each kind of client.
+"""

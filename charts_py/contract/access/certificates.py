@@ -1,7 +1,7 @@
-"""The certificates by which members and agents know each other: whose, for which names, in which Secret.
+"""The mutual TLS certificates of a region: their DNS names, lifetimes and Secrets.
 
-cert-manager's Certificates are made from this, and the operator issues from the same where cert-manager is
-not used.
+The generator turns these definitions into cert-manager Certificates. In a region without cert-manager, the
+operator issues the certificates from the same definitions.
 """
 
 from __future__ import annotations
@@ -19,36 +19,37 @@ from charts_py.contract.region import Region
 CLUSTER_DOMAIN: Final = "cluster.local"
 
 LIFETIME: Final = timedelta(days=90)
-"""Of each certificate, whoever signs it."""
+"""Lifetime of every certificate, whether cert-manager or the operator issues it."""
 
 RENEW_BEFORE: Final = timedelta(days=30)
-"""How long before its end a certificate is renewed."""
+"""How long before its expiry a certificate is renewed."""
 
 REDIS_SERVICES: Final = tuple(f"{names.REDIS}-{role}" for role in ("leader", "follower", "master"))
-"""Its certificate is for these, and no other is."""
+"""The Services that the Redis certificate covers. No other certificate covers them."""
 
 OPERATOR: Final = "operator"
-"""Owner of the Secrets that our own operator makes once it runs."""
+"""The `owner` of the Secrets that the NovaCron operator creates at run time."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class CertificateRequest:
-    """One certificate, for a workload that is both server and client.
+    """A certificate to issue for a workload, which uses it both as a server and as a client.
 
-    It has no common name: that may have 64 characters at most, and TLS ignores it where there are DNS names.
+    It has no common name, because a common name is limited to 64 characters and TLS ignores it when DNS names
+    are present.
     """
 
     app: str
     secret: str
     dns_names: tuple[str, ...]
     namespace: str = names.NAMESPACE
-    """Where the workload and the Secret are."""
+    """Namespace of the workload and of the Secret."""
     required: bool = True
-    """Whether pods wait for the Secret."""
+    """Whether the pods wait for the Secret before they start."""
 
 
 def service_dns_names(service: str, namespace: str) -> tuple[str, ...]:
-    """How pods of the cluster may spell a Service."""
+    """Return every DNS name by which pods in the cluster can address a Service."""
     return (
         service,
         f"{service}.{namespace}",
@@ -58,7 +59,7 @@ def service_dns_names(service: str, namespace: str) -> tuple[str, ...]:
 
 
 Role = Literal["api", "consensus", "dwcp", "host"]
-"""What a certificate of the platform is for. `host`: a host that brings copies of its machines."""
+"""The role that a platform certificate grants. `host` is a hypervisor host that replicates its VMs."""
 
 _ROLE_NAME: Final = re.compile(
     rf"([^.]+)\.([^.]+)\.({'|'.join(get_args(Role))})\.{re.escape(names.API_GROUP)}"
@@ -67,7 +68,7 @@ _ROLE_NAME: Final = re.compile(
 
 @dataclass(frozen=True)
 class Identity:
-    """Whose certificate it is, by one of the names in it."""
+    """The environment, region and role that a platform certificate states in one of its DNS names."""
 
     environment: str
     region: str
@@ -75,14 +76,20 @@ class Identity:
 
     @property
     def name(self) -> str:
-        """With the environment and the region in it, one authority may sign for all of them without mixing
-        them. Programs of users have no such name."""
+        """The DNS name that encodes this identity.
+
+        It includes the environment and the region, so one CA can sign for all regions without confusing them.
+        Certificates of user applications have no such name.
+        """
         return f"{self.region}.{self.environment}.{self.role}.{names.API_GROUP}"
 
 
 def parse_identities(dns_names: Iterable[str]) -> frozenset[Identity]:
-    """What of the platform has a certificate with these names. None for a program of users, for Redis, and
-    for what got its certificate before there were such names; agents always had theirs."""
+    """Return the platform identities among a certificate's DNS names.
+
+    The result is empty for user applications, for Redis, and for certificates that were issued before
+    identity names existed. Agent certificates have always had one.
+    """
     name_matches = filter(None, map(_ROLE_NAME.fullmatch, dns_names))
     return frozenset(Identity(match[2], match[1], cast(Role, match[3])) for match in name_matches)
 
@@ -101,18 +108,21 @@ def is_reserved(name: str) -> bool:
 
 
 def agent_name(environment: str, region: str) -> str:
-    """The name by which agents of other regions recognise a region's agents, whatever address they dial."""
+    """Return the DNS name that identifies a region's agents to other regions, whatever address they dial."""
     return Identity(environment, region, "dwcp").name
 
 
 def vm_host_name(environment: str, region: str, namespace: str) -> str:
-    """The name by which the copies of a namespace's machines come to another region."""
+    """Return the host name under which a namespace's KubeVirt VMs are replicated to another region."""
     return f"{namespace}.{Identity(environment, region, 'host').name}"
 
 
 def vm_sender_certificate(region: Region, namespace: str) -> CertificateRequest:
-    """That of the pods that send copies of a namespace's machines. It lies beside those, where others may
-    read it: so it is good for their copies, and nothing else."""
+    """Return the certificate of the pods that replicate a namespace's KubeVirt VMs.
+
+    Its Secret is in the namespace of the VMs, where others may be able to read it. The certificate is
+    therefore valid only for replicating those VMs.
+    """
     sender_name = vm_host_name(region.environment, region.name, namespace)
     role_name = Identity(region.environment, region.name, "host").name
     return CertificateRequest(
@@ -124,6 +134,7 @@ def vm_sender_certificate(region: Region, namespace: str) -> CertificateRequest:
 
 
 def region_certificates(region: Region) -> tuple[CertificateRequest, ...]:
+    """Return the certificates of the region's own workloads."""
     services = [names.CONSENSUS_CLIENT, names.CONSENSUS_HEADLESS]
     certificates = [
         _with_identity(
@@ -131,14 +142,15 @@ def region_certificates(region: Region) -> tuple[CertificateRequest, ...]:
         )
     ]
     if not region.service_mesh.enabled:
-        # Consensus knows it by these names. In a mesh the sidecars show theirs.
+        # The consensus members identify the API by these names. In a mesh, the sidecars present their own
+        # certificates.
         certificates.append(
             replace(
                 _with_identity(region, "api", _service_certificate(names.API, [names.API])), required=False
             )
         )
     if region.redis is not None:
-        # It tells its clients the names of its pods, and they go on there.
+        # Redis redirects clients to individual pods by name, so the certificate must cover the pod names.
         headless = [f"{service}-headless" for service in REDIS_SERVICES[:2]]
         certificates.append(_service_certificate(names.REDIS, REDIS_SERVICES, headless))
     if region.dwcp.enabled:
@@ -152,8 +164,10 @@ def region_certificates(region: Region) -> tuple[CertificateRequest, ...]:
 
 
 def host_certificates(region: Region) -> tuple[CertificateRequest, ...]:
-    """Those of the hosts that bring copies of their machines. People take the first one there, and the store
-    gives the host each further one."""
+    """Return the certificates of the hypervisor hosts that replicate VMs to the region.
+
+    An administrator installs a host's first certificate. The host gets its renewals from the replica store.
+    """
     role_name = Identity(region.environment, region.name, "host").name
     return tuple(
         CertificateRequest(
@@ -164,7 +178,7 @@ def host_certificates(region: Region) -> tuple[CertificateRequest, ...]:
 
 
 def _with_identity(region: Region, role: Role, request: CertificateRequest) -> CertificateRequest:
-    """The same for a certificate that says whose it is."""
+    """Return `request` with the identity name of `role` as its first DNS name."""
     identity_name = Identity(region.environment, region.name, role).name
     return replace(request, dns_names=(identity_name, *request.dns_names))
 
@@ -172,7 +186,7 @@ def _with_identity(region: Region, role: Role, request: CertificateRequest) -> C
 def _service_certificate(
     app: str, services: Sequence[str], headless: Sequence[str] = ()
 ) -> CertificateRequest:
-    """headless: Services whose pods are called by their own names."""
+    """Return a certificate for `services`, and for the individual pods of the `headless` Services."""
     pod_names = [f"*.{name}" for service in headless for name in service_dns_names(service, names.NAMESPACE)]
     service_names = [name for service in services for name in service_dns_names(service, names.NAMESPACE)]
     dns_names = (*service_names, *pod_names, *(["localhost"] if headless else []))
@@ -180,12 +194,19 @@ def _service_certificate(
 
 
 def workload_certificate(region: Region, app: str) -> CertificateRequest:
-    """The request of one workload; StopIteration for a workload without a certificate."""
+    """Return the certificate of one workload.
+
+    Raises:
+        StopIteration: The workload has no certificate.
+    """
     return next(request for request in region_certificates(region) if request.app == app)
 
 
 def operator_issued_secrets(region: Region) -> tuple[ExternalObject, ...]:
-    """The Secrets that the tree refers to and that the operator makes: none with cert-manager."""
+    """Return the Secrets that the generated manifests refer to and that the operator creates.
+
+    There are none in a region that uses cert-manager.
+    """
     if region.security.certificates == "cert-manager":
         return ()
     secrets = {

@@ -1,6 +1,7 @@
-"""What each kind of client may do at most, whatever network lets it through. Each port asks for that itself.
+"""The maximum permissions of each kind of client, regardless of what the network allows.
 
-Ports that ask for nothing, see `ports.PORT_GUARDS`, answer everybody who reaches them.
+Each port enforces these permissions itself. Ports without authentication (see `ports.PORT_GUARDS`) respond to
+any client that can reach them.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from charts_py.contract.access.certificates import Role
 from charts_py.contract.access.ports import Port
 
 Endpoint = tuple[str, Port]
-"""The `app` label of pods, and their port."""
+"""The `app` label of a workload's pods, and one of their ports."""
 
 API: Final = (names.API, ports.API_HTTP)
 KEYS: Final = (names.CONSENSUS, ports.CONSENSUS_HTTP)
@@ -29,25 +30,27 @@ POOLER: Final = (names.POSTGRESQL_POOLER, ports.POSTGRESQL)
 CACHE: Final = (names.REDIS, ports.REDIS)
 
 AUTHENTICATED_ENDPOINTS: Final = (API, KEYS, ETCD, RAFT, AGENT, STORE, STORE_ADMIN, DATABASE, POOLER, CACHE)
-"""Where who comes without anything gets nothing but how things are."""
+"""The endpoints at which a client without credentials can read nothing except status information."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Client:
+    """A kind of client, as the security documentation describes it."""
+
     description: str
     credential: str
-    """By what it is known."""
+    """How the client authenticates."""
     permissions: Mapping[Endpoint, str]
-    """At most, by where it may. It gets nothing of all other `AUTHENTICATED_ENDPOINTS` places."""
+    """What the client may do at each endpoint. It has no access to the other `AUTHENTICATED_ENDPOINTS`."""
     role: Role | None = None
-    """In its certificate, if that says one."""
+    """The role in the client's certificate, if the certificate states one."""
 
 
 _FULL_ACCESS: Final = "full read and write access"
 
 
 def _member_client(description: str) -> Client:
-    """Whoever shows the certificate of the group's members."""
+    """Return a client that authenticates with the certificate of the etcd members."""
     permissions = {KEYS: _FULL_ACCESS, ETCD: _FULL_ACCESS, RAFT: "vote and replicate the Raft log"}
     return Client(
         description=description,

@@ -1,4 +1,7 @@
-"""Who talks to whom, once. NetworkPolicies and mesh AuthorizationPolicies are both derived from this."""
+"""The allowed network connections of a region.
+
+NetworkPolicies and the service mesh's AuthorizationPolicies are both generated from `FLOWS`.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,9 @@ ExternalPeer = Literal[
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class Workload:
-    """Pods of ours, found by namespace and `app` label. They run as the ServiceAccount of the same name."""
+    """NovaCron pods, selected by namespace and `app` label. Their ServiceAccount has the same name as the
+    app.
+    """
 
     namespace: str
     app: str
@@ -45,24 +50,26 @@ REDIS: Final = Workload(namespace=names.NAMESPACE, app=names.REDIS)
 DRILL: Final = Workload(namespace=names.DRILL_NAMESPACE, app=names.DRILL)
 
 AGENTS: Final = (DWCP, STORE)
-"""What a region without DWCP lacks."""
+"""The workloads that exist only in regions with DWCP enabled."""
 
 WORKLOADS: Final = (API, CONSENSUS, *AGENTS, OPERATOR)
-"""What serves somebody, and is watched and scraped for it. `CONSENSUS_BACKUP` only asks."""
+"""The workloads that serve requests, and are therefore monitored and scraped. `CONSENSUS_BACKUP` is only a
+client.
+"""
 
 TRACED: Final = (API, CONSENSUS, *AGENTS)
-"""What says how long each part of a request or a transfer took, where the fleet asks for traces."""
+"""The workloads that export spans for requests and transfers when tracing is enabled."""
 
 POSTGRESQL_WORKLOADS: Final = (POSTGRESQL, POSTGRESQL_POOLER)
-"""What CloudNativePG runs for us, where the fleet asks for a database."""
+"""The workloads that CloudNativePG runs when PostgreSQL is enabled."""
 
 
 OPTIONAL: Final = (CONSENSUS_BACKUP, *POSTGRESQL_WORKLOADS, REDIS, DRILL)
-"""What a region has beside `WORKLOADS` where the fleet asks for it."""
+"""The workloads that a region has in addition to `WORKLOADS` if its settings enable them."""
 
 
 def region_workloads(region: Region) -> list[Workload]:
-    """All that the region has."""
+    """Return the workloads that the region's settings enable."""
     absent: set[Workload] = set()
     for enabled, workloads in (
         (region.dwcp.enabled, AGENTS),
@@ -78,26 +85,29 @@ def region_workloads(region: Region) -> list[Workload]:
 
 @dataclass(frozen=True)
 class AllowedRequest:
-    """Requests that somebody sends to one of our HTTP ports."""
+    """A path and the methods that a client may use on one of NovaCron's HTTP ports."""
 
     path: str
-    """As Istio matches it: `/files/*` is what lies below `/files`."""
+    """In Istio's path syntax: `/files/*` matches everything below `/files`."""
     methods: tuple[str, ...] = ("GET",)
 
 
 @dataclass(frozen=True)
 class Flow:
+    """An allowed connection from a source to some ports of a target."""
+
     source: Workload | ExternalPeer
-    """Who opens the connections."""
+    """The side that opens the connection."""
     target: Workload | ExternalPeer
     ports: tuple[Port, ...]
-    """Of the target."""
+    """The ports of the target."""
     reason: str
     requests: tuple[AllowedRequest, ...] = ()
-    """All that is asked there, where it is HTTP between our own programs. A mesh refuses everything else; a
-    network policy knows no requests."""
+    """Every request that the source sends, for HTTP between NovaCron's own workloads. A service mesh rejects
+    all other requests. NetworkPolicies cannot filter by request.
+    """
     when: Literal["always", "mesh", "no-mesh"] = "always"
-    """Whether the flow depends on a service mesh in the region."""
+    """Whether the flow exists always, only with a service mesh, or only without one."""
 
 
 _KUBE_API: Final = (ports.KUBE_API_HTTPS, ports.KUBE_API_SECURE)
@@ -211,5 +221,6 @@ FLOWS: Final[tuple[Flow, ...]] = (
         for workload in (API, CONSENSUS, OPERATOR)
     ),
 )
-"""All traffic that is permitted in a region. Without a mesh every pod of the cluster may call the API,
-because any of them may be the ingress."""
+"""All traffic that is allowed in a region. Without a service mesh, every pod in the cluster may call the API,
+because any of them could be the ingress controller.
+"""

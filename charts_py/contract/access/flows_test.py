@@ -16,7 +16,7 @@ def test_every_metrics_port_is_reachable_by_prometheus():
 
 
 def test_http_flows_between_workloads_list_their_allowed_requests():
-    """A mesh refuses all else; without a word on it, it would let everything through."""
+    """The mesh rejects unlisted requests, but it allows every request if the list is empty."""
     for flow in flows.FLOWS:
         if isinstance(flow.source, Workload) and isinstance(flow.target, Workload):
             http_ports = {port for port in flow.ports if port.app_protocol == "http"}

@@ -1,4 +1,4 @@
-"""Every HTTP path that one of our processes asks of another. Probe paths are in `ports.HEALTH_PATHS`."""
+"""The HTTP paths that NovaCron's processes serve and request. Probe paths are in `ports.HEALTH_PATHS`."""
 
 from __future__ import annotations
 
@@ -7,101 +7,116 @@ from dataclasses import dataclass
 from typing import Final, Literal
 
 METRICS: Final = "/metrics"
-"""Prometheus text format, on the metrics port of every workload."""
+"""Metrics in the Prometheus text format, on the metrics port of every workload."""
 
 CONSENSUS_HEALTH: Final = "/health"
-"""For people and scripts: 200 and a JSON status while the member is part of a quorum, else 503."""
+"""Health check for users and scripts: 200 and a JSON status while the member is in a quorum, otherwise
+503.
+"""
 
 CONSENSUS_STATUS: Final = "/status"
-"""What a member knows of itself and of its group, as JSON."""
+"""A member's view of itself and of its etcd cluster, as JSON."""
 
 CONSENSUS_MEMBERS: Final = "/v1/members"
-"""GET lists voters and learners; the operator POSTs how many voters it wants: `{"voters": 5}`."""
+"""GET lists voters and learners. The operator POSTs the desired number of voters: `{"voters": 5}`."""
 
 CONSENSUS_SNAPSHOTS: Final = "/v1/snapshots"
-"""POST takes a verified snapshot; GET tells the last one."""
+"""POST takes a verified snapshot. GET describes the latest one."""
 
 CONSENSUS_WATCH: Final = "/v1/watch"
-"""GET follows changes of keys, one JSON a line."""
+"""GET streams key changes, one JSON object per line."""
 
 CONSENSUS_KEYS: Final = "/v1/keys"
-"""Linearizable reads and writes of the region's state, below this prefix."""
+"""Prefix for linearizable reads and writes of the region's keys."""
 
 CONSENSUS_TRANSACTIONS: Final = "/v1/transactions"
-"""POST writes several keys at once if conditions hold: all or nothing."""
+"""POST writes several keys atomically if the given conditions are met."""
 
 CONSENSUS_LEASES: Final = "/v1/leases"
-"""POST gives a lease, with which keys end. Below it, by id: PUT keeps it, GET tells of it, DELETE ends it."""
+"""POST grants a lease, whose keys expire with it. On `/{id}`, PUT renews the lease, GET describes it and
+DELETE revokes it.
+"""
 
 DWCP_LINKS: Final = "/links"
-"""GET lists the links to peer regions: streams, round trip, loss, path MTU."""
+"""GET lists the links to peer regions with their streams, round-trip time, packet loss and path MTU."""
 
 DWCP_TRANSFERS: Final = "/transfers"
-"""GET lists an agent's transfers, POST starts one. Below it, by id: GET, DELETE cancels, GET `.../events`
-follows."""
+"""GET lists an agent's transfers, and POST starts one. On `/{id}`, GET describes the transfer and DELETE
+cancels it. GET on `/{id}/events` streams its events.
+"""
 
 DWCP_FILES: Final = "/files"
-"""GET lists the files that an agent has. Below it, by name: GET tells of one, DELETE removes
-it."""
+"""GET lists an agent's files. On `/{name}`, GET describes the file and DELETE removes it."""
 
 DWCP_RECOVERY_POINTS: Final = "/points"
-"""GET lists the machines that an agent has copies of. Below it, by name: GET tells of one, DELETE forgets it,
-POST and DELETE of `.../takeover` say whether somebody runs a copy. Below that, by instant: GET tells of one
-copy, and further below of its disks."""
+"""GET lists the VMs that an agent has recovery points of.
+
+On `/{name}`, GET describes the VM and DELETE removes it. POST and DELETE on `/{name}/takeover` set and clear
+its failover record. GET on `/{name}/{instant}` describes one recovery point, whose disks are below that path.
+"""
 
 DWCP_RECOVERY: Final = "/recovery"
-"""GET tells in which order an agent's copies of machines are started. POST of `.../drill` says how a drill of
-all of them ended."""
+"""GET returns the order in which an agent's VMs start in a failover. POST on `/drill` records the result of a
+test failover of all VMs.
+"""
 
 API_PREFIX: Final = "/v1"
-"""Everything that clients of the API server ask for lies below this prefix."""
+"""Prefix of all resources of the regional API."""
 
 API_REGION: Final = f"{API_PREFIX}/region"
-"""GET tells how the region is now: consensus, agents, links and transfers under way."""
+"""GET returns the region's current status: consensus, agents, links and active transfers."""
 
 API_IMAGES: Final = f"{API_PREFIX}/images"
-"""GET lists what the region's store has. Below it, by name: GET tells of one, DELETE removes it."""
+"""GET lists the disk images in the replica store. On `/{name}`, GET describes one and DELETE removes it."""
 
 API_REPLICATIONS: Final = f"{API_PREFIX}/replications"
-"""GET lists the copies between the store and other regions, POST starts one. Below it, by id: GET, DELETE
-cancels."""
+"""GET lists the replication jobs between the replica store and other regions, and POST starts one. On
+`/{id}`, GET describes the job and DELETE cancels it.
+"""
 
 API_SCHEDULES: Final = f"{API_PREFIX}/schedules"
-"""GET lists the images that are copied again and again, POST adds one. Below it, by id: GET,
-DELETE ends it."""
+"""GET lists the schedules that replicate disk images periodically, and POST adds one. On `/{id}`, GET
+describes the schedule and DELETE removes it.
+"""
 
 API_VMS: Final = f"{API_PREFIX}/vms"
-"""GET lists the machines that the region's store has copies of. Below it, by name: GET tells of one, DELETE
-forgets it."""
+"""GET lists the VMs that have recovery points in the replica store. On `/{name}`, GET describes the VM and
+DELETE removes it.
+"""
 
 API_RECOVERY: Final = f"{API_PREFIX}/recovery"
-"""GET tells in which order the machines are started that the region's store has copies of. POST of
-`.../drill` says how a drill of all of them ended."""
+"""GET returns the order in which the replicated VMs start in a failover. POST on `/drill` records the result
+of a test failover of all VMs.
+"""
 
 API_WEB_UI: Final = "/"
-"""For people with a browser. What it consists of lies below `/page`, and is no secret."""
+"""The web UI. Its static assets are below `/page` and contain nothing confidential."""
 
 API_WEB_UI_ASSETS: Final = "/page"
 
 API_SCHEMA: Final = "/openapi.json"
-"""The API server's own description, OpenAPI 3.1."""
+"""The OpenAPI 3.1 document of the regional API."""
 
 RequiredRole = Literal["nobody", "reader", "admin"]
-"""Whose token GET needs. Every other method changes something, and needs an admin's."""
+"""The token role that GET requires; `nobody` means that it needs no token. All other methods make changes and
+require the admin role.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ApiRoute:
-    """Paths of the API server. `{name}` stands for one part of a path, `{name:any}` for one or more."""
+    """A route of the regional API. In `path`, `{name}` matches one path segment and `{name:any}` one or
+    more.
+    """
 
     path: str
     role: RequiredRole = "reader"
     streaming_methods: tuple[str, ...] = ()
-    """Methods with a body that takes as long as it takes: the mesh sets them no limit."""
+    """The methods whose bodies can take arbitrarily long to transfer. The mesh sets no timeout for them."""
 
     @property
     def pattern(self) -> str:
-        """Matches whole paths, in the words that Python and Envoy share."""
+        """A regular expression for the whole path, in the syntax that Python and Envoy share."""
         return re.sub(r"\\{\w+(:any)?\\}", lambda part: ".+" if part[1] else "[^/]+", re.escape(self.path))
 
 
@@ -129,12 +144,17 @@ API_ROUTES: Final = (
     ApiRoute(path=API_SCHEDULES),
     ApiRoute(path=f"{API_SCHEDULES}/{{id}}"),
 )
-"""All of them. What has no row here is not served: the API's guard, the mesh and tests read this."""
+"""Every route of the regional API. A path that is not listed is not served. The API's authorization, the mesh
+configuration and the tests read this table.
+"""
 
 _PATTERNS: Final = tuple((re.compile(route.pattern, re.DOTALL), route.role) for route in API_ROUTES)
 
 
 def required_roles(path: str) -> frozenset[RequiredRole]:
-    """Those of all rows that a path fits; none: there is no such path. With several, the weakest lets in,
-    and the route asks for more: an image may be called `x/content`."""
+    """Return the required roles of all routes that match `path`, or an empty set for an unknown path.
+
+    Several routes can match, because a disk image may be named `x/content`. The weakest role then admits the
+    request, and the route itself checks for the stronger one.
+    """
     return frozenset(role for pattern, role in _PATTERNS if pattern.fullmatch(path))

@@ -1,7 +1,7 @@
-"""Every port of the platform, once: its number, what it asks of whoever reaches it, and what it shows then.
+"""Every port of the platform: its number, the authentication that it requires, and the data that it exposes.
 
-Services, probes, policies, monitors, the agents and `docs/concepts/security-model.md` read it here.
-Who reaches which port is in `flows`.
+Services, probes, policies, monitors, the agents and `docs/concepts/security-model.md` all use these
+definitions. `flows.py` defines who may connect to each port.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ Protocol = Literal["TCP", "UDP"]
 @dataclass(frozen=True, kw_only=True)
 class Port:
     name: str
-    """What Services and monitors refer to; at most 15 characters."""
+    """The name that Services and monitors refer to. It has at most 15 characters."""
     number: int
     protocol: Protocol = "TCP"
     app_protocol: str | None = None
@@ -43,7 +43,7 @@ OPERATOR_METRICS: Final = Port(name="metrics", number=8081, app_protocol="http")
 
 POSTGRESQL: Final = Port(name="postgresql", number=5432, app_protocol="tcp")
 POSTGRESQL_STATUS: Final = Port(name="status", number=8000)
-"""Where CloudNativePG and the other instances ask how an instance is."""
+"""Status port that CloudNativePG and the other PostgreSQL instances query."""
 POSTGRESQL_METRICS: Final = Port(name="metrics", number=9187)
 POOLER_METRICS: Final = Port(name="metrics", number=9127)
 REDIS: Final = Port(name="redis", number=6379, app_protocol="tcp")
@@ -63,19 +63,20 @@ SIDECAR_METRICS: Final = Port(name="sidecar-metrics", number=15020)
 
 
 def url_port(url: SplitResult) -> int:
+    """Return the URL's port, or the default port of its scheme."""
     return url.port or (443 if url.scheme == "https" else 80)
 
 
 @dataclass(frozen=True, kw_only=True)
 class PortGuard:
-    """One port, in words for people."""
+    """The security properties of a port, as text for the documentation."""
 
     authentication: str
-    """Of whoever wants in."""
+    """The credential that a client must present."""
     exposes: str
-    """And what may be changed there."""
+    """What a client can read and change through the port."""
     label: str | None = None
-    """Pods of users that bear it may come, too."""
+    """User pods with this label may also connect to the port."""
 
 
 _NO_AUTHENTICATION: Final = "none"
@@ -159,10 +160,12 @@ PORT_GUARDS: Final[Mapping[str, Mapping[Port, PortGuard]]] = {
         ),
     },
 }
-"""By the `app` label of the pods. A test holds each row to what the program really answers."""
+"""The ports of each workload, by `app` label. A test compares each entry with the behavior of the real
+program.
+"""
 
 CONTAINER_PORTS: Final = {app: tuple(guards) for app, guards in PORT_GUARDS.items() if app != names.TRACES}
-"""What the containers of our workloads listen on, by the same label."""
+"""The ports that the containers of each NovaCron workload listen on, by `app` label."""
 
 METRICS_PORTS: Final[dict[str, Port]] = {
     names.API: API_METRICS,
@@ -174,7 +177,7 @@ METRICS_PORTS: Final[dict[str, Port]] = {
     names.POSTGRESQL_POOLER: POOLER_METRICS,
     names.REDIS: REDIS_METRICS,
 }
-"""Where Prometheus scrapes `/metrics` of each workload."""
+"""The port on which Prometheus scrapes `/metrics`, for each workload."""
 
 HEALTH_PATHS: Final[dict[str, tuple[Port, str, str]]] = {
     names.API: (API_HTTP, "/healthz", "/ready"),
@@ -190,4 +193,4 @@ NATIVE_MTLS_PORTS: Final[dict[str, tuple[Port, ...]]] = {
     names.DWCP: (DWCP_TRANSPORT,),
     names.DWCP_STORE: (DWCP_TRANSPORT,),
 }
-"""Ports that bring their own mutual TLS: a mesh must leave them alone."""
+"""Ports that implement mutual TLS themselves. A service mesh must not intercept them."""

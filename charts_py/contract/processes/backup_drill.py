@@ -1,4 +1,4 @@
-"""Recovery drills: when they run, and what one tells of itself."""
+"""The schedule of the monthly restore test (backup drill), and the format of its result."""
 
 from __future__ import annotations
 
@@ -23,21 +23,25 @@ UNFINISHED_MESSAGE: Final = "the restore test is still running, or was stopped b
 
 @dataclass(frozen=True, kw_only=True)
 class BackupDrillResult:
-    """How a drill went, as the ConfigMap `names.DRILL` keeps it until the next one."""
+    """The result of a restore test. The ConfigMap `names.DRILL` stores it until the next test."""
 
     started_at: float
-    """In seconds since 1970."""
+    """Start time of the test, in seconds since the Unix epoch."""
     passed: bool = False
     message: str = UNFINISHED_MESSAGE
     backup: str = ""
-    """The name of the backup; empty if there was none."""
+    """Name of the restored backup. Empty if there was no backup."""
     recovery_seconds: float | None = None
-    """From the order to restore until the restored state was read: the RTO, once there is a cluster."""
+    """Time from requesting the restore to reading the restored state. This is the RTO if a cluster is
+    available.
+    """
     loss_seconds: float | None = None
-    """The backup's age when the drill began: what a loss of the region would have cost then, the RPO."""
+    """Age of the backup when the test started. This is the RPO: the data that losing the region would have
+    cost.
+    """
 
     def to_config_map_data(self) -> dict[str, str]:
-        """The ConfigMap's `data`. What isn't known is left out."""
+        """Return the `data` of the result's ConfigMap. Unknown values are omitted."""
         fields = {
             "begun": f"{self.started_at:.0f}",
             "passed": str(self.passed).lower(),
@@ -50,7 +54,7 @@ class BackupDrillResult:
 
 
 def parse_drill_result(data: Mapping[str, str]) -> BackupDrillResult | None:
-    """The result in a ConfigMap's `data`; None for anything else."""
+    """Parse the result in a ConfigMap's `data`. Return None if it does not hold a valid result."""
     try:
         return BackupDrillResult(
             started_at=float(data["begun"]),

@@ -1,4 +1,4 @@
-"""How the images' processes are started."""
+"""The commands, mount paths and environment variables with which NovaCron's containers are started."""
 
 from __future__ import annotations
 
@@ -12,36 +12,38 @@ TLS_MOUNT: Final = "/etc/novacron-tls"
 DATA_MOUNT: Final = "/var/lib/novacron"
 TOKENS_MOUNT: Final = "/etc/novacron-tokens"
 AGENT_TOKEN_MOUNT: Final = "/etc/novacron-dwcp-token"
-"""Where the store and the API find the Secret `names.DWCP_TOKEN`, a file for each of its keys."""
+"""Where the replica store and the API mount the Secret `names.DWCP_TOKEN`, with one file per key."""
 HOSTS_MOUNT: Final = "/etc/novacron-hosts"
-"""Where the store finds the certificates of hosts, each file called by `names.host_file`."""
+"""Where the replica store mounts the host certificates. `names.host_file` gives the file names."""
 HEALTH_SCRIPT: Final = "/health-check.sh"
 HEALTH_VARIABLE: Final = "NOVACRON_HEALTH_URL"
-"""What `HEALTH_SCRIPT` asks."""
+"""The URL that `HEALTH_SCRIPT` requests."""
 
 SAVE_COMMAND: Final = (RUNTIME, "consensus", "save")
-"""Saves one verified snapshot of the group in `DATA_MOUNT`; backups run it before they copy that folder."""
+"""Saves a verified etcd snapshot in `DATA_MOUNT`. Velero runs it before it backs up that directory."""
 
 REHEARSE_COMMAND: Final = (RUNTIME, "consensus", "rehearse")
-"""Makes a group of the snapshot in `DATA_MOUNT`, reads it and ends it; drills run it after a restore."""
+"""Starts an etcd cluster from the snapshot in `DATA_MOUNT`, reads it and stops it. Restore tests run it after
+the restore.
+"""
 
 BACKUP_CONTAINER_ARGUMENTS: Final = ("consensus", "save", "--stay")
-"""Of the container in which backups run `SAVE_COMMAND`."""
+"""Arguments of the idle container in which Velero runs `SAVE_COMMAND`."""
 
 DRILL_ARGUMENTS: Final = ("operator", "drill")
-"""Of the container that runs a recovery drill."""
+"""Arguments of the container that runs a restore test."""
 
 SEND_VM_ARGUMENTS: Final = ("operator", "send-vm")
-"""Of the container that sends a copy of one of KubeVirt's machines."""
+"""Arguments of the container that sends a recovery point of a KubeVirt VM."""
 
 VM_COPY_VARIABLE: Final = "NOVACRON_VM_COPY"
-"""Tells it which disks it has, and of what they are."""
+"""Tells that container which disks to send and which VM they belong to."""
 
 DRILL_VARIABLE: Final = "NOVACRON_DRILL"
-"""Tells the operator that its region has drills, so that it tells how the last one went."""
+"""Tells the operator that its region has restore tests, so that it reports the latest result."""
 
 USER_ID: Final = 65532
-"""User and group that every image of ours runs as; volumes are made readable for it."""
+"""The UID and GID that all NovaCron images run as. Volumes are made readable for it."""
 
 CONFIG_VARIABLE: Final = "NOVACRON_CONFIG"
 """Path of the configuration file, for roles that have one."""
@@ -52,44 +54,54 @@ POD_NAME_VARIABLE: Final = "POD_NAME"
 POD_NAMESPACE_VARIABLE: Final = "POD_NAMESPACE"
 
 CORES_VARIABLE: Final = "NOVACRON_CORES"
-"""How many cores the container asks for, rounded up."""
+"""The container's CPU request in cores, rounded up."""
 
 PLAIN_HOST_VARIABLE: Final = "NOVACRON_PLAIN_HOST"
-"""On which address ports without certificates listen where no option names one. The images say `ANY_HOST`: a
-container has a network of its own, and a pod's policies guard it. Elsewhere they stay on loopback."""
+"""The listen address of ports without TLS, unless an option sets one.
+
+The container images set it to `ANY_HOST`, because a container has its own network and NetworkPolicies protect
+the pod. Outside a container, these ports listen on loopback.
+"""
 
 ANY_HOST: Final = "*"
 
 STORE_VARIABLE: Final = "NOVACRON_STORE"
-"""Tells an agent the `host:port` of the region's store. No key of the configuration: agents of older versions
-read the same one, and refuse what they don't know."""
+"""The `host:port` of the region's replica store, for an agent. It is not a configuration key, because older
+agents read the same configuration and reject unknown keys.
+"""
 
 HOSTS_VARIABLE: Final = "NOVACRON_HOSTS"
-"""Tells the store where `HOSTS_MOUNT` is. Older versions would refuse an option."""
+"""The path of `HOSTS_MOUNT`, for the replica store. It is not an option, because older versions would reject
+it.
+"""
 
 PLAIN_KEYS_VARIABLE: Final = "NOVACRON_PLAIN_KEYS"
-"""`true` does what the option `--plain-keys` of a consensus member does. Older versions would refuse the
-option."""
+"""The value `true` is equivalent to a consensus member's `--plain-keys` option, which older versions would
+reject.
+"""
 
 KEY_PERMISSIONS_VARIABLE: Final = "NOVACRON_KEY_RIGHTS"
-"""What the options `--right` of a consensus member say, with a space between each two. Empty: no certificate
-but a member's may do anything. Not set: each may everything."""
+"""The values of a consensus member's `--right` options, separated by spaces. If it is empty, only member
+certificates have access. If it is unset, every certificate has full access.
+"""
 
 KEY_STORE_VARIABLE: Final = "NOVACRON_KEY_STORE"
-"""What the option `--store-limit` of a consensus member says. Not set: `KEY_STORE_LIMIT`."""
+"""The value of a consensus member's `--store-limit` option. The default is `KEY_STORE_LIMIT`."""
 
 KEY_STORE_LIMIT: Final = "2Gi"
-"""etcd's own default."""
+"""etcd's default database quota."""
 
 AGENTS_VARIABLE: Final = "NOVACRON_AGENTS"
-"""`NO_AGENTS` tells the API that its region has none; elsewhere it isn't set."""
+"""Set to `NO_AGENTS` for the API of a region without DWCP agents. Unset otherwise."""
 
 NO_AGENTS: Final = "none"
 
 SIGN_ON_VARIABLE: Final = "NOVACRON_SIGN_ON"
-"""`api.signOn` of the fleet file as JSON, for the API. Not set: tokens alone let in."""
+"""The fleet file's `api.signOn` as JSON, for the API. If it is unset, clients authenticate with tokens
+only.
+"""
 
 
 def role_arguments(role: Role) -> list[str]:
-    """The container arguments of a role; the image's entry point is `RUNTIME`."""
+    """Return the container arguments of a role. The image's entry point is `RUNTIME`."""
     return [role]

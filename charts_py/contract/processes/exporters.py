@@ -1,4 +1,4 @@
-"""Metrics of others that alerts and dashboards read, by who tells them."""
+"""The third-party metrics that NovaCron's alerts and dashboards query, grouped by exporter."""
 
 from __future__ import annotations
 

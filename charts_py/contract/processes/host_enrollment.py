@@ -1,4 +1,7 @@
-"""What `novacron host` writes and `dwcp join` reads: all that a host needs to bring copies to a region."""
+"""The enrollment bundle that `novacron host` prints and `dwcp join` reads.
+
+It contains everything that a hypervisor host needs to replicate its VMs to a region.
+"""
 
 from __future__ import annotations
 
@@ -15,21 +18,27 @@ _KEYS: Final = ("host", "receiver", "region", *names.TLS_FILES)
 
 @dataclass(frozen=True, kw_only=True)
 class EnrollmentBundle:
+    """A host's name and TLS files, and the address of the region that it replicates to."""
+
     host: str
     receiver: str
-    """`host:port`"""
+    """The region's DWCP endpoint, as `host:port`."""
     region: str
-    """The name of the region's agents, which the receiver's certificate has."""
+    """The DNS name of the region's agents, which the receiver's certificate must contain."""
     files: Mapping[str, str]
-    """By `names.TLS_FILES`, in PEM."""
+    """The PEM content of each of `names.TLS_FILES`."""
 
     def serialize(self) -> str:
-        """A secret: it holds a key."""
+        """Return the bundle as JSON. The text is secret, because it contains a private key."""
         return json.dumps({"host": self.host, "receiver": self.receiver, "region": self.region, **self.files})
 
 
 def parse_bundle(text: str) -> EnrollmentBundle:
-    """Raises UserError."""
+    """Parse the output of `novacron host`.
+
+    Raises:
+        UserError: The text is empty, invalid or incomplete.
+    """
     if not text.strip():
         raise UserError(
             "the enrollment bundle is empty; pass the output of `novacron host`, and check whether that "

@@ -1,4 +1,7 @@
-"""Every metric that the runtime emits and an alert, dashboard, autoscaler or person reads, by name, once."""
+"""Every Prometheus metric that the runtime exports.
+
+The exporting code, alerts, dashboards, autoscalers and `docs/reference/metrics.md` all use these definitions.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +17,9 @@ Kind = Literal["counter", "gauge", "histogram"]
 @dataclass(frozen=True, kw_only=True)
 class Metric:
     app: str
-    """`app` label of the workload that has it."""
+    """The `app` label of the workload that exports the metric."""
     name: str
-    """Ends with its unit, which is a base unit: seconds, bytes."""
+    """The metric name. It ends with a base unit, such as seconds or bytes."""
     kind: Kind
     help: str
     labels: tuple[str, ...] = ()
@@ -31,12 +34,12 @@ class Metric:
 
     @property
     def series(self) -> tuple[str, ...]:
-        """Names of the series that it has in Prometheus."""
+        """The names of the metric's time series in Prometheus."""
         return (self.buckets, self.count, f"{self.name}_sum") if self.kind == "histogram" else (self.name,)
 
     @property
     def count(self) -> str:
-        """The series that tells how many values a histogram has."""
+        """The name of the series that counts a histogram's observations."""
         if self.kind != "histogram":
             raise ValueError(f"{self.name} is a {self.kind}, not a histogram, so it has no _count series")
         return f"{self.name}_count"
@@ -51,7 +54,7 @@ _APP_BY_PREFIX: Final = {
     "novacron_region": names.OPERATOR,
     "novacron_drill": names.OPERATOR,
 }
-"""Who has a metric, by how its name begins."""
+"""The workload that exports a metric, by the prefix of the metric's name."""
 
 
 def _metric(kind: Kind, name: str, help: str, *labels: str, more: str = "") -> Metric:
@@ -360,16 +363,16 @@ DRILL_LOSS: Final = _gauge(
     "backup.",
 )
 METRICS: Final = tuple(value for value in globals().copy().values() if isinstance(value, Metric))
-"""All of them."""
+"""Every metric that is defined above."""
 
 DEGRADED: Final = "degraded"
-"""Value of the label `state` of `CONNECTIONS`, for a connection that loses data or can't be made."""
+"""The `state` label of `CONNECTIONS` for a connection that loses packets or cannot be established."""
 
 HEALTHY: Final = "healthy"
-"""Value of the label `state` of `CONNECTIONS`, for all other connections."""
+"""The `state` label of `CONNECTIONS` for all other connections."""
 
 TOKEN_WARNING_DAYS: Final = 14
-"""How long before a token's end (`TOKEN_EXPIRY`) the log and an alert tell of it."""
+"""How many days before a token expires (`TOKEN_EXPIRY`) the log and an alert warn about it."""
 
 DEGRADED_LOSS_RATIO: Final = 0.02
-"""Share of lost packets (`PACKET_LOSS`) above which a connection counts as degraded, and alerts fire."""
+"""The packet loss ratio (`PACKET_LOSS`) above which a connection counts as degraded and alerts fire."""

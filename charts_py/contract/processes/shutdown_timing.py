@@ -1,7 +1,7 @@
-"""How long an agent or an API server may take to end.
+"""The graceful shutdown timing of the DWCP agents, the replica store and the API server.
 
-Kubernetes first runs the preStop sleep, then sends SIGTERM, and kills what still runs at the end of the grace
-period. The agent drains in between: it lets its transfers run on for a while.
+Kubernetes first runs the preStop sleep, then sends SIGTERM, and kills whatever is still running at the end of
+the grace period. After SIGTERM, an agent drains: it lets its transfers continue for a limited time.
 """
 
 from __future__ import annotations
@@ -11,38 +11,49 @@ from typing import Final
 from charts_py.contract.clouds import Cloud
 
 AGENT_DRAIN_SECONDS: Final = 80
-"""How long transfers may run on after SIGTERM: enough to hand them over to another agent. A transfer that is
-cut short goes on where it stopped, with the next agent."""
+"""How long an agent's transfers may continue after SIGTERM. This is enough to hand them over to another
+agent, where an interrupted transfer resumes.
+"""
 
 STORE_DRAIN_SECONDS: Final = 20
-"""How long transfers may run on in the store after SIGTERM. Shorter than an agent's: new ones wait for the
-next pod, and those that are cut go on there where they stopped."""
+"""How long the replica store's transfers may continue after SIGTERM. It is shorter than an agent's drain,
+because new transfers have to wait for the next pod. Interrupted transfers resume there.
+"""
 
 STORE_GRACE_SECONDS: Final = STORE_DRAIN_SECONDS + 10
-"""When Kubernetes kills the store's pod. It has no preStop sleep, since no load balancer leads to it."""
+"""Termination grace period of the replica store. It has no preStop sleep, because no load balancer targets
+it.
+"""
 
 API_PRE_STOP_SECONDS: Final = 15
-"""The preStop sleep of an API server. For so long proxies and load balancers may take to notice that an
-endpoint has gone."""
+"""The preStop sleep of an API server. Proxies and load balancers can take this long to notice that an
+endpoint was removed.
+"""
 
 API_LAME_DUCK_SECONDS: Final = 5
-"""How long an API server goes on accepting after SIGTERM. Each answer then closes its connection, so that no
-client sends a request into one that is being closed."""
+"""How long an API server keeps accepting connections after SIGTERM. Each response then closes its connection,
+so that no client sends a request on a connection that is being closed.
+"""
 
 API_DRAIN_SECONDS: Final = 30
-"""How long the server may take from SIGTERM on to finish the requests that it has accepted."""
+"""How long after SIGTERM an API server may take to finish the requests that it has accepted."""
 
 API_GRACE_SECONDS: Final = API_PRE_STOP_SECONDS + API_DRAIN_SECONDS + 15
-"""When Kubernetes kills a pod of the API that still runs."""
+"""Termination grace period of an API pod."""
 
 
 def agent_pre_stop_seconds(cloud: Cloud) -> int:
-    """The preStop sleep of an agent, which accepts what the gateway's load balancer still sends. Every node's
-    turn in a roll-out takes that long."""
+    """Return the preStop sleep of an agent, during which it accepts what the gateway's load balancer still
+    sends.
+
+    A rollout spends this long on every node.
+    """
     return max(API_PRE_STOP_SECONDS, cloud.load_balancer_drain_seconds)
 
 
 def agent_grace_seconds(cloud: Cloud) -> int:
-    """When Kubernetes kills an agent's pod: after the sleep, the drain, and 5 s for telling the peers and
-    closing files."""
+    """Return the termination grace period of an agent.
+
+    It covers the preStop sleep, the drain, and 5 s to notify peers and close files.
+    """
     return agent_pre_stop_seconds(cloud) + AGENT_DRAIN_SECONDS + 5

@@ -1,7 +1,7 @@
-"""Velero's Restore that brings one consensus snapshot back, and nothing else of a backup.
+"""The Velero Restore that restores only the etcd snapshot from a backup.
 
-Everything else of a region comes from Git. A restored Service, certificate or custom resource would ask DNS,
-Argo CD or the operator to act for it, so only the pod that holds the snapshot is let in.
+Everything else in a region comes from Git. A restored Service, certificate or custom resource would make DNS,
+Argo CD or the operator act on it, so the Restore includes only the pod that holds the snapshot.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ RESOURCES: Final = ("pods",)
 
 
 def restore_spec(namespace: str, **source: str) -> dict[str, Any]:
-    """The spec of a Restore into the namespace `into`. source: `scheduleName` or `backupName`."""
+    """Return the spec of a Restore into `namespace`. `source` is either `scheduleName` or `backupName`."""
     return {
         **source,
         "includedNamespaces": [names.NAMESPACE],

@@ -1,1 +1,5 @@
-"""What all commands have in common: their options, errors, exit codes, and text for terminals."""
+"""Code that all command-line programs share.
+
+`command_line.py` has the argument parser, `user_error.py` the errors that users can fix, `exit_code.py` the
+common exit codes, and `terminal.py` the escaping of untrusted text in output.
+"""

@@ -1,4 +1,4 @@
-"""How all of our programs read their command line."""
+"""The argument parser that all NovaCron programs use."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from charts_py.contract.program.user_error import UserError
 
 
 class CommandParser(argparse.ArgumentParser):
-    """A parser whose `--help` ends with an example and the exit codes, and which knows `--version`.
+    """An argument parser that has `--version`, and whose `--help` ends with an example and the exit codes.
 
-    It prints no mistakes and ends no process for them: it raises UserError. Subcommands made by
-    `add_subparsers` are such parsers, too, and take the same arguments.
+    On a usage error it raises `UserError` instead of printing and exiting. Subcommands created with
+    `add_subparsers` are also instances of this class and accept the same constructor arguments.
     """
 
     def __init__(self, *, example: str = "", exit_codes: Sequence[ExitCode] = (), **options: Any) -> None:
-        """`example` is what people would type, in lines as they would type it."""
+        """Create the parser. `example` holds sample commands, and its line breaks are preserved."""
         sections = {"example": example.splitlines(), "exit codes": exit_code_lines(exit_codes)}
         epilog = "\n\n".join("\n  ".join([f"{title}:", *lines]) for title, lines in sections.items() if lines)
         super().__init__(epilog=epilog, formatter_class=_HelpFormatter, **options)
@@ -32,7 +32,7 @@ class CommandParser(argparse.ArgumentParser):
         )
 
     def error(self, message: str) -> NoReturn:
-        """Called by argparse for every mistake in the words."""
+        """Raise `UserError` with the usage text. argparse calls this method for every usage error."""
         raise UserError(f"{self.format_usage()}{self.prog}: error: {message}")
 
 

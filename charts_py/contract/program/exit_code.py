@@ -1,6 +1,6 @@
-"""What a process tells by its exit code, and the codes that mean the same in all of our programs.
+"""The `ExitCode` type, and the exit codes that mean the same in all NovaCron programs.
 
-Each program has one table of its codes: `novacron` in `charts_py/commands/exit_codes.py`, `dwcp` and
+Each program has one table of its codes: `novacron` in `charts_py/commands/exit_codes.py`, and `dwcp` and
 `dwcp-runtime` in `dwcp_runtime/cli`.
 """
 
@@ -11,12 +11,12 @@ from typing import Final, Self
 
 
 class ExitCode(int):
-    """The number that a process ends with, and what it means, as `--help` says it."""
+    """A process exit code, together with the description that `--help` shows for it."""
 
     meaning: str
 
     def __new__(cls, number: int, meaning: str) -> Self:
-        """`meaning` is one line that goes on after the number."""
+        """Create an exit code. `meaning` is the single line that `--help` prints after the number."""
         code = super().__new__(cls, number)
         code.meaning = meaning
         return code
@@ -30,7 +30,7 @@ INTERNAL_ERROR: Final = ExitCode(70, "internal error (a bug in NovaCron)")
 
 
 def exit_code_lines(codes: Iterable[ExitCode]) -> list[str]:
-    """A line for each code, the meanings below each other."""
+    """Format one line per exit code, with the descriptions aligned in a column."""
     listed = tuple(codes)
     width = max((len(str(int(code))) for code in listed), default=0)
     return [f"{int(code):<{width}}  {code.meaning}" for code in listed]

@@ -1,8 +1,11 @@
-"""Text on its way to people's terminals. Names and values come from anywhere: from a branch, a certificate, a
-file. None of them may steer the terminal or change the order in which text is read.
+"""Escape untrusted text before it reaches a terminal.
 
-Every program calls `guard` when it starts. From then on whatever it prints is shown so, and no command has to
-think of it. Only `steer` writes control sequences: our own.
+Names and values can come from anywhere, such as a Git branch, a certificate or a file. They must not be able
+to inject control sequences or change the direction of text.
+
+Every program calls `sanitize_std_streams` at startup. From then on all its output is escaped, so individual
+commands need not take care of it. Only `write_control_codes` writes control sequences, and only NovaCron's
+own.
 """
 
 from __future__ import annotations
@@ -13,11 +16,11 @@ from collections.abc import Iterable
 from typing import Any, Final, TextIO, cast
 
 _CONTROL_CHARACTERS: Final = (
-    # C0 without tab and line feed, DEL and C1.
+    # C0 controls except tab and line feed, DEL, and C1 controls.
     r"\x00-\x08\x0b-\x1f\x7f-\x9f"
-    # What changes the direction of text (Unicode's Bidi_Control), and its other line ends.
+    # Characters that change the text direction (Unicode's Bidi_Control), and Unicode's line separators.
     r"\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069"
-    # Halves of characters: bytes of a name that are no UTF-8.
+    # Surrogates, which represent the bytes of a name that are not valid UTF-8.
     r"\ud800-\udfff"
 )
 _UNSAFE_IN_TEXT: Final = re.compile(f"[{_CONTROL_CHARACTERS}]")
@@ -25,22 +28,24 @@ _UNSAFE_IN_LINE: Final = re.compile(rf"[\t\n{_CONTROL_CHARACTERS}]")
 
 
 def escape_text(value: str) -> str:
-    """With all that steers a terminal written as an escape, such as `\\x1b`. Line ends and tabs stay."""
+    """Replace control characters with escapes such as `\\x1b`. Line feeds and tabs are preserved."""
     return _UNSAFE_IN_TEXT.sub(_escape, value)
 
 
 def escape_line(value: str) -> str:
-    """The same on one line: nothing in it can forge another one."""
+    """Like `escape_text`, but also escape line feeds and tabs, so that the value cannot forge another
+    line.
+    """
     return _UNSAFE_IN_LINE.sub(_escape, value)
 
 
 def sanitize_std_streams() -> None:
-    """Let standard output and standard error show everything by `text`. Repeatable."""
+    """Pass everything that is written to stdout and stderr through `escape_text`. The call is idempotent."""
     sys.stdout, sys.stderr = _sanitized(sys.stdout), _sanitized(sys.stderr)
 
 
 def write_control_codes(stream: TextIO, codes: str) -> None:
-    """Write control sequences of our own."""
+    """Write trusted control sequences to `stream` without escaping them."""
     (stream.inner if isinstance(stream, _SanitizedStream) else stream).write(codes)
 
 
@@ -50,13 +55,13 @@ def _sanitized(stream: TextIO) -> TextIO:
 
 def _escape(match: re.Match[str]) -> str:
     if "\udc80" <= match[0] <= "\udcff":
-        # The byte of a name that is no UTF-8, as shells take it in $'...'.
+        # Show a byte that is not valid UTF-8 in the form that shells accept in $'...'.
         return f"\\x{ord(match[0]) - 0xDC00:02x}"
     return match[0].encode("unicode_escape").decode()
 
 
 class _SanitizedStream:
-    """A stream like the one inside, but for what it writes."""
+    """A wrapper around a text stream that escapes everything that is written to it."""
 
     def __init__(self, inner: TextIO) -> None:
         self.inner = inner

@@ -1,4 +1,4 @@
-"""The errors that whoever runs a command can mend. Every other exception is a fault of ours."""
+"""Errors that the user of a command can fix. Any other exception is a bug in NovaCron."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from charts_py.contract.program.exit_code import BAD_INPUT, MISSING_TOOL, ExitCo
 
 
 class UserError(Exception):
-    """An argument, a file or a folder that can't be used as it is.
+    """An argument, file or directory is invalid.
 
-    The text is all that people get to see: what is wrong, where, what is allowed, what to do.
+    The user sees only the message, so it must say what is wrong, where, what is allowed and what to do.
     """
 
     exit_code: ClassVar[ExitCode] = BAD_INPUT
 
     def to_json(self) -> dict[str, Any]:
-        """What a command prints in place of its answer under `--json`."""
+        """Return the object that a command prints instead of its result when `--json` is set."""
         return {"error": str(self)}
 
 
 class MissingToolError(UserError):
-    """Something that the machine has to have is missing or broken."""
+    """A tool that must be installed on this computer is missing or broken."""
 
     exit_code = MISSING_TOOL

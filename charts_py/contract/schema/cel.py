@@ -1,7 +1,7 @@
-"""Rules in the API server's Common Expression Language, judged without an API server.
+"""Evaluate validation rules in the Common Expression Language (CEL) without an API server.
 
-What our rules use of the language is Python but for a few signs. So Python reads and runs them, and each rule
-is written once.
+The subset of CEL that NovaCron's rules use is valid Python except for a few operators. This module translates
+a rule to Python and compiles it, so the same rule text serves both the CRDs and the fleet reader.
 """
 
 from __future__ import annotations
@@ -23,7 +23,9 @@ _STRING_OR_OPERATOR: Final = re.compile(r"'[^']*'|&&|\|\||!(?!=)")
 
 @cache
 def compile_rule(rule: str) -> Callable[[Any], bool]:
-    """What says of a settings object whether it keeps the rule. A setting that is None is absent."""
+    """Return a predicate that tests whether a settings object satisfies `rule`. A setting that is None is
+    absent.
+    """
     python = _STRING_OR_OPERATOR.sub(lambda predicate: _OPERATORS.get(predicate[0], predicate[0]), rule)
     if " ? " in python:
         condition, if_true, if_false = re.split(r" [?:] ", python)
@@ -42,7 +44,7 @@ def _get(settings: DataclassInstance, key: str) -> Any:
 
 @cache
 def _field_names(cls: type[DataclassInstance]) -> dict[str, str]:
-    """The field behind each key."""
+    """Map each key of a settings class to the name of its field."""
     return {key: name for name, key in setting_keys(cls)}
 
 
@@ -51,7 +53,7 @@ def _is_set(value: Any) -> bool:
 
 
 class _CelTransformer(ast.NodeTransformer):
-    """Gives what both languages spell alike its meaning in CEL."""
+    """Rewrites the syntax that Python and CEL share so that it has CEL's semantics."""
 
     def visit_Attribute(self, node: ast.Attribute) -> ast.expr:
         return _call("_get", self.visit(node.value), ast.Constant(node.attr))
@@ -60,7 +62,9 @@ class _CelTransformer(ast.NodeTransformer):
         return ast.FloorDiv()
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
-        """`self.peers.all(peer, ...)` and `exists` are functions of a list, all others of what is in them."""
+        """Translate the list macros `all` and `exists`, as in `self.peers.all(peer, ...)`. Other calls stay
+        calls.
+        """
         if not isinstance(node.func, ast.Attribute):
             return self.generic_visit(node)
         entry, condition = node.args

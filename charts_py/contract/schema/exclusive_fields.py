@@ -1,4 +1,8 @@
-"""Fields of which the API server takes only one, as `oneOf` would say it: Kubernetes' OpenAPI doesn't."""
+"""Mutually exclusive fields of Kubernetes objects.
+
+The API server accepts only one field of each set, but the Kubernetes OpenAPI schemas do not state that with
+`oneOf`.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,9 @@ EXCLUSIVE_POD_FIELDS: Final[Mapping[str, frozenset[str]]] = {
     "postStart": _HOOK,
     "preStop": _HOOK,
 }
-"""By the field of a pod's spec that holds them, or the list whose entries do (pkg/apis/core/validation)."""
+"""The exclusive fields in a pod spec, by the field that contains them or the list whose items do. The source
+is pkg/apis/core/validation in Kubernetes.
+"""
 
 EXCLUSIVE_PDB_FIELDS: Final = frozenset(["maxUnavailable", "minAvailable"])
-"""The same in the spec of a PodDisruptionBudget."""
+"""The exclusive fields in the spec of a PodDisruptionBudget."""

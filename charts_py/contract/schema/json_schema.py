@@ -1,7 +1,8 @@
-"""JSON Schema of a settings class, as fleet files, CRDs and editors need it.
+"""Generate the JSON Schema of a settings class, for fleet files, CRDs and editors.
 
-The output uses only what JSON Schema 2020-12 and the API server's structural OpenAPI share: no $ref, no
-type lists. `strict` adds additionalProperties: false, which structural schemas refuse beside properties.
+The output uses only the features that JSON Schema 2020-12 and Kubernetes structural schemas share, so it has
+no $ref and no type lists. `strict` adds `additionalProperties: false`, which a structural schema does not
+allow next to `properties`.
 """
 
 from __future__ import annotations
@@ -32,13 +33,13 @@ _SCALARS: dict[type, str] = {str: "string", bool: "boolean", int: "integer", flo
 
 @cache
 def field_types(cls: type[DataclassInstance]) -> Mapping[str, Any]:
-    """The resolved type of each field of a settings class, by Python name."""
+    """Return the resolved type of each field of a settings class, by field name."""
     hints = typing.get_type_hints(cls)
     return MappingProxyType({declared.name: hints[declared.name] for declared in dataclasses.fields(cls)})
 
 
 def strip_optional(annotation: Any) -> tuple[Any, bool]:
-    """`X | None` as (X, True), anything else as (annotation, False)."""
+    """Return `(X, True)` for the annotation `X | None`, and `(annotation, False)` for any other."""
     if isinstance(annotation, types.UnionType) or typing.get_origin(annotation) is typing.Union:
         members = [member for member in typing.get_args(annotation) if member is not type(None)]
         if len(members) == 1 and len(members) != len(typing.get_args(annotation)):
@@ -50,11 +51,13 @@ def strip_optional(annotation: Any) -> tuple[Any, bool]:
 def json_schema(
     cls: type[DataclassInstance], *, strict: bool, cel: bool = False, defaults: bool = True
 ) -> dict[str, Any]:
-    """The object schema of a settings class.
+    """Return the object schema of a settings class.
 
-    strict: refuse unknown keys. cel: add what only the API server reads, the class's rules and the keys of
-    lists. defaults: state the default of each optional field (a CRD's defaults are written into objects by
-    the API server).
+    Args:
+        strict: Whether to reject unknown keys.
+        cel: Whether to add the extensions that only the API server reads: CEL rules and list map keys.
+        defaults: Whether to state the default of each optional field. The API server writes a CRD's defaults
+            into the stored objects.
     """
     hints = field_types(cls)
     properties = {
@@ -87,8 +90,8 @@ def _field_schema(
     if defaults and not is_required(declared):
         default = setting_default(declared)
         if default is not None:
-            # Written out in full: the API server judges a default by the rules before it fills in what is
-            # missing inside of it.
+            # The default is written out in full, because the API server validates it against the CEL rules
+            # before it fills in nested defaults.
             schema["default"] = to_plain_data(default)
     return schema
 

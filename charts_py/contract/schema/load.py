@@ -1,7 +1,7 @@
-"""Plain data into settings classes: what the fleet reader, the operator and the agent all call.
+"""Build settings objects from plain data. The fleet reader, the operator and the agent all use this module.
 
-The data must already satisfy `json_schema` of the class; what is left to find here are the rules that span
-fields. An unknown key or a wrong type is a programming error of the caller and raises TypeError.
+The data must already satisfy the class's `json_schema`, so only the cross-field rules remain to be checked.
+An unknown key or a wrong type is a bug in the caller and raises TypeError.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ S = TypeVar("S", bound="DataclassInstance")
 
 @dataclass(frozen=True, kw_only=True)
 class RuleViolation:
-    """A cross-field rule that does not hold."""
+    """A cross-field rule that the settings violate."""
 
     path: tuple[str | int, ...]
-    """Where, in the spelling of the file; positions in lists are numbers."""
+    """Path of the offending setting, as keys in the file and list indexes."""
     message: str
 
 
 def load(cls: type[S], data: Mapping[str, Any]) -> S:
-    """An instance of `cls` from `data`, with defaults for what is absent. Rules are not checked here."""
+    """Return an instance of `cls` from `data`, with defaults for absent keys. Rules are not checked."""
     fields = _fields(cls)
     unknown = data.keys() - fields.keys()
     if unknown:
@@ -45,7 +45,7 @@ def load(cls: type[S], data: Mapping[str, Any]) -> S:
 class _Field:
     name: str
     convert: Callable[[Any], Any]
-    """Plain data into the field's value."""
+    """Converts plain data to the field's value."""
 
     @property
     def is_scalar(self) -> bool:
@@ -54,7 +54,9 @@ class _Field:
 
 @cache
 def _fields(cls: type[DataclassInstance]) -> Mapping[str, _Field]:
-    """By outside spelling. What a type says is worked out once: a fleet of 100 regions asks 10,000 times."""
+    """Return the fields of a class by key. The result is cached: a fleet of 100 regions needs it 10,000
+    times.
+    """
     hints = field_types(cls)
     return {key: _Field(name=name, convert=_converter(hints[name])) for name, key in setting_keys(cls)}
 
@@ -81,14 +83,15 @@ def _identity(value: Any) -> Any:
 
 
 def rule_violations(settings: Any, path: tuple[str | int, ...] = ()) -> Iterator[RuleViolation]:
-    """Every cross-field rule that does not hold, in this object and all settings below it."""
+    """Yield every violated cross-field rule of `settings` and of its nested settings."""
     if isinstance(settings, tuple):
         for position, entry in enumerate(settings):
             yield from rule_violations(entry, (*path, position))
     if not dataclasses.is_dataclass(settings) or isinstance(settings, type):
         return
     for rule in declared_rules(type(settings)):
-        # `oldSelf` is an object's earlier version, and settings that are read have none.
+        # Skip transition rules: `oldSelf` is the previous version of an object, and loaded settings have
+        # none.
         if "oldSelf" not in rule.cel and not compile_rule(rule.cel)(settings):
             yield RuleViolation(path=(*path, *rule.path), message=rule.message)
     for key, declared in _fields(type(settings)).items():

@@ -1,7 +1,7 @@
-"""Kubernetes quantities: exact arithmetic, and the spelling that the API server stores.
+"""Kubernetes resource quantities, with exact arithmetic and the canonical form that the API server stores.
 
-A manifest that spells a quantity otherwise is stored differently from what Git says, which a deployer may
-show as a difference for ever.
+If a manifest writes a quantity in another form, the stored object differs from Git, and a deployment tool may
+report drift forever.
 """
 
 from __future__ import annotations
@@ -22,22 +22,24 @@ _DECIMAL = {"": 0, "k": 1, "M": 2, "G": 3, "T": 4, "P": 5, "E": 6}
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class Quantity:
+    """An exact amount, such as `500m` of CPU or `1Gi` of memory."""
+
     nano: int
-    """In billionths of the unit."""
+    """The amount in billionths of the unit."""
     binary: bool
-    """Whether it is written with binary suffixes (`Ki`, `Mi`) and not with decimal ones (`k`, `M`)."""
+    """Whether it is formatted with binary suffixes (`Ki`, `Mi`) instead of decimal ones (`k`, `M`)."""
 
     def times(self, factor: int | Fraction) -> Quantity:
-        """`factor` times this amount, rounded up to a nano."""
+        """Return this amount multiplied by `factor`, rounded up to a billionth."""
         return Quantity(nano=_ceil(self.nano * Fraction(factor)), binary=self.binary)
 
     def rounded_up(self) -> Quantity:
-        """The next amount that people read easily: whole MiB for bytes above one, else whole units."""
+        """Round up to a readable amount: whole MiB for a binary amount above 1 MiB, otherwise whole units."""
         step = 1024**2 * _NANO if self.binary and self.nano > 1024**2 * _NANO else _NANO
         return Quantity(nano=-(-self.nano // step) * step, binary=self.binary)
 
     def __str__(self) -> str:
-        """The canonical spelling: the largest suffix that leaves an integer."""
+        """Return the canonical form, which uses the largest suffix that leaves an integer."""
         if self.binary and self.nano >= 1024 * _NANO and self.nano % _NANO == 0:
             return _format_with_largest_suffix(self.nano // _NANO, 1024, ("", *_BINARY))
         return _format_with_largest_suffix(self.nano, 1000, ("n", "u", "m", *_DECIMAL))
@@ -45,7 +47,11 @@ class Quantity:
 
 @lru_cache(maxsize=4096)
 def parse(text: str) -> Quantity:
-    """A quantity as users write it; ValueError for anything that `patterns.QUANTITY` refuses."""
+    """Parse a quantity as users write it.
+
+    Raises:
+        ValueError: The text does not match `patterns.QUANTITY`.
+    """
     parts = _PARTS.fullmatch(text)
     if parts is None or re.search(QUANTITY, text) is None:
         raise ValueError(
@@ -63,12 +69,12 @@ def parse(text: str) -> Quantity:
 
 
 def canonical(text: str) -> str:
-    """`text` as the API server stores it: `1000m` is `1`, `0.5` is `500m`, `1024Mi` is `1Gi`."""
+    """Return `text` as the API server stores it: `1000m` is `1`, `0.5` is `500m`, and `1024Mi` is `1Gi`."""
     return str(parse(text))
 
 
 def total(quantities: Iterable[Quantity]) -> Quantity:
-    """The sum, printed with binary suffixes if any part is."""
+    """Return the sum. It has binary suffixes if any of the quantities does."""
     parts = list(quantities)
     return Quantity(nano=sum(part.nano for part in parts), binary=any(part.binary for part in parts))
 

@@ -1,7 +1,8 @@
-"""How a setting is declared: once, as a field of a frozen dataclass.
+"""Declare a setting as a field of a frozen dataclass.
 
-From one declaration come the fleet file's JSON Schema, the CRD's OpenAPI schema, the agent's loader and the
-reference in the docs. Python names are snake_case, every outside spelling is camelCase.
+The fleet file's JSON Schema, the CRD's OpenAPI schema, the agent's loader and the reference documentation are
+all derived from that one declaration. Field names are snake_case, and the keys in files and CRDs are
+camelCase.
 """
 
 from __future__ import annotations
@@ -19,10 +20,10 @@ _ACRONYMS = {"url": "URL", "cidrs": "CIDRs"}
 
 @dataclass(frozen=True, kw_only=True)
 class SettingInfo:
-    """What is known of a field besides its type. Limits are inclusive."""
+    """The metadata of a setting, apart from its type. All limits are inclusive."""
 
     doc: str
-    """What the setting means, for the reference and for editors."""
+    """The description that the reference documentation and editors show."""
     minimum: int | None = None
     maximum: int | None = None
     pattern: str | None = None
@@ -32,27 +33,30 @@ class SettingInfo:
     min_items: int | None = None
     max_items: int | None = None
     list_key: str | None = None
-    """The key that tells the entries of a list apart."""
+    """The key that uniquely identifies an item of a list."""
     key: str | None = None
-    """The spelling in files, where it is not the camelCase of the Python name."""
+    """The key in files, if it is not the camelCase form of the field name."""
     default_text: str | None = None
-    """What an omitted value becomes, in words, where it is derived from other settings."""
+    """A description of the default, if the default is derived from other settings."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Rule:
-    """A rule over several fields of one class."""
+    """A validation rule that involves several fields of one class."""
 
     path: tuple[str, ...]
-    """Where an error in a fleet file points, relative to the class."""
+    """The key that an error in a fleet file points to, relative to the class."""
     message: str
     cel: str
-    """What must hold, in the API server's Common Expression Language. `cel.judge` knows it, too."""
+    """The condition that must be true, in CEL. Both the API server and `cel.compile_rule` evaluate it."""
 
 
 def setting(doc: str, *, default: Any = MISSING, default_factory: Any = MISSING, **info: Any) -> Any:
-    """A dataclass field that carries its documentation and limits. It is required unless it has a default.
-    more: fields of `SettingInfo`."""
+    """Return a dataclass field that carries its description and limits. It is required unless it has a
+    default.
+
+    `info` holds further fields of `SettingInfo`.
+    """
     metadata = {_METADATA_KEY: SettingInfo(doc=doc, **info)}
     if default_factory is not MISSING:
         return field(default_factory=default_factory, metadata=metadata)
@@ -60,12 +64,18 @@ def setting(doc: str, *, default: Any = MISSING, default_factory: Any = MISSING,
 
 
 def optional(doc: str, default_text: str | None = None, **info: Any) -> Any:
-    """A setting that may be None. words: what that means, where it is more than the lack of it."""
+    """Declare a setting that defaults to None. `default_text` says what None means, if that is not
+    obvious.
+    """
     return setting(doc, default=None, default_text=default_text, **info)
 
 
 def setting_info(declared: dataclasses.Field[Any]) -> SettingInfo:
-    """The `SettingInfo` of a field made by `setting`; TypeError for any other field."""
+    """Return the `SettingInfo` of a field.
+
+    Raises:
+        TypeError: The field was not declared with `setting`.
+    """
     info = declared.metadata.get(_METADATA_KEY)
     if not isinstance(info, SettingInfo):
         raise TypeError(f"{declared.name} is not declared with setting()")
@@ -74,7 +84,7 @@ def setting_info(declared: dataclasses.Field[Any]) -> SettingInfo:
 
 @cache
 def setting_key(declared: dataclasses.Field[Any]) -> str:
-    """The outside spelling of a field: `min_streams` is `minStreams`, `repo_url` is `repoURL`."""
+    """Return a field's key in files: `min_streams` is `minStreams`, and `repo_url` is `repoURL`."""
     explicit = setting_info(declared).key
     if explicit is not None:
         return explicit
@@ -84,13 +94,13 @@ def setting_key(declared: dataclasses.Field[Any]) -> str:
 
 @cache
 def setting_keys(cls: type[Any]) -> tuple[tuple[str, str], ...]:
-    """Name and outside spelling of every field of a settings class, in declaration order."""
+    """Return the name and key of every field of a settings class, in declaration order."""
     return tuple((declared.name, setting_key(declared)) for declared in dataclasses.fields(cls))
 
 
 @cache
 def declared_rules(cls: type[Any]) -> tuple[Rule, ...]:
-    """The cross-field rules that a settings class and the classes it extends declare in their `RULES`."""
+    """Return the cross-field rules in the `RULES` of a settings class and of its base classes."""
     return tuple(rule for base in reversed(cls.__mro__) for rule in vars(base).get("RULES", ()))
 
 
@@ -99,7 +109,11 @@ def is_required(declared: dataclasses.Field[Any]) -> bool:
 
 
 def setting_default(declared: dataclasses.Field[Any]) -> Any:
-    """The default of an optional field; ValueError for a required one."""
+    """Return the default of an optional field.
+
+    Raises:
+        ValueError: The field is required.
+    """
     if declared.default is not MISSING:
         return declared.default
     if declared.default_factory is not MISSING:
@@ -108,15 +122,19 @@ def setting_default(declared: dataclasses.Field[Any]) -> Any:
 
 
 def matches(pattern: str, text: str) -> bool:
-    """Whether the whole of `text` matches. Patterns are written anchored, as JSON Schema needs them.
+    """Return whether all of `text` matches `pattern`, which must be anchored as JSON Schema requires.
 
-    In ECMA 262 and RE2 `$` is the end of the text; Python's would also match before a last line break.
+    In ECMA 262 and RE2, `$` matches only at the end of the text. In Python it also matches before a trailing
+    newline.
     """
     return re.search(pattern, text) is not None and not text.endswith("\n")
 
 
 def to_plain_data(value: Any) -> Any:
-    """Settings as JSON-compatible data in outside spelling, fields in declaration order. None is left out."""
+    """Convert settings to JSON-compatible data with the keys used in files.
+
+    Fields stay in declaration order, and those that are None are omitted.
+    """
     if value is None or isinstance(value, str | int | float):
         return value
     if dataclasses.is_dataclass(value) and not isinstance(value, type):

@@ -1,7 +1,8 @@
-"""Where plain data is not as a schema says, for the keywords that `json_schema` writes.
+"""A minimal JSON Schema validator for the keywords that `json_schema` generates.
 
-Importing a library for that takes longer than reading a whole fleet. Two things are stricter than in JSON
-Schema. 3.0 is no whole number, because a manifest would say 3.0, and a pattern's `$` is the end of the text.
+Importing a validation library would take longer than reading a whole fleet. This validator is stricter than
+JSON Schema in two ways. It does not accept 3.0 as an integer, because the manifest would contain 3.0, and `$`
+in a pattern matches only at the very end of the string.
 """
 
 from __future__ import annotations
@@ -17,8 +18,10 @@ _TYPES: dict[str, type] = {"object": dict, "array": list, "string": str, "boolea
 
 
 class Violation(NamedTuple):
+    """A value that violates one keyword of its schema."""
+
     keyword: str
-    """Of the schema, that doesn't hold."""
+    """The schema keyword that is violated, such as `maximum`."""
     path: KeyPath
     value: Any
     schema: dict[str, Any]
@@ -29,7 +32,7 @@ def is_valid(schema: dict[str, Any], value: Any) -> bool:
 
 
 def iter_violations(schema: dict[str, Any], value: Any, path: KeyPath = ()) -> Iterator[Violation]:
-    """Each keyword that doesn't hold; of one text or number only the first."""
+    """Yield every violation of `schema` in `value`. For a scalar, only the first violation is reported."""
     expected_type: Any = _TYPES.get(schema.get("type", ""))
     if expected_type is None:
         return

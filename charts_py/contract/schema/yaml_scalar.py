@@ -1,7 +1,7 @@
-"""What an unquoted YAML word means, to us and to the other readers of YAML.
+"""Resolve unquoted YAML scalars, and detect those that YAML parsers disagree on.
 
-YAML 1.2 decides what we read. Words that YAML 1.1, which most Kubernetes tools still follow, reads
-differently are refused: nobody should have to know which reader a file meets.
+NovaCron follows YAML 1.2, but most Kubernetes tools still follow YAML 1.1. Scalars that the two versions read
+differently are rejected, so that users need not know which parser reads a file.
 """
 
 from __future__ import annotations
@@ -30,8 +30,9 @@ _AMBIGUOUS_NUMBER = re.compile(
     r"|[-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?"
     r"|(?=.*_)(?=.*[0-9])[-+]?[0-9_]*\.?[0-9_]*([eE][-+]?[0-9]+)?"
 )
-"""Octal and binary numbers, `_` between digits, and base 60 such as `12:30`: a number for one reader, another
-number or text for the next."""
+"""Octal and binary numbers, digits separated by `_`, and base-60 numbers such as `12:30`. One parser reads
+them as a number, and another as a different number or a string.
+"""
 
 _INF_OR_NAN_DOT = re.compile(r"\.(?=[iInN])")
 _MAX_DIGITS = 30
@@ -40,12 +41,13 @@ _NUMBER_START = frozenset("+-.0123456789")
 _STRING_ONLY_IN_FLEET_FILES = re.compile(
     r"y|n|=|<<|[-+]?0o[0-7_]+|[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}([t \t].*)?", re.DOTALL
 )
-"""Other readers take these for a truth value, a special key, a number or a date. In a fleet file they are
-text."""
+"""Other parsers read these as a boolean, a special key, a number or a date. In a fleet file they are
+strings.
+"""
 
 
 def resolve_scalar(scalar: str) -> tuple[Any, str | None]:
-    """The value of an unquoted word, and None; for a word that is refused the word itself, and the reason."""
+    """Return `(value, None)` for an unquoted scalar, or `(scalar, reason)` if the scalar is rejected."""
     if scalar in _NULL:
         return None, None
     if scalar[0] in _NUMBER_START:
@@ -59,7 +61,9 @@ def resolve_scalar(scalar: str) -> tuple[Any, str | None]:
 
 
 def is_unambiguous_string(scalar: str) -> bool:
-    """Whether every reader takes the unquoted `word` for text, also one that ignores case, as Ruby's does."""
+    """Return whether every parser reads the unquoted scalar as a string, even a case-insensitive one like
+    Ruby's.
+    """
     lower = scalar.lower()
     return resolve_scalar(lower) == (lower, None) and not _STRING_ONLY_IN_FLEET_FILES.fullmatch(lower)
 

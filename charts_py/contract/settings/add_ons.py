@@ -1,4 +1,4 @@
-"""Add-ons of a region's cluster that Argo CD installs."""
+"""Settings of the cluster add-ons, such as cert-manager and Istio, that Argo CD installs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from charts_py.contract.schema.patterns import CHART_REPOSITORY, SEMVER
 from charts_py.contract.schema.setting import optional, setting
 
 VALUES: Final = "values"
-"""The key of a chart's values. Null means something else below it."""
+"""The key of a chart's Helm values. Nulls below it are preserved when settings are merged."""
 
 
 @dataclass(frozen=True, kw_only=True)

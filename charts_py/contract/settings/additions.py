@@ -1,4 +1,4 @@
-"""What a fleet adds to the objects of a region: labels, pod placement and settings, and patches."""
+"""Settings that customize a region's generated objects: labels, annotations, pod settings and patches."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from charts_py.contract.schema.patterns import DNS_NAME, LABEL_VALUE
 from charts_py.contract.schema.setting import setting
 
 PATCHES: Final = "patches"
-"""The key of a region's patches. Null means something else below it."""
+"""The key of a region's patches. Nulls below it are preserved when settings are merged."""
 
 ANY_NAMESPACE: Final = "*"
 
 
 def patch_keys(patches: Collection[str], target: ObjectId) -> list[str]:
-    """The keys among `patches` that match `target`, from the least specific to the most specific."""
+    """Return the keys among `patches` that match `target`, from the least specific to the most specific."""
     if not patches:
         return []
     kinds = (target.kind, f"{target.kind}.{target.group}") if target.group else (target.kind,)

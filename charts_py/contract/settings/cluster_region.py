@@ -1,4 +1,4 @@
-"""A region as the NovaCronCluster object lists it."""
+"""An entry in the `regions` list of a NovaCronCluster."""
 
 from __future__ import annotations
 
@@ -11,8 +11,9 @@ from charts_py.contract.settings.compute import Resources
 from charts_py.contract.settings.dwcp import Acp
 
 MAX_REGIONS: Final = 500
-"""Bound of every list of regions. API servers reckon before how long the rules of a list may take, and refuse
-our kinds without a bound, or with one of 700."""
+"""Maximum length of every list of regions. The API server estimates the cost of a list's CEL rules in
+advance, and it rejects NovaCron's CRDs if they have no limit or a limit of 700.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)

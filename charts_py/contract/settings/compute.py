@@ -1,4 +1,4 @@
-"""CPU and memory of a container."""
+"""Settings for the CPU and memory requests and limits of a container."""
 
 from __future__ import annotations
 
@@ -38,8 +38,11 @@ class Resources:
     limits: Limits = setting("Maximum CPU and memory that the container can use.", default_factory=Limits)
 
     def manifest(self) -> dict[str, dict[str, str]]:
-        """As the container's `resources`, in canonical spelling. The memory limit is the request unless set,
-        so that a container is never killed for memory it was promised."""
+        """Return the container's `resources`, with quantities in canonical form.
+
+        The memory limit defaults to the request, so that a container is never killed for using memory that
+        was reserved for it.
+        """
         limits = {"memory": canonical(self.limits.memory or self.requests.memory)}
         if self.limits.cpu is not None:
             limits = {"cpu": canonical(self.limits.cpu), **limits}
@@ -48,5 +51,5 @@ class Resources:
 
 
 def compute(cpu: str, memory: str, *, memory_limit: str | None = None) -> Resources:
-    """Resources with these requests. most: the limit of memory, if that is another."""
+    """Return `Resources` with these requests. Pass `memory_limit` if it differs from the memory request."""
     return Resources(requests=Compute(cpu=cpu, memory=memory), limits=Limits(memory=memory_limit))

@@ -1,4 +1,6 @@
-"""The three custom resources of `novacron.io/v1`: what users write in `spec`, as settings classes."""
+"""The `spec` of the NovaCronCluster, NovaCronRegion and DWCPFederation custom resources, as settings
+classes.
+"""
 
 from __future__ import annotations
 

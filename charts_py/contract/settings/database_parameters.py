@@ -1,4 +1,4 @@
-"""Which names `postgresql.configuration` and `redis.configuration` accept."""
+"""Validate the parameter names in `postgresql.configuration` and `redis.configuration`."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _REDIS_FIXED: Final = """
 
 
 def postgresql_problem(name: str) -> str | None:
-    """Why the parameter cannot be set, or None if it can."""
+    """Return the reason why the PostgreSQL parameter cannot be set, or None if it can."""
     if not _POSTGRESQL_NAME.fullmatch(name):
         return "is not a valid PostgreSQL parameter name; write each parameter as in `work_mem: 16MB`"
     if _is_listed(name.lower(), _POSTGRESQL_FIXED):
@@ -39,7 +39,7 @@ def postgresql_problem(name: str) -> str | None:
 
 
 def redis_problem(name: str) -> str | None:
-    """Why the directive cannot be set, or None if it can."""
+    """Return the reason why the Redis directive cannot be set, or None if it can."""
     if not _REDIS_NAME.fullmatch(name):
         return "is not a valid Redis directive; write each one in lowercase, as in `maxmemory: 8gb`"
     if _is_listed(name, _REDIS_FIXED):

@@ -93,13 +93,13 @@ class Postgresql:
 
     @property
     def origin(self) -> str | None:
-        """The region whose archive the database reads."""
+        """The region whose archive this database reads, if any."""
         return self.replica_of or self.promoted_from
 
 
 @dataclass(frozen=True, kw_only=True)
 class Archive:
-    """Where a region's database is archived: base backups, and every change since."""
+    """The location of a region's PostgreSQL archive, which holds its base backups and WAL."""
 
     region: str = setting("Name of the region.", pattern=REGION_NAME)
     provider: str = setting("Cloud provider of the region.")

@@ -1,4 +1,4 @@
-"""How the tree reaches the clusters."""
+"""Settings for how Argo CD syncs the generated manifests to the clusters."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, GIT_DIRECTOR
 from charts_py.contract.schema.setting import Rule, optional, setting
 
 REPOSITORY_ROOT: Final = "."
-"""The folder of a fleet that lies at the top of its Git repository."""
+"""The value of `argocd.folder` for a fleet at the root of its Git repository."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -59,5 +59,7 @@ class ArgoCd:
     )
 
     def path(self, relative_path: str) -> str:
-        """`inside`, a path in the fleet's folder, from the top of the Git repository."""
+        """Convert a path relative to the fleet's directory to a path relative to the root of the Git
+        repository.
+        """
         return relative_path if self.folder in (None, REPOSITORY_ROOT) else f"{self.folder}/{relative_path}"

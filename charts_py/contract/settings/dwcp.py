@@ -1,4 +1,7 @@
-"""DWCP settings: the shape shared by the fleet file, the CRD, the ConfigMap and the agent's loader."""
+"""Settings of DWCP, the WAN transfer protocol, and of the etcd cluster's size.
+
+The fleet file, the CRDs, the agents' ConfigMap and the agent's configuration loader all use these classes.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ CONSENSUS_SIZES = (1, 3, 5, 7, 9, 11)
 
 
 def quorum(nodes: int) -> int:
-    """How many of `nodes` voters must agree: floor(n/2) + 1 (Raft, section 5.1)."""
+    """Return how many of `nodes` voters form a majority: floor(n/2) + 1 (Raft, section 5.1)."""
     return nodes // 2 + 1
 
 
@@ -98,7 +101,7 @@ class Acp:
 
     @property
     def quorum(self) -> int:
-        """Voters that must agree."""
+        """The number of voters that form a majority."""
         return quorum(self.nodes)
 
 
@@ -275,13 +278,13 @@ class Recovery:
 
 @dataclass(frozen=True, kw_only=True)
 class AgentConfig:
-    """What an agent reads from its ConfigMap: the user's settings that concern it, its place, its peers.
+    """The configuration that an agent reads from its ConfigMap: its settings, its region and its peers.
 
-    A running agent takes all of it over when it changes, but for its own environment and region. Voters are
-    left out on purpose: they are none of its business.
+    A running agent reloads every field except `environment` and `region`. The number of etcd voters is
+    deliberately absent, because it does not concern the agent.
 
-    A new setting is `optional`: agents of older versions refuse a key that they don't know, so only fleets
-    that set it may have it here.
+    Declare a new field with `optional`. Older agents reject unknown keys, so the key must appear only in
+    fleets that set it.
     """
 
     environment: str = setting(

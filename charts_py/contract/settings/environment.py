@@ -1,4 +1,4 @@
-"""One fleet file: an environment and its regions."""
+"""The top level of a fleet file (`FleetFile`), and the merged `Environment` that it describes."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class FleetFile:
 
 @dataclass(frozen=True, kw_only=True)
 class Environment:
-    """An environment after merging: what the charts are built from."""
+    """An environment with the defaults merged into its regions. The charts are built from it."""
 
     name: str
     version: str

@@ -1,4 +1,4 @@
-"""Container images: pinned by tag and, where given, by digest."""
+"""Settings of the container images: their registry, their tags and, optionally, their digests."""
 
 from __future__ import annotations
 
@@ -65,7 +65,10 @@ class Images:
     operator: ImagePin = setting("Tag and digest of the operator image.", default_factory=ImagePin)
 
     def of_others(self, image: str) -> str:
-        """Where an image of another project comes from. One that a fleet names itself stays as it is."""
+        """Return the reference to pull a third-party image from, which is in the mirror if one is configured.
+
+        An image that the fleet file names itself is returned unchanged.
+        """
         if self.registry is None or self.others == "public" or image not in third_party.IMAGES:
             return image
         path = image.partition("/")[2]
@@ -83,4 +86,4 @@ IMAGES: Final = {
     for name, key in setting_keys(Images)
     if name not in ("registry", "flat", "others", "version")
 }
-"""Each image by its own name, and the key of `images` that says which build of it runs."""
+"""Maps the name of each NovaCron image to the key under `images` that pins its tag and digest."""

@@ -1,4 +1,4 @@
-"""Settings of how a region's cluster gets and loses nodes."""
+"""Settings for node autoscaling and spare capacity in a region's cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Settings of what surrounds the workloads: security, people, mesh, backup, monitoring, network, secrets."""
+"""Settings of the infrastructure around the workloads.
+
+This covers certificates, the service mesh, backups, monitoring, networking, federation, RBAC, tracing, DNS
+and secret stores.
+"""
 
 from __future__ import annotations
 
@@ -37,8 +41,10 @@ DNS_NETWORKS: Final = (
     "34.118.224.0/20",
     "fc00::/7",
 )
-"""Where clusters have their Services, GKE's own range among them, and nodes their link-local resolvers.
-A cache on the node takes the address of the DNS Service as its own, and no label finds it there."""
+"""The ranges that clusters use for Services, including GKE's own, and the link-local range of node resolvers.
+
+A node-local DNS cache takes over the address of the DNS Service, and no label selector matches it there.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -223,7 +229,7 @@ class Federation:
 
 @dataclass(frozen=True, kw_only=True)
 class FederatedRegion:
-    """A region of the federation, as the others need to know it."""
+    """The facts about a federated region that the other regions of the federation need."""
 
     cluster: str = setting("Name of the region's cluster in Argo CD and in Karmada.", pattern=DNS_NAME)
     min_replicas: int = setting("Minimum number of API pods in the region.", minimum=1)

@@ -1,4 +1,4 @@
-"""Bits per second, for all the time or by the time of day."""
+"""Parse bandwidth limits in bits per second, which are either constant or depend on the time of day."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Final
 
 MIN_BITS_PER_SECOND: Final = 1_000_000
-"""The lowest rate that can be asked for."""
+"""The lowest bandwidth limit that can be set."""
 
 _RATE: Final = re.compile(r"(\d+(?:\.\d+)?)([kMG]?)(?:bit/s|bit|bps)?")
 _FACTOR: Final = {"": 1, "k": 1_000, "M": 1_000_000, "G": 1_000_000_000}
@@ -17,13 +17,17 @@ _FACTOR: Final = {"": 1, "k": 1_000, "M": 1_000_000, "G": 1_000_000_000}
 _TIME: Final = "([01][0-9]|2[0-3]):[0-5][0-9]"
 _BITS: Final = "[1-9][0-9]*(\\.[0-9]+)?[MG]"
 RATE_SCHEDULE_PATTERN: Final = f"^{_TIME}-{_TIME}={_BITS}(,{_TIME}-{_TIME}={_BITS})*(,{_BITS})?$"
-"""A rate by the time of day, as fleet files have it."""
+"""The syntax of a bandwidth schedule in a fleet file."""
 
 _PERIOD: Final = re.compile(r"(\d\d):(\d\d)-(\d\d):(\d\d)=(.+)")
 
 
 def parse_rate(text: str) -> int:
-    """Bits per second from `200M`, `1.5Gbit/s` or plain digits; ValueError otherwise, and below 1 Mbit/s."""
+    """Parse a rate such as `200M`, `1.5Gbit/s` or plain digits into bits per second.
+
+    Raises:
+        ValueError: The text is not a valid rate, or the rate is below 1 Mbit/s.
+    """
     match = _RATE.fullmatch(text.strip())
     bits = int(float(match[1]) * _FACTOR[match[2]]) if match else 0
     if bits < MIN_BITS_PER_SECOND:
@@ -35,24 +39,29 @@ def parse_rate(text: str) -> int:
 
 @dataclass(frozen=True, kw_only=True)
 class RateSchedule:
-    """What may be sent at a time of day. The first period that has it decides."""
+    """A bandwidth limit that depends on the time of day. The first period that contains the time applies."""
 
     periods: tuple[tuple[int, int, int], ...] = ()
-    """Begin and end in minutes since midnight, and bits per second. One that ends before it begins goes on
-    after midnight."""
+    """The start and end of each period in minutes since midnight, and its limit in bits per second. A period
+    that ends before it starts continues past midnight.
+    """
     default_rate: int | None = None
-    """Bits per second in no period; None for no limit."""
+    """The limit outside all periods, in bits per second. None means unlimited."""
 
     @classmethod
     def parse(cls, text: str) -> RateSchedule:
-        """From `08:00-18:00=50M,200M`, or a rate for all the time; ValueError."""
+        """Parse a schedule such as `08:00-18:00=50M,200M`, or a single rate that always applies.
+
+        Raises:
+            ValueError: The text is not a valid schedule.
+        """
         *timed, last = text.split(",")
         if "=" in last:
             return cls(periods=tuple(map(_parse_period, [*timed, last])))
         return cls(periods=tuple(map(_parse_period, timed)), default_rate=parse_rate(last))
 
     def rate_at(self, now: datetime) -> int | None:
-        """Bits per second then; None for no limit."""
+        """Return the limit at the given time in bits per second, or None if there is no limit."""
         minute = 60 * now.hour + now.minute
         for start, end, bits in self.periods:
             if (minute - start) % 1440 < ((end - start) % 1440 or 1440):
@@ -60,7 +69,7 @@ class RateSchedule:
         return self.default_rate
 
     def current_rate(self, clock: Callable[[], datetime] = datetime.now) -> int | None:
-        """The same for this moment, in the machine's time zone."""
+        """Return the limit that applies now, in this computer's time zone."""
         return self.rate_at(clock())
 
 

@@ -1,4 +1,4 @@
-"""Virtual machines of KubeVirt in a region's cluster, of which another region keeps copies."""
+"""Settings for replicating the KubeVirt VMs in a region's cluster to another region."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class ProtectedVms:
 def matching_entry(
     entries: Sequence[ProtectedVms], namespace: str, labels: Mapping[str, str]
 ) -> ProtectedVms | None:
-    """The entry to which a machine belongs; None: it has no copies."""
+    """Return the first entry that selects a VM, or None if the VM is not replicated."""
     return next((each for each in entries if each.select.selects(namespace, labels)), None)
 
 

@@ -1,4 +1,4 @@
-"""Settings of the pods that run NovaCron: the API, the consensus members, the DWCP agents and the store."""
+"""Settings of NovaCron's workloads: the API, the consensus members, the DWCP agents and the replica store."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Strategy = Literal["rolling", "canary", "blueGreen"]
 
 
 def uses_rollout_analysis(strategy: str | None) -> bool:
-    """Whether Argo Rollouts runs the API's pods, watches a new version and may take it back."""
+    """Return whether Argo Rollouts manages the API's pods, analyzes each new version and can roll it back."""
     return strategy not in (None, "rolling")
 
 
@@ -94,7 +94,7 @@ class Api:
 
     @property
     def is_judged(self) -> bool:
-        """Whether new versions are."""
+        """Whether Argo Rollouts analyzes new versions of the API."""
         return uses_rollout_analysis(self.strategy)
 
 
@@ -134,7 +134,7 @@ class KeyRight:
     )
 
     def __str__(self) -> str:
-        """As a member's option `--right` has it."""
+        """Format the entry as the value of a consensus member's `--right` option."""
         return f"{self.name}:{self.may}:{self.prefix}"
 
 
@@ -207,7 +207,7 @@ class AgentVolume:
 
     @property
     def capacity(self) -> str:
-        """How much fits, wherever it lies."""
+        """The agent's storage capacity, whether it is a PVC or the node's disk."""
         return self.size or self.node_disk
 
 
